@@ -24,7 +24,7 @@ interface VisibleEvent {
   readonly atUs: number;
   /** The time at which the event is easiest to see in the picture, if that is later than `atUs`. */
   readonly seenUs?: number;
-  /** What the event is about, such as one request. Events are matched across the two runs by subject. */
+  /** What the event is about, such as one request. Events are matched across the two runs by this key. */
   readonly subject: string;
   readonly member: number;
   readonly request?: number;

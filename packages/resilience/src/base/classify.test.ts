@@ -60,8 +60,8 @@ describe('an error after which the work may have been done', () => {
     ['ioredis, no response', error('Command timed out')],
     ['mongodb while writing', error('unexpected error writing to socket', { name: 'MongoNetworkError' })],
     ['mongodb', error('connection 3 to 127.0.0.1:27017 closed', { name: 'MongoNetworkError' })],
-    ['a page of HTML instead of JSON', badJson()],
-    ['node-fetch, a page of HTML', error('invalid json response body at http://a/ reason: <', { name: 'FetchError' })],
+    ['an HTML page instead of JSON', badJson()],
+    ['node-fetch, an HTML page', error('invalid json response body at http://a/ reason: <', { name: 'FetchError' })],
     [
       'an error nested three causes deep',
       error('a', { cause: error('b', { cause: error('c', { cause: resetError() }) }) }),
@@ -107,7 +107,7 @@ test.each<[string, unknown]>([
   ],
   ['mongodb', error('connect ECONNREFUSED 127.0.0.1:1', { name: 'MongoServerSelectionError', cause: refusedError() })],
   ['PostgreSQL with too many clients', error('sorry, too many clients already', { code: '53300' })],
-  ['a write on a replica of PostgreSQL', error('cannot execute INSERT', { code: '25006' })],
+  ['a write on a PostgreSQL replica', error('cannot execute INSERT', { code: '25006' })],
   ['MySQL with too many connections for one user', mysql('ER_TOO_MANY_USER_CONNECTIONS', 1_203, '42000')],
   ["MariaDB's client without a free connection", mysql('ER_GET_CONNECTION_TIMEOUT', 45_028)],
   [

@@ -11,7 +11,7 @@ interface ClassTraits {
   readonly retry: boolean;
   /** Whether the work may have been executed, so that only idempotent work is retried. */
   readonly ambiguous: boolean;
-  /** What the outcome says about the target's health. `nothing` means that it is no evidence either way. */
+  /** What the outcome says about the target's health. `nothing` means no evidence either way. */
   readonly target: 'works' | 'fails' | 'nothing';
 }
 
@@ -141,8 +141,8 @@ const POLICY_CLASSES: ReadonlyMap<string, OutcomeClass> = new Map<ResilienceCode
 const UNKNOWN_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
 
 /**
- * A returned 503 counts as `refused`: a caller who opts into retrying returned responses knows whether the request is
- * safe to retry.
+ * A 503 response that is returned (not thrown) counts as `refused`, because a caller who opts into retrying returned
+ * responses knows whether the request is safe to retry.
  */
 function classifyStatus(status: number | undefined, defaultClass: OutcomeClass): OutcomeClass {
   if (status === undefined || status < 400) return defaultClass;
@@ -186,8 +186,8 @@ export type Verdict = 'success' | 'failure' | 'ignored';
 const VERDICTS = { works: 'success', fails: 'failure', nothing: 'ignored' } as const;
 
 /**
- * Returns the verdict for the stage at this depth. `on` selects the failures, and defaults to errors for which
- * `isTargetFailure` holds.
+ * Returns the verdict for the pipeline stage at this depth. The predicate `isFailure` selects the failures. By default,
+ * they are the errors for which `isTargetFailure` holds.
  */
 export function getVerdict(call: Call, depth: number, on: OutcomePredicate | undefined): Verdict {
   if (!call.ok && call.cancelledOutside(depth)) {

@@ -63,7 +63,7 @@ function classifySqlState(state: string, errno: unknown): OutcomeClass | undefin
   return state === 'HY000' && typeof errno === 'number' ? classifyMysqlNumber(errno) : undefined;
 }
 
-/** MySQL and MariaDB errors that their SQLSTATE does not distinguish. */
+/** MySQL and MariaDB errors that cannot be classified by SQLSTATE alone. */
 const MYSQL: ReadonlyMap<number, OutcomeClass> = new Map([
   [1_020, 'conflict'], // the row has changed since it was read
   [1_203, 'refused'], // too many connections for this user

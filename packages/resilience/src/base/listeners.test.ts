@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Listeners } from './listeners.ts';
 
-test('a listener that throws or rejects is counted, and the others are still called', async () => {
+test('errors from throwing or rejecting listeners are counted, and other listeners still run', async () => {
   const listeners = new Listeners<string>();
   const seen: string[] = [];
   listeners.subscribe(() => {

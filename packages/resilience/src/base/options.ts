@@ -14,7 +14,7 @@ export function durationMs(duration: Duration, option: string): number {
   throw invalidOption(option, duration, `milliseconds or a string such as '5s', up to 24 days`);
 }
 
-/** Like `durationMs`, but also rejects 0. */
+/** Like `toDurationMs`, but also rejects 0. */
 export function positiveDurationMs(duration: Duration, option: string): number {
   const ms = durationMs(duration, option);
   if (ms > 0) return ms;
@@ -144,7 +144,7 @@ export function checkString(value: unknown, option: string): void {
   throw invalidOption(option, value, 'a string');
 }
 
-/** Returns an optional callback, or throws MISCONFIGURED if it is something else. */
+/** Returns the value if it is a function or undefined. Otherwise throws MISCONFIGURED. */
 export function checkCallback<Callback>(value: Callback, option: string): Callback {
   if (value === undefined || typeof value === 'function') return value;
   throw invalidOption(option, value, 'a function');

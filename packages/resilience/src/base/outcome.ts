@@ -3,7 +3,7 @@
 /** The source of a value that substitutes for the call's own result. */
 export type Degradation = 'fallback' | 'stale';
 
-/** Why a retry policy stopped retrying. */
+/** Why a retry policy stopped retrying. `retried-within` means that an inner layer has already retried the call. */
 export type GiveUpReason = 'not-retryable' | 'not-idempotent' | 'retried-within' | 'attempts' | 'deadline' | 'budget';
 
 /** The result or error of a call, as a value. */

@@ -20,7 +20,7 @@ const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
 /** Node's diagnostics channels: undefined before the first use, and null on platforms without them. */
 let channels: DiagnosticsChannels | null | undefined;
-/** The serial number of the newest attempt at the time when a request with an unsafe method was last redirected. */
+/** The serial number of the newest attempt when the last redirect of an unsafe request (such as a POST) was seen. */
 let redirectedAtSerial = -1;
 
 /**

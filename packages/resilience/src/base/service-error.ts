@@ -78,8 +78,8 @@ export function detectLibraryRetries(error: unknown): LibraryRetries | null {
       ['The AWS SDK', 'set its option maxAttempts to 1', asFields($metadata)['attempts']],
       ['got', 'set its option retry to { limit: 0 }', plusOne(asFields(request)['retryCount'])],
       ['ky', 'set its option retry to 0', kyAttempts(asFields(options), response)],
-      ['undici', 'leave its RetryAgent out', name === 'RequestRetryError' ? asFields(data)['count'] : undefined],
-      ['superagent', 'leave .retry() out', plusOne(retries)],
+      ['undici', 'do not use its RetryAgent', name === 'RequestRetryError' ? asFields(data)['count'] : undefined],
+      ['superagent', 'do not call .retry()', plusOne(retries)],
     ];
     for (const [client, remedy, attempts] of libraries) {
       if (typeof attempts === 'number' && attempts > 1) return { client, attempts, remedy };

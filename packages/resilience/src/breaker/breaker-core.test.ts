@@ -22,6 +22,7 @@ const rules = (overrides: Partial<BreakerRules> = {}): BreakerRules => ({
   ...overrides,
 });
 
+/** Starts a call, advances the clock, or ends the first or last call in flight with the given verdict. */
 type Step = 'call' | 'wait' | { readonly end: 'first' | 'last'; readonly verdict: Verdict };
 
 const STEPS: readonly Step[] = [
@@ -102,7 +103,7 @@ class Explorer {
   }
 }
 
-describe('the breaker, exhaustively', () => {
+describe('the breaker, explored exhaustively', () => {
   test.each([
     ['two consecutive failures, two probes', {}],
     ['one failure, one of two probes must succeed', { consecutiveFailures: 1, successes: 1 }],
@@ -118,7 +119,7 @@ describe('the breaker, exhaustively', () => {
       paths++;
       if (path.length < 6) for (const step of STEPS) walk([...path, step]);
     };
-    // Half of the walks start from an open breaker, so that six steps reach far into half-open.
+    // The second walk starts from an open breaker, so that short paths also explore the half-open state in depth.
     walk([]);
     const opening: Step[] = [
       'call',
@@ -140,7 +141,7 @@ describe('the breaker, exhaustively', () => {
   });
 });
 
-describe('the breaker, at random', () => {
+describe('the breaker, on random paths', () => {
   test('P8, P9, P11: keeps its invariants on long paths', () => {
     fc.assert(
       fc.property(

@@ -20,10 +20,10 @@ export type BreakerState = 'closed' | 'open' | 'half-open';
 export type BreakerMode = 'enforcing' | 'metrics-only' | 'forced-closed';
 
 export interface BreakerRules {
-  /** Opens after this many consecutive failures. Infinity disables it. */
+  /** Opens after this many consecutive failures. Infinity disables this rule. */
   readonly consecutiveFailures: number;
   readonly window: Window | null;
-  /** Opens when this fraction of the window's calls fails. A value above 1 disables it. */
+  /** Opens when this fraction of the window's calls fails. A value above 1 disables this rule. */
   readonly failureRate: number;
   /**
    * Minimum number of calls in the window before the rates apply. While the window holds fewer, `minimumCalls`
@@ -281,7 +281,7 @@ export class BreakerCore {
     if (window === null) return null;
     window.advance(now);
     if (window.calls < rules.minimumCalls) {
-      // A rarely called target never fills the window.
+      // Falls back to consecutive counts, because a rarely called target never fills the window.
       if (rules.failureRate <= 1 && this.#consecutiveFailures >= rules.minimumCalls) return 'failures';
       return rules.slowRate <= 1 && this.#consecutiveSlow >= rules.minimumCalls ? 'slow-rate' : null;
     }

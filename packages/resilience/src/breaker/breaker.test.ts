@@ -165,7 +165,7 @@ describe('a closed breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P12: depends on no wall clock: only differences of monotonic time are ever used', async () => {
+  test('P12: uses only differences of monotonic time, never the wall clock', async () => {
     const { clock, guard } = await setUpOpen();
     const twin = setUp({ consecutiveFailures: 1 });
     await twin.clock.advance(1e12);

@@ -201,7 +201,7 @@ export class Breaker extends Policy {
     return this.#listeners.subscribe(listener);
   }
 
-  /** @internal */
+  /** @internal Creates this policy's stage for the given depth in a pipeline. */
   override at(depth: number): Part {
     const stage = new BreakerStage(this, depth);
     return { type: 'stage', stage, cancels: false, gate: true };
@@ -308,7 +308,7 @@ function buildRules(options: ResolvedOptions): BreakerRules {
   const successes = checkInteger(options.successes ?? probes, 'successes', 1);
   if (successes > probes)
     throw misconfigured(
-      `successes (${successes}) exceeds probes (${probes}), so the breaker could never close. Lower it.`,
+      `successes (${successes}) exceeds probes (${probes}), so the breaker could never close. Lower successes.`,
     );
   const { consecutiveFailures, failureRate, slow } = options;
   if (slow !== undefined) withDefaults('slow', slow, { after: undefined, rate: undefined });
@@ -348,7 +348,7 @@ function resolveOpenTimes({ openFor, maxOpenFor }: ResolvedOptions): Pick<Breake
     openFor === undefined ? Math.min(OPEN_FOR_MS, maxMs ?? OPEN_FOR_MS) : positiveDurationMs(openFor, 'openFor');
   const maxOpenForMs = maxMs ?? openForMs * 10;
   if (maxOpenForMs >= openForMs) return { openForMs, maxOpenForMs };
-  throw misconfigured(`maxOpenFor (${maxOpenForMs} ms) is less than openFor (${openForMs} ms). Raise it.`);
+  throw misconfigured(`maxOpenFor (${maxOpenForMs} ms) is less than openFor (${openForMs} ms). Raise maxOpenFor.`);
 }
 
 function createWindow(options: ResolvedOptions): Window | null {
@@ -364,7 +364,7 @@ function resolveMinimumCalls(options: ResolvedOptions): number {
   if (options.calls === undefined || minimum <= options.calls) return minimum;
   if (options.minimumCalls === undefined) return options.calls;
   throw misconfigured(
-    `minimumCalls (${minimum}) exceeds calls (${options.calls}), so the breaker could never open. Lower it.`,
+    `minimumCalls (${minimum}) exceeds calls (${options.calls}), so the breaker could never open. Lower minimumCalls.`,
   );
 }
 

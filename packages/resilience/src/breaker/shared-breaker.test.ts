@@ -80,7 +80,7 @@ describe('a shared breaker', () => {
     expect(states()[2]).toBe('open');
   });
 
-  test('gives its listeners retryAfterMs, even when votes opened it', async () => {
+  test('listeners can read retryAfterMs, even when the breaker was opened by votes', async () => {
     const { breakers, fail } = createFleet(3, 2);
     const retryDelaysMs: number[] = [];
     breakers[2]?.subscribe(() => retryDelaysMs.push(breakers[2]?.state.retryAfterMs ?? -1));

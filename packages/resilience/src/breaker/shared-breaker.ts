@@ -13,7 +13,7 @@ export interface BreakerVote {
   readonly forMs: number;
 }
 
-/** The shared store for votes, such as one with leases. Any method may fail at any time. */
+/** The shared store for votes, such as a key-value store with leases. Any method may fail at any time. */
 export interface BreakerVotes {
   cast(target: string, vote: BreakerVote): Promise<void>;
   withdraw(target: string, observer: string): Promise<void>;

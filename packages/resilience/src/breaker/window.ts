@@ -2,7 +2,7 @@ import { areNonNegative, checkUsage } from '../base/options.ts';
 
 /** A sliding window of call outcomes. It stores only counts, so its size does not grow with traffic. */
 export interface Window {
-  /** Whether `record` needs the time. */
+  /** Whether the window is time-based, so that `record` needs the current time. */
   readonly timed: boolean;
   record(now: number, failed: boolean, slow: boolean): void;
   /** Drops expired calls. Call it before reading the counts. */
@@ -10,6 +10,7 @@ export interface Window {
   clear(): void;
   readonly calls: number;
   readonly failures: number;
+  /** The number of slow calls in the window. */
   readonly slow: number;
 }
 

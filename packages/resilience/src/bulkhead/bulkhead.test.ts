@@ -79,7 +79,7 @@ describe('a bulkhead', () => {
     expect(started).toEqual(['running', 'next']);
   });
 
-  test('rejects a call that has been queued for queueFor', async () => {
+  test('rejects a queued call once `queueFor` has elapsed', async () => {
     const { clock, limit, start } = setUp({ limit: 1, queue: 5, queueFor: '2s' });
     start('running');
     const queued = start('queued');

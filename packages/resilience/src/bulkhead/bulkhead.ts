@@ -37,7 +37,7 @@ export class Bulkhead extends Policy {
     this.#queueForMs = queueFor === undefined ? Infinity : positiveDurationMs(queueFor, 'queueFor');
   }
 
-  /** @internal */
+  /** @internal Creates this policy's pipeline stage. */
   override at(): Part {
     const stage = new BulkheadStage(this.core, this.#queueForMs, this.name);
     return { type: 'stage', stage, cancels: false, gate: true };
@@ -63,7 +63,7 @@ export class BulkheadStage implements Stage {
   readonly #name: string;
   readonly #onSlot: ((call: Call) => void) | undefined;
 
-  /** `onSlot` is called when a call gets its slot, immediately or after queueing. */
+  /** `onAdmitted` is called when a call gets its slot, immediately or after queueing. */
   constructor(core: BulkheadCore, queueForMs: number, name: string, onSlot?: (call: Call) => void) {
     this.#core = core;
     this.#queueForMs = queueForMs;

@@ -22,7 +22,7 @@ export class Coalesce extends Policy<never, 'key'> {
     super('coalesce', withDefaults('coalesce', options, {}));
   }
 
-  /** @internal */
+  /** @internal Creates this policy's part of a pipeline: a branch, which runs the inner policies itself. */
   override at(): Part {
     const branch: Branch = { execute: (inner, work, call, context) => this.#execute(inner, work, call, context) };
     return { type: 'branch', branch };
@@ -42,7 +42,7 @@ export class Coalesce extends Policy<never, 'key'> {
       this.#joinedCount++;
       call.reporter.coalesced(key);
     }
-    // A caller may also abort later, while it reads the response body.
+    // The abort listener outlives the call, because a caller may also abort while it reads the response body.
     const { signal } = context;
     const listener = { handleEvent: () => this.#leave(key, flight, signal.reason) };
     // The work has begun, and may have aborted the caller's signal itself.

@@ -29,7 +29,7 @@ export class Fallback<T> extends Policy<T> {
     this.#on = checkSyncCallback(on, 'on');
   }
 
-  /** @internal */
+  /** @internal Creates this policy's stage for the given depth in a pipeline. */
   override at(depth: number): Part {
     const stage = new FallbackStage((outcome) => this.#degrade(outcome), this.#on, depth);
     return { type: 'stage', stage, cancels: false, gate: false };

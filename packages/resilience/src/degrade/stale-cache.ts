@@ -43,7 +43,7 @@ export class StaleCache extends Policy<never, 'key'> {
     this.#on = checkSyncCallback(on, 'on');
   }
 
-  /** @internal */
+  /** @internal Creates this policy's stage for the given depth in a pipeline. */
   override at(depth: number): Part {
     return { type: 'stage', stage: new StaleCacheStage(this, depth), cancels: false, gate: false };
   }
@@ -52,7 +52,7 @@ export class StaleCache extends Policy<never, 'key'> {
     return { entries: this.#entries.size, used: this.#hitCount };
   }
 
-  /** @internal Caches the outcome if it is a success. */
+  /** @internal */
   offer(key: string, outcome: Outcome<unknown>): void {
     if (!outcome.ok || classify(outcome) !== 'success') return;
     const { value } = outcome;

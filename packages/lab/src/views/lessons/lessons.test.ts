@@ -61,7 +61,7 @@ const STAGE_SIZES = [
 ] as const;
 
 /**
- * Checks that each replica shows its log, with an ellipsis if truncated. Returns the texts of all cells and bubbles.
+ * Checks that each replica shows its own log, with an ellipsis if truncated. Returns the texts of all cells and bubbles.
  */
 function expectDrawn(scene: Scene, size: Size): string[] {
   const { replicas, clients } = ringShapes(
@@ -124,7 +124,7 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
         decorateScene(position, recording, sceneAt(recording, atUs, 0)),
       );
-      if (start === undefined || end === undefined) expect.fail('each step has two moments');
+      if (start === undefined || end === undefined) expect.fail('each step has a start and an end');
       for (const size of STAGE_SIZES) {
         const [before, after] = [expectDrawn(start, size), expectDrawn(end, size)];
         expect(before.join(), 'No read is answered before the guess').not.toMatch(/I get/);
@@ -158,14 +158,14 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
   );
 });
 
-/** The size of each of two worlds, at the same window widths as `STAGE_SIZES`. */
+/** The size of each of the two side-by-side pictures, at the same window widths as `STAGE_SIZES`. */
 const WORLD_SIZES = [
   { width: 444, height: 450 },
   { width: 306, height: 450 },
   { width: 356, height: 300 },
 ] as const;
 
-test('steps with two worlds stop at the first difference, and name it', async () => {
+test('steps that compare two runs pause at the first difference and describe it', async () => {
   const summaries: Record<string, { difference: string; withRule: string; withoutRule: string }> = {};
   for (const [lesson, rehearsal] of rehearsals) {
     const { getRecording, schedule } = await rehearsal;
@@ -257,7 +257,7 @@ test.each(LESSONS)('the lesson $id names a file that exists', ({ source: { file 
   expect(existsSync(new URL(`../../../../../${file}`, import.meta.url)), file).toBe(true);
 });
 
-test('docs/LEARN.md lists the lessons, in their order', () => {
+test('docs/LEARN.md lists the lessons in order', () => {
   const page = readFileSync(new URL('../../../../../docs/LEARN.md', import.meta.url), 'utf8');
   const table = page.split('| subject |')[1]?.split('\n\n')[0] ?? '';
   expect([...table.matchAll(/`(\w+)`/g)].map(([, id]) => id)).toEqual(LESSONS.map(({ id }) => id));

@@ -69,11 +69,10 @@ export function findRun({ steps, setup }: Lesson, { runs }: Schedule, index: num
 export interface StepTimes {
   /** When the previous step ended, if it belongs to the same run; otherwise 0. */
   readonly previousEndUs: number;
-  /** Where playback starts. */
   readonly fromUs: number;
   /** The moment of the question. */
   readonly startUs: number;
-  /** The moment at which the answer has been seen. */
+  /** The moment at which the answer has finished playing. */
   readonly endUs: number;
 }
 

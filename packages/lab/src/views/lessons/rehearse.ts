@@ -9,7 +9,10 @@ import { findFirstDifference } from '../../worlds/difference.ts';
 import type { Cue, Lesson, Step } from './lesson.ts';
 
 export interface Schedule {
-  /** The runs of the lesson: the 0-based step at which each begins, and its changes. */
+  /**
+   * The lesson's runs. `first` is the 0-based index of the run's first step, and `changes` are its scripted faults and
+   * requests.
+   */
   readonly runs: readonly { readonly first: number; readonly changes: readonly TimedChange[] }[];
   /** The time of each step's question, and the time at which its answer has been shown. */
   readonly steps: readonly (readonly [startUs: number, endUs: number])[];
@@ -65,7 +68,7 @@ async function findDifferenceUs(
   recordRun: RecordRun,
   where: string,
 ): Promise<number> {
-  if (worlds === undefined) throw new Error(`${where} waits for a difference, but has one world. Set "worlds".`);
+  if (worlds === undefined) throw new Error(`${where} waits for two runs to diverge, but has only one run. Set "worlds".`);
   const untilUs = nowUs + MAX_WAIT_US;
   const withRule = await recordRun({ setup: worlds.withRule.setup, changes, first: null }, untilUs);
   const withoutRule = await recordRun({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);

@@ -56,7 +56,7 @@ function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
     () => recordings && findFirstDifference(recordings, endUs),
     [recording, otherRecording, ...lengths],
   );
-  // If the question comes before the runs diverge, showing the second one would hint at the answer.
+  // If the question comes before the runs diverge, showing the second run would hint at the answer.
   if (
     position.step?.answerCues.includes(untilWorldsDiverge) === true &&
     getProgress(run.viewState.value).guess === null

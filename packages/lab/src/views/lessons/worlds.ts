@@ -15,7 +15,7 @@ import { decorateScene, findRun, type RingPosition, stepTimes } from './position
 export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {
   const { plan } = findRun(lesson, schedule, index);
   const pageRunFollowsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);
-  // Later steps may name a replica that the other world does not have.
+  // Omits the changes of later steps, which may name a replica that the other world does not have.
   const changes = plan.changes.filter(({ atUs }) => atUs <= stepTimes(schedule, index).endUs);
   const otherPlan: Plan = {
     ...plan,

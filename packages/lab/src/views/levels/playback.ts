@@ -1,4 +1,4 @@
-/** Playback state of the Consistency view: the moments since the user's last action. */
+/** Playback state of the Consistency view: the snapshots of the replicas (`Moment`s) since the user's last action. */
 import { signal } from '@preact/signals';
 import { formatPlan, type Plan } from './actions.ts';
 import type { Latencies } from './quorums.ts';
@@ -17,7 +17,7 @@ let [id, requestedPlan] = [0, ''];
 
 /** Starts playing a plan, unless it was already requested. */
 export function play(plan: Plan): void {
-  // The quorum sizes do not affect the registers.
+  // Ignores the quorum sizes when comparing plans, because they do not affect the simulation.
   const text = formatPlan({ ...plan, reads: 1, writes: 1 });
   if (text === requestedPlan) return;
   worker ??= startWorker();

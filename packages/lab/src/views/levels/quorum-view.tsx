@@ -66,7 +66,7 @@ interface MapProps {
   readonly onPick: (sizes: Pick<Plan, 'reads' | 'writes'>) => void;
 }
 
-/** The cell size in pixels: by default, and with many replicas. */
+/** The cell size in pixels. Grids with many replicas use `SMALL_CELL_SIZE`. */
 const CELL_SIZE = 34;
 const SMALL_CELL_SIZE = 28;
 const MAX_LARGE_CELLS = 6;

@@ -51,7 +51,7 @@ export function describeQuorums(members: number, reads: number, writes: number):
   if (cell === undefined || cell.alwaysOverlaps) {
     return {
       headline: 'Every read finds the newest write.',
-      detail: `${sum} is more than ${replicaCountText}, so each read asks at least one replica that has it.`,
+      detail: `${sum} is more than ${replicaCountText}, so each read asks at least one replica that has the write.`,
     };
   }
   return {

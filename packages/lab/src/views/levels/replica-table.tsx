@@ -7,7 +7,7 @@ import type { Moment, ReadResult, StoredVersion } from './world.ts';
 
 const GUARANTEES: { readonly [level in Level]: string } = {
   weak: 'may be lost',
-  eventual: 'arrives some time',
+  eventual: 'arrives eventually',
   causal: 'you see what you wrote',
   strong: 'everybody sees it',
 };
@@ -15,7 +15,7 @@ const GUARANTEES: { readonly [level in Level]: string } = {
 export interface TableProps {
   readonly moment: Moment;
   readonly isNarrow: boolean;
-  /** The levels whose answers are shown. Default: all. */
+  /** The levels whose read results are shown. Default: all. */
   readonly levels?: readonly Level[];
   /** The read result to highlight. */
   readonly read?: { readonly member: number; readonly level: Level } | null;

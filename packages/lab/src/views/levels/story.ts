@@ -39,7 +39,7 @@ export function describeMoment(moment: Moment, lastAction: Action | undefined): 
   const afterUs = readResults.strong[0]?.afterUs ?? 0;
   return {
     headline: `All replicas have x = ${newest}, so all levels answer the same.`,
-    detail: `Only the price differs: a strong read asks a majority, which takes ${Math.round(afterUs / 1_000)}\u00a0ms here.`,
+    detail: `Only the latency differs: a strong read asks a majority, which takes ${Math.round(afterUs / 1_000)}\u00a0ms here.`,
   };
 }
 

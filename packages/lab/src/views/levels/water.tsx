@@ -7,7 +7,7 @@ import { Icon } from '../../page/icons.tsx';
 import { memberName } from '../../run/scene.ts';
 
 export interface WaterProps {
-  /** How many replicas are left of the partition, or 0 if there is none. */
+  /** How many replicas are drawn to the left of the partition, or 0 if there is none. */
   readonly leftCount: number;
   readonly members: number;
   /** Where the first replica's column begins. */

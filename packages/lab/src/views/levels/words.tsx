@@ -9,7 +9,7 @@ import { addAction, getPlan, nextWrite } from './client.ts';
 import { isPlaying, momentIndex, moments, play, step } from './playback.ts';
 import { describeMoment } from './story.ts';
 
-/** How long each moment is shown. */
+/** How long each snapshot of the replicas is shown. */
 const MOMENT_MS = 1_300;
 
 export function Words({ run }: ViewProps): JSX.Element {

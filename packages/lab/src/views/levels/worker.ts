@@ -29,7 +29,7 @@ addEventListener('message', ({ data: { id, plan } }: MessageEvent<ToWorker>) => 
   if (isIdle) port2.postMessage(null);
 });
 
-/** Posts one moment, and yields to the page's messages before the next. */
+/** Posts one snapshot, then yields to the event loop so that a new request from the page can take over. */
 function postNextMoment(): void {
   if (playback === null) return;
   const { id, moments } = playback;

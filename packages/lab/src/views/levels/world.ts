@@ -1,7 +1,7 @@
 /**
- * Simulates one register of Polder's real store. After each user action, it yields every moment at which a replica gets
- * a new version, together with what a read at each consistency level would return. Those reads run in a copy of the
- * simulation, so they change nothing.
+ * Simulates one register of Polder's real store. After each user action, the simulation yields a snapshot (`Moment`)
+ * whenever a replica gets a new version, with what a read at each consistency level would return. Those reads run in a
+ * copy of the simulation, so they change nothing.
  */
 import { compareTags, type Level, type RegisterOutcome, type RegistersHost, type Tag } from '@polder/core/registers';
 import { type Protocol, type RegistersTypes, registers, Simulation } from '@polder/core/simulation';
@@ -129,7 +129,7 @@ export class RegisterWorld {
   #write(member: number, level: Level): void {
     const { lastValue } = this.#state;
     const value = new TextEncoder().encode(String(lastValue + 1));
-    // An empty token starts a new session, so causal reads use the session of the last writer.
+    // Each write starts a new session (an empty token). Causal reads then use the session of the latest write.
     const options = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: new Uint8Array(0) };
     const request = { type: 'write', key: KEY, value, tag: null, ...options } as const;
     const writeRequestId = this.#world.ask(member, { repeats: false, request });

@@ -18,7 +18,7 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
     if (up.length < majority)
       return { main: ['Nobody leads, so nothing can be written.'], more: [describeNoQuorum(up, majority)] };
     const more =
-      cuts.length > 0 ? 'No side of the cut has a majority.' : 'The others notice within seconds, and elect one.';
+      cuts.length > 0 ? 'No side of the cut has a majority.' : 'The others notice within seconds, and elect a leader.';
     return { main: ['Nobody leads at the moment.'], more: [more] };
   }
   const fullDiskIndex = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
@@ -74,7 +74,7 @@ function describeProgress(state: LiveState, leader: SceneMember): Words {
   const { reigns } = state.past;
   const period = reigns.at(-1);
   const minutes = period === undefined ? 0 : Math.floor((period.toMs - period.fromMs) / 60_000);
-  // The first observed leader may have led for longer.
+  // The first observed leader may have been elected before observation began.
   const qualifier = reigns.length === 1 ? 'at least ' : '';
   if (minutes === 0) return reigns.length === 1 ? [] : [leader.id, ' was elected a moment ago.'];
   return [leader.id, ` has led for ${qualifier}${minutes === 1 ? 'a minute' : `${minutes} minutes`}.`];

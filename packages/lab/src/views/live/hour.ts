@@ -12,21 +12,19 @@ export interface HourShapes {
   }[];
   /** Labels with the length of each leaderless period, where they fit. */
   readonly notes: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'end' }[];
-  /** The path of the p99 latency. Empty if nothing was measured. */
+  /** The SVG path of the p99 latency curve. Empty if nothing was measured. */
   readonly latencyPath: string;
   readonly latencyLabel: string;
-  /** The strip's screen reader label. */
   readonly label: string;
 }
 
-/** The strip covers the shortest of these spans, in minutes, that contains all data. */
+/** The timeline covers the shortest of these spans, in minutes, that contains all data. */
 const SPANS_IN_MINUTES = [1, 2, 5, 15, 30, 60];
 const MINUTE_MS = 60_000;
 const LINE_HEIGHT = 20;
 const NOTE_WIDTH = 150;
 const GAP = 1.5;
 
-/** `formatTime` formats a time, with or without seconds. */
 export function hourShapes(
   { atMs, members, past: { reigns, slowness } }: LiveState,
   width: number,

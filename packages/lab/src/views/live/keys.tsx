@@ -62,7 +62,7 @@ interface PageProps extends KeysProps {
   readonly onOpen: (row: LiveKey) => void;
 }
 
-/** One page of keys, and the next one on demand. */
+/** Shows one page of keys, with a button that loads the next page. */
 function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
   const showsNextPage = useSignal(false);
   const fields = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
@@ -72,7 +72,7 @@ function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
   return (
     <>
       {rows.length === 0 && from === null && (
-        <p class="quiet-text">{prefix === '' ? 'There are no keys.' : 'No key begins with this text.'}</p>
+        <p class="quiet-text">{prefix === '' ? 'There are no keys.' : 'No key begins with this prefix.'}</p>
       )}
       <ul class="keys">
         {rows.map((row) => (
@@ -125,7 +125,7 @@ function History({ connection, entry: { id, text }, onClose }: HistoryProps): JS
   );
 }
 
-/** One page of a key's values, and older ones on demand. */
+/** Shows one page of a key's past values, with a button that loads older values. */
 function Values({
   connection,
   id,

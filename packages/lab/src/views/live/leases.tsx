@@ -30,7 +30,7 @@ export function Leases({ connection }: { readonly connection: Connection }): JSX
             <small>
               {formatCount(remainingSeconds)} of {formatCount(grantedSeconds)} s left
             </small>
-            <progress value={remainingSeconds} max={grantedSeconds} aria-label={`Time left of lease ${id}`} />
+            <progress value={remainingSeconds} max={grantedSeconds} aria-label={`Time left on lease ${id}`} />
           </li>
         ))}
       </ul>

@@ -43,7 +43,10 @@ function toRingRole({ role }: LiveMember): Role {
   return role === null || role === 'learner' || role === 'joining' ? 'follower' : role;
 }
 
-/** Labels what the ring cannot infer: non-voters, and unreachable members whose process may still run. */
+/**
+ * Returns a label for states that the ring diagram cannot infer: non-voters, and unreachable members whose process may
+ * still be running.
+ */
 function memberTitle({ role, isRunning }: LiveMember): string {
   if (role === 'learner' || role === 'joining') return role;
   return role === null && isRunning !== false ? 'no answer' : '';

@@ -118,7 +118,7 @@ describe('the scene', () => {
     expect(replicas[3]?.cells).toMatchObject([{ text: '#1,204', look: 'saved' }]);
   });
 
-  test('draws a leader hollow when it reaches no majority', () => {
+  test('draws a leader as an outline when it cannot reach a majority', () => {
     const { replicas } = drawShapes(createState({ 3: { reaches: [3, 4] } }));
     expect(replicas[2]?.look).toBe('alone');
   });
@@ -169,7 +169,7 @@ describe('the connection', () => {
     await expect.poll(() => connection.phase.value).toBe('absent');
   });
 
-  test('sends the secret in a header, and enters the phase "closed" if it is wrong', async () => {
+  test('sends the secret in a header, and enters the phase "closed" if the secret is wrong', async () => {
     const { connection, requests } = createConnection(new Response('{}', { status: 403 }));
     connection.open();
     await expect.poll(() => connection.phase.value).toBe('closed');

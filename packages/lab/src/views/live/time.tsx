@@ -1,4 +1,4 @@
-/** The clock, and the last hour's leaders and p99 latency. */
+/** The Live view's footer: the current time, and a timeline of the last hour's leaders and p99 latency. */
 import type { JSX } from 'preact';
 import { useSize } from '../../page/size.ts';
 import type { Connection } from './connection.ts';
@@ -19,7 +19,7 @@ export function Time({ connection }: { readonly connection: Connection }): JSX.E
             <span class="badge-live">Live</span>
             <span class="clock">{formatTime(state.atMs, true)}</span>
             <span class="quiet-text">
-              {state.may.cut ? 'Observed, so it cannot be replayed.' : 'Watching only. It cannot be replayed.'}
+              {state.may.cut ? 'A real cluster cannot be replayed.' : 'Watching only. Replay is unavailable.'}
             </span>
           </>
         )}

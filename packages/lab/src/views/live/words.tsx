@@ -84,17 +84,17 @@ function NoClusterMessage({ phase }: { readonly phase: Phase }): JSX.Element {
 const NO_CLUSTER_TEXTS = {
   lost: [
     'The server of this page does not answer.',
-    'It ends with the command that started it. Start that again, and open the address that it prints.',
+    'The server stops when the command that started it exits. Run that command again, and open the address that it prints.',
   ],
   closed: [
     'This address may not watch the cluster.',
-    'Open the whole address that the command has printed. It has a secret, so that no other program on this machine can stop members with this page.',
+    'Open the full URL that the command printed. It contains a secret, so that no other program on this machine can stop members with this page.',
   ],
   absent: [
     'There is no real cluster behind this page.',
     <>
       A static page cannot watch one. Run <code>npx polder up</code>, or{' '}
-      <code>npx polder lab --endpoints host:port</code> for a cluster that runs already. Then open the address that the
+      <code>npx polder lab --endpoints host:port</code> for a cluster that is already running. Then open the address that the
       command prints.
     </>,
   ],

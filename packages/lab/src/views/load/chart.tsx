@@ -144,7 +144,7 @@ function Legend({ sample, panels, settings, atMs, previousRunLabel, ...props }: 
           <LegendItem tone="before" name={previousRunLabel} text={formatCount(previousGoodput)} />
         )}
       </Row>
-      <Row top={latencyTop} title="Time for an answer">
+      <Row top={latencyTop} title="Response time">
         <LegendItem tone="latency" name="at the service" text={formatDuration(latencyMs)} />
         <LegendItem tone="limit" name="until callers give up" text="1 s" />
       </Row>

@@ -19,7 +19,7 @@ export function HerdControls({ settings, onChange }: ControlsProps<HerdExperimen
       />
       <Switch
         label="Jitter"
-        detail="Each client waits a random part of that time."
+        detail="Each client waits a random fraction of that time."
         shortcut="J"
         isOn={settings.jitter}
         onChange={(jitter) => onChange({ ...settings, jitter })}

@@ -66,7 +66,7 @@ describe('the curves', () => {
   const drawShapes = (width: number) =>
     chartShapes({ samples, previousSamples: null, settings: DEFAULT_SETTINGS, width, height: 800 });
 
-  test.each([358, 904])('curves stay within %i pixels and their panels', (width) => {
+  test.each([358, 904])('curves stay inside their panels at a width of %i pixels', (width) => {
     const { panels } = drawShapes(width);
     for (const { top, bottom, areas, lines } of panels) {
       for (const { path } of [...areas, ...lines].filter(({ path }) => path.includes('L'))) {

@@ -29,7 +29,7 @@ function OutageStage(): JSX.Element {
           {...fleetResult.value}
           {...size.value}
           atMs={atMs.value}
-          previousRunLabel="in time before your change"
+          previousRunLabel="on time, previous settings"
           onTimeChange={(ms) => (atMs.value = ms)}
         />
       )}

@@ -40,15 +40,15 @@ export function describeOutage(samples: readonly FleetSample[], settings: Settin
 
 function explainCollapse({ retries, budget, load }: Settings): string {
   if (!retries) return `${load} calls a second leave the service no time to work off its queue.`;
-  if (budget) return `At ${load} calls a second, even one retry for ten calls is more than the service can do.`;
+  if (budget) return `At ${load} calls a second, even one retry per ten calls is more than the service can handle.`;
   return 'Callers give up after a second and try again. The service stays busy with answers that nobody waits for.';
 }
 
 function explainRecovery({ retries, budget, breaker, load }: Settings): string {
   if (breaker) return 'While most calls fail, breakers refuse new ones at once. The service gets time to catch up.';
   if (!retries) return 'Nobody tries again, so the service works off its queue. But each failed call stays failed.';
-  if (budget) return 'The budget allows one retry for ten calls, so the service can work off its queue.';
-  return `It was lucky: ${load} of ${CAPACITY} possible calls left room for the retries.`;
+  if (budget) return 'The budget allows one retry per ten calls, so the service can work off its queue.';
+  return `Only ${load} of the available ${CAPACITY} calls a second were in use, so the service had spare capacity for the retries.`;
 }
 
 function formatSeconds(seconds: number): string {

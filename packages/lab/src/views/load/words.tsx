@@ -80,7 +80,7 @@ function OutageWords({ run }: ViewProps): JSX.Element {
           />
           <Switch
             label="Budget"
-            detail={retries ? 'At most one retry for ten calls.' : 'Without retries it has nothing to do.'}
+            detail={retries ? 'At most one retry per ten calls.' : 'Has no effect without retries.'}
             shortcut="B"
             isOn={budget}
             onChange={(isOn) => change({ budget: isOn })}

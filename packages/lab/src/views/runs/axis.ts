@@ -1,8 +1,8 @@
-/** A nonlinear time axis that gives every event its own space, however soon it follows the previous one. */
+/** A nonlinear time axis that keeps events apart, even if they happen in quick succession. */
 
 import type { ChartClock } from '@polder/core/clocks';
 
-/** Longer gaps take more space, up to this many axis units (steps). */
+/** The maximum width of the gap between two events, in axis units (steps). Up to this limit, longer gaps are wider. */
 const MAX_GAP_STEPS = 4;
 /** The margin on both sides of a highlighted moment. */
 const MARGIN_STEPS = 3.6;

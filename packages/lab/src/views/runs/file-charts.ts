@@ -136,7 +136,6 @@ const MAX_NAMES_PER_LANE = 2;
 
 export interface ClientLanes {
   readonly lanes: readonly ChartLane[];
-  /** The lane of each client. */
   readonly laneOf: ReadonlyMap<number, number>;
 }
 

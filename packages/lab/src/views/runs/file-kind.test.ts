@@ -3,7 +3,7 @@ import { rejectUnsupportedFile } from './file-kind.ts';
 
 const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
-test('a text file is opened up to 500 MB, and rejected one byte above it', () => {
+test('accepts a text file of 500 MB, and rejects a file that is one byte larger', () => {
   expect(() => rejectUnsupportedFile('run.json', 500_000_000, latin1('{}'))).not.toThrow();
   expect(() => rejectUnsupportedFile('run.json', 500_000_001, latin1('{}'))).toThrow('run.json is too large');
 });

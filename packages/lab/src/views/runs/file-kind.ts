@@ -14,7 +14,7 @@ const SIGNATURES: readonly (readonly [pattern: RegExp, kind: string, advice?: st
   [/^%PDF-/, 'a PDF document'],
   [/^PK\p{Cc}{2}/u, 'a ZIP archive or an office document', UNPACK_ADVICE],
   [/^(\p{Cc}\x8b|BZh\d1AY|\xfd7zXZ|\(\xb5\/\xfd|7z\xbc\xaf|.{257}ustar(\0| {2}\0))/su, 'an archive', UNPACK_ADVICE],
-  [/^JEPSEN/, 'Jepsen’s binary file of a test', 'Open the history.edn beside it.'],
+  [/^JEPSEN/, 'a binary Jepsen test file', 'Open the history.edn beside it.'],
 ];
 
 /** Throws an error with a message for the user if the file is binary or too large. `head` is its first bytes. */

@@ -33,7 +33,7 @@ export class FileViewer {
   #pendingRequest: ToWorker | null = null;
 
   readonly opened = signal<OpenedFile | null>(null);
-  /** Where the open file came from. */
+  /** The request that opened the current file. */
   origin: ToWorker | null = null;
   readonly progress = signal<Progress | null>(null);
   /** Why the last file could not be opened, or empty if it opened. */

@@ -18,7 +18,7 @@ import { printableText } from '@polder/core/clocks';
 import { formatOperation, plural, valueText } from './format.ts';
 import type { Finding, Step } from './opened.ts';
 
-/** The number of operations shown from the end of a valid order, where the violation is. */
+/** Only this many operations are shown from the end of the longest valid order, just before the violation. */
 const SHOWN_STEPS = 5;
 
 type CheckInput = Pick<RecordedHistory, 'where' | 'doubt' | 'leftOut'> & { readonly events: readonly HistoryEvent[] };
@@ -33,7 +33,7 @@ export function checkHistory({ events, where, doubt, leftOut }: CheckInput): Fin
   // Unreadable lines might explain a violation, or contain one.
   return doubt === null
     ? { ...finding, notes: [...finding.notes, ...notes] }
-    : unknownFinding('Nobody can say whether this history is right.', `${capitalize(doubt)}.`, notes);
+    : unknownFinding('This history cannot be checked reliably.', `${capitalize(doubt)}.`, notes);
 }
 
 function runChecker(events: readonly HistoryEvent[], where: CheckInput['where']): Finding {
@@ -55,8 +55,8 @@ function runChecker(events: readonly HistoryEvent[], where: CheckInput['where'])
     return { ...describeViolation(violation, pairOperations(events, where), 'Process'), notes };
   }
   return unknownFinding(
-    'These operations have two meanings.',
-    `They are wrong for a ${verdict.model}, but not for a ${passingModel}. Use polder check --model to say what they are.`,
+    'These operations match two models.',
+    `They are wrong for a ${verdict.model}, but not for a ${passingModel}. Use polder check --model to choose the model.`,
     [],
   );
 }
@@ -86,7 +86,7 @@ function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckIn
     const [strictViolation] = checkTransactions(operations, { model: 'strict-serializable' }).violations;
     const notes = [
       ...(strictViolation === undefined ? [] : [`They are not strictly serializable: ${strictViolation.sentence}`]),
-      ...(caveat === undefined ? [] : [`This is no proof: ${caveat}.`]),
+      ...(caveat === undefined ? [] : [`This is not a proof: ${caveat}.`]),
     ];
     const more = 'The transactions were checked for serializability, which allows an order that contradicts real time.';
     return { result: 'kept', title: 'No anomaly was found.', more, focus: null, order: null, notes };
@@ -134,7 +134,7 @@ function unknownFinding(title: string, more: string, notes: readonly string[]): 
   return { result: 'unknown', title, more, focus: null, order: null, notes };
 }
 
-/** Describes a linearizability violation. `processNoun` is the noun for the operations' processes. */
+/** Describes a linearizability violation. `processNoun` says whether the text speaks of processes or clients. */
 export function describeViolation(
   violation: Violation,
   operations: readonly Operation[],

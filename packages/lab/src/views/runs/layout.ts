@@ -96,7 +96,7 @@ const PROCESS_LANE_HEIGHT = { min: 34, max: 96 } as const;
 const TICK_SPACING = 120;
 /** Dots closer than this overlap, so only one is drawn. */
 const MIN_DOT_SPACING = 1.5;
-/** In a bar narrower than this, the text is drawn beside it instead of being truncated. */
+/** If a bar is narrower than this, text that does not fit is drawn beside the bar instead of being truncated. */
 const MIN_TRUNCATE_WIDTH = 80;
 
 export function laneNamesWidth({ lanes }: Pick<Chart, 'lanes'>, width: number): number {

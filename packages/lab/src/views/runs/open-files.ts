@@ -33,7 +33,7 @@ async function buildPlan({ source, bug, ownScenario }: ToWorker): Promise<Plan> 
   return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
 }
 
-/** Returns a shareable URL for the run, or '' if the file is not a run. Such files never leave this browser. */
+/** Returns a shareable URL for the run, or '' if the file is not a run. Histories and logs never leave this browser. */
 export async function currentLink(): Promise<string> {
   const current = await currentPlan();
   return current === null ? '' : formatAddress({ view: 'runs', ...current, selection: '', runHash: '', viewState: '' });

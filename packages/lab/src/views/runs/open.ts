@@ -164,7 +164,7 @@ function describeClockProblem(
   const advice =
     absent === null
       ? `It says ${found}, and should say ${expected}.`
-      : 'If each process has a log of its own, join them in one file first.';
+      : 'If each process has its own log, merge the logs into one file first.';
   return `Line ${line}${where} has a wrong clock: ${process}: ${reason}. ${advice}`;
 }
 

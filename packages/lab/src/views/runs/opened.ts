@@ -6,7 +6,7 @@ import type { OwnScenario } from '../../run/own-scenario.ts';
 import type { ReplayRequest } from './replay.ts';
 import type { ReplayedRun } from './replayed-run.ts';
 
-/** One chart of a file, such as only the events that a violation depends on. */
+/** One of a file's charts. For example, a chart may show only the events that a violation depends on. */
 export interface NamedChart {
   readonly name: string;
   readonly chart: Chart;
@@ -31,7 +31,10 @@ export interface Finding {
   readonly more: string;
   /** The mark to show first, or null. */
   readonly focus: MarkId | null;
-  /** The most relevant operations, in a valid order. If `result` is `broken`, the last one is the violation. */
+  /**
+   * The most relevant operations, in a valid order. If `result` is `broken`, the last step is the violation. `leftOut`
+   * counts the earlier steps that are omitted.
+   */
   readonly order: { readonly title: string; readonly steps: readonly Step[]; readonly leftOut: number } | null;
   /** Remarks, such as which lines were skipped. */
   readonly notes: readonly string[];
@@ -66,7 +69,7 @@ export type PostToView = (message: ToView) => void;
 
 export interface ToWorker {
   readonly name: string;
-  /** The content of a file, or a run of the page. */
+  /** The content of a file, or a request to replay the page's current run. */
   readonly source: Uint8Array | ReplayRequest;
   /** The ID in `BUGS` of a bug to inject into all members, or null. */
   readonly bug: string | null;

@@ -59,6 +59,6 @@ function runLaneUntil(lane: Lane, atUs: number): void {
 
 function advance(run: AnyRun, post: PostToView, isReached: (run: AnyRun) => boolean): void {
   for (let events = 1; !isReached(run) && run.step(); events++) {
-    if (events % EVENTS_PER_PROGRESS === 0) post({ type: 'progress', text: 'Running it again', fraction: null });
+    if (events % EVENTS_PER_PROGRESS === 0) post({ type: 'progress', text: 'Replaying', fraction: null });
   }
 }

@@ -73,11 +73,11 @@ function passingFinding(originalViolation: ReplayedRun['broken'], notes: readonl
     originalViolation === null ? '' : `When the trace was made: ${replaceIdsWithNames(originalViolation.sentence)}.`;
   if (notes.length === 0)
     return { result: 'kept', title, more: originalViolationText, focus: null, order: null, notes };
-  const more = `${originalViolationText} This does not show that the bug is gone, because some of what the trace names did not happen:`;
+  const more = `${originalViolationText} This does not show that the bug is gone, because some of the trace’s steps did not happen:`;
   return { result: 'unknown', title, more: more.trim(), focus: null, order: null, notes };
 }
 
-/** Explains a violation by the clients' history, with references to the run's steps. */
+/** Explains a violation in terms of the clients' history, with references to the run's steps. */
 function historyFinding(history: readonly HistoryEvent[], steps: Steps, members: number): Finding | null {
   const { violation } = checkLinearizable(history);
   if (violation === undefined) return null;

@@ -59,7 +59,7 @@ describe('a saved page', () => {
   const renderPage = (openedFile: ReportContent['shown'], link = '', hints: string[] = []): Promise<string> =>
     renderReport(TEMPLATE, { shown: openedFile, hints, link });
 
-  test('shows its run again, and can play it only if it has a link', async () => {
+  test('restores its run, which is playable only if the page has a link', async () => {
     const { told, finding } = await openContent(readExample('stale-read.trace.json'), BUG);
     if (told === null) expect.fail('expected the file to be a run');
     const linked = await openContent(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
@@ -71,7 +71,7 @@ describe('a saved page', () => {
     expect(partialRun).toMatchObject({ plan: null, finding: { title: finding.title, notes: ['Replay it.'] } });
   });
 
-  test('shows a log again', async () => {
+  test('restores a log', async () => {
     const log = await openContent(readExample('orders.shiviz'));
     expect(await openContent(await renderPage({ opened: log }))).toEqual(log);
   });
@@ -145,7 +145,7 @@ describe('a trace', () => {
     const { history, steps } = await replay(source, () => {});
     const past = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
     expect(past.length).toBeGreaterThan(2);
-    // The recording also has the member that received each request.
+    // A partial match, because the recording also has the member that received each request.
     expect(past).toMatchObject(history.slice(0, past.length));
     const faults = steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : []));
     expect(faults).toEqual(run.recording?.faults);
@@ -160,7 +160,7 @@ describe('a trace', () => {
 });
 
 describe('a history', () => {
-  test('shows the names of named clients', async () => {
+  test('shows client names if the history has them', async () => {
     const event = (type: string, value: number | null) => JSON.stringify({ process: 'alice', type, f: 'read', value });
     const write = ['invoke', 'ok'].map((type) => JSON.stringify({ process: 'bob', type, f: 'write', value: 1 }));
     const file = await openContent([...write, event('invoke', null), event('ok', 2)].join('\n'));
@@ -312,7 +312,7 @@ describe('a file that is not a run', () => {
     await expect(openContent(latin1(`; caf\xe9\n${text}`))).rejects.toThrow('iconv');
   });
 
-  test('is rejected unread if it is too large', async () => {
+  test('is rejected without being read if it is too large', async () => {
     const file = new File([readExample('register.edn')], 'huge.edn');
     vi.spyOn(file, 'size', 'get').mockReturnValue(3e9);
     const read = vi.spyOn(file, 'arrayBuffer');
@@ -358,7 +358,7 @@ test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
   },
 );
 
-test('many clients share lanes, but never at the same time', () => {
+test('with many clients, those that do not overlap in time share lanes', () => {
   const fewClients = clientLanes([2, 0, 2, 1], 'client');
   expect(fewClients.lanes.map(({ name }) => name)).toEqual(['client 0', 'client 1', 'client 2']);
   const eventClients = Array.from({ length: 20 }, (_, i) => [i, i + 1, i]).flat();

@@ -33,7 +33,7 @@ class TraceChart {
   readonly #axis: Axis;
   readonly #builder = new ChartBuilder();
   readonly #clients: ClientLanes;
-  /** The mark of each step at a replica. */
+  /** The chart mark of each replica step, by step ID. */
   readonly #marks = new Map<number, number>();
   readonly #memberByStep = new Map<number, number>();
   /** Each client's operation in progress, with the mark at which it began. */
@@ -158,7 +158,7 @@ class TraceChart {
     // Operations other than reads show their result only if the request has no value.
     const showsResult = !isRead && outcome === 'ok' && operation.value === null && value !== null;
     const summary = showsResult ? `${operationText} → ${valueText(value)}` : operationText;
-    const outcomeText = { ok: '', fail: ' It failed.', info: ' It does not know whether that happened.' }[outcome];
+    const outcomeText = { ok: '', fail: ' It failed.', info: ' The outcome is unknown.' }[outcome];
     const lane = this.#clients.laneOf.get(client) as number;
     const tone = outcome === 'info' ? 'unknown' : 'plain';
     const end =

@@ -12,8 +12,9 @@ export type WriteIndexes = Map<string, number>;
 
 export interface BugScenario {
   /**
-   * Returns the scenario that exposes a bug. The replicas report to the `tap` tracer, and record their writes in
-   * `writeIndexes`. With `untilRead`, a lost write does not end the run until a client's read reveals it.
+   * Returns the scenario that exposes a bug. The replicas report events to the recorder from `getRecorder`, and store
+   * their writes in `writeIndexes`. With `untilRead`, a lost write does not end the run until a client's read reveals
+   * the loss.
    */
   readonly createScenario: (
     bug: ZooBug,
@@ -46,8 +47,8 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
 }
 
 /**
- * Returns a factory (`campaign`) for the scenario that a trace names, or null if that is not a zoo scenario. With
- * `omitsBug`, the bug is not injected.
+ * Returns a factory for the scenario that a trace names, or null if that is not a zoo scenario. With `omitsBug`, the
+ * bug is not injected.
  */
 export async function findTraceCampaign(
   name: string,

@@ -1,4 +1,4 @@
-/** Extends a run after it has lost a write, until that write's client reads the key and finds it missing. */
+/** Extends a run after it has lost a write, until that write's client reads the key and finds the write missing. */
 import { type Fault, Run, type RunReport, type ScriptStep, type Trace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
 import type { BugScenario, WriteIndexes } from './bug-scenario.ts';

@@ -61,7 +61,7 @@ const VIOLATION_PHRASES: { readonly [guarantee in Guarantee]: string } = {
   'saved writes stay': 'lost a saved write',
   'reads are up to date': 'gave an old answer',
   'answers are true': 'gave a false answer',
-  'replicas agree': 'had two truths at once',
+  'replicas agree': 'had replicas that disagreed',
 };
 
 /** Returns a headline that names the violated guarantee, but not the cause. */

@@ -1,4 +1,6 @@
-/** The shapes of the zoo view: a thumbnail of a moment, and a strip with one line per run of a search. */
+/**
+ * The shapes of the zoo view: a thumbnail of one moment in a run, and a strip with one line for each run of a search.
+ */
 import type { Layout, ReplicaPosition } from '../../ring/layout.ts';
 import { getRiver, partitionGroups } from '../../ring/river.ts';
 import { type Look, memberLook } from '../../ring/shapes.ts';
@@ -19,7 +21,7 @@ export interface PictureMember {
 
 export interface Picture {
   readonly members: readonly PictureMember[];
-  /** The SVG path of the river, which depicts a network partition, or null if there is no partition. */
+  /** The SVG path that depicts a network partition, or null if there is no partition. */
   readonly river: string | null;
 }
 

@@ -106,7 +106,7 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
     lost,
     operations: [write],
   };
-  // A client that has timed out in between has a new process number in the history.
+  // Attributes the read to the writer, which has a new process number in the history if it timed out in between.
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
@@ -145,7 +145,7 @@ function explainSelfStop(
       title: stopped.length === 1 ? `${memberName(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
       headline: joinWords(describePartitionChange(recording, fromUs, atUs), main),
       detail: [
-        `The log of the leader lacks ${formatWrite(lost)}, which was saved. A replica that sees this stops rather than go on.`,
+        `The log of the leader lacks ${formatWrite(lost)}, which was saved. A replica that sees this stops itself.`,
       ],
       isEnd: false,
       lost: '',
@@ -186,7 +186,7 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
 
 function describeHolders(holders: readonly number[], reader: number, lost: string): Words {
   if (holders.length === 0) return [`Now no replica has ${formatWrite(lost)}.`];
-  if (holders.includes(reader)) return [reader, ' has it in its log, but has not carried it out.'];
+  if (holders.includes(reader)) return [reader, ' has the write in its log, but has not applied it.'];
   return buildSentence(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
 }
 
@@ -233,7 +233,7 @@ function buildLeaderMoments(
     }
     if (milestones.slice(0, i).some((each) => each.committedWrites.includes(text))) {
       const headline = joinWords(faultWords, [`${formatWrite(text)} arrives again, and is written a second time.`]);
-      const detail = ['Its client had no answer, so it has asked once more.'];
+      const detail = ['Its client got no answer, so it retried.'];
       return { ...moment, title: `${formatWrite(text)} again`, headline, detail };
     }
     const copies = joinWords(describeReplicasWith(recording, text, atUs), [
@@ -334,7 +334,7 @@ function describeLostWrite(recording: Recording, details: Details, faultWords: W
     detail: [
       'The log of ',
       leader,
-      ` counts now, and is to replace ${formatWrite(text)} everywhere. A saved write is gone.`,
+      ` now wins, and will overwrite ${formatWrite(text)} everywhere. A saved write is gone.`,
     ],
   };
 }
@@ -393,7 +393,7 @@ function describeDisagreement(recording: Recording, details: Details, faultWords
       member,
       ` ${ownWrites || 'nothing'} in its place.`,
     ]),
-    detail: ['A liar has told each of them something else. Their data differ from here on.'],
+    detail: ['A liar has told them different things. Their data differ from here on.'],
   };
 }
 

@@ -17,7 +17,6 @@ import { extendUntilRead, scriptOperations } from './extend-until-read.ts';
 /** One run with the bug. */
 export interface Trial {
   readonly seed: number;
-  /** The number of events. */
   readonly events: number;
   readonly isFailure: boolean;
 }
@@ -30,7 +29,7 @@ export interface ShrunkRun {
   readonly receivers: readonly number[];
 }
 
-/** Further attempts would barely shrink a run, and would keep the user waiting. */
+/** The limit is low because further attempts would barely shrink a run, and would keep the user waiting. */
 const MAX_SHRINK_ATTEMPTS = 300;
 
 /**

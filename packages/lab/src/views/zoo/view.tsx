@@ -65,7 +65,7 @@ function preventLineBreaks(words: StoryMoment['headline']): StoryMoment['headlin
 const INTRODUCTIONS: { readonly [protocol in ZooProtocol]: string } = {
   raft: 'Up to five replicas keep the same data, and make one classic mistake.',
   registers: 'Up to five replicas without a leader keep one value, and make one classic mistake.',
-  paxos: 'Up to five replicas agree by Paxos, and make one classic mistake.',
+  paxos: 'Up to five replicas run Paxos, and make one classic mistake.',
   pbft: 'One of four replicas may lie. The others make one classic mistake.',
 };
 
@@ -269,7 +269,7 @@ function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: F
         width={width}
         height={height + 12}
         role="img"
-        aria-label={`${passed + failed} runs, of which ${failed} broke a promise`}
+        aria-label={`${passed + failed} runs, of which ${failed} violated a guarantee`}
       >
         <path class="ground" d={`M0 ${height}H${width}`} />
         {lines.map(({ seed, x, length, isFailure, isShown }) => (
@@ -296,7 +296,7 @@ function Story({ run }: ViewProps): JSX.Element {
   const storyIndex = hunt.momentIndex.value;
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
-    // Scrolls to the current thumbnail, because they do not all fit on a narrow screen.
+    // Scrolls to the current thumbnail, because not all thumbnails fit on a narrow screen.
     const current = list.current?.children[storyIndex] as HTMLElement | undefined;
     if (current !== undefined) list.current?.scrollTo({ left: current.offsetLeft - list.current.offsetLeft });
   }, [storyIndex]);

@@ -75,7 +75,7 @@ describe('the story of a failing run', () => {
     expect(said(last.detail)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
-  test('describes a run of the leaderless registers by the responses to its clients', async () => {
+  test('narrates a run of the leaderless registers in terms of the responses that clients get', async () => {
     const { recording, story } = await findFailingRun('g1-counts-only-the-reached');
     expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
     expect(said(story[0]?.detail ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);

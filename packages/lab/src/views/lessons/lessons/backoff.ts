@@ -48,11 +48,11 @@ export const backoff: PictureLesson<'calls'> = {
     {
       name: 'Every second',
       introCues: begin(FIXED),
-      caption: say`A service stops, and the calls of 40 clients fail: each row is a client, and tries again every second. The service breaks down if it has more than ten calls at once.`,
+      caption: say`A service stops, and the calls of 40 clients fail: each row is one client, which retries every second. The service breaks down if it has more than ten calls at once.`,
       question: {
         prompt: 'The service starts again. What happens?',
         options: [
-          ['It answers all of them', recovers, 'It could do 40 calls in a second, but not 40 in the same moment.'],
+          ['It answers all of them', recovers, 'It could handle 40 calls in a second, but not 40 at the same moment.'],
           [
             'It answers ten each second',
             partlyRecovers,
@@ -62,9 +62,9 @@ export const backoff: PictureLesson<'calls'> = {
         ],
       },
       answerCues: [toTheEnd],
-      explanation: say`All have failed in the same moment and wait equally long, so all return in the same moment. This is called a thundering herd.`,
+      explanation: say`The clients all failed together and wait equally long, so they all retry at the same moment. This is called a thundering herd.`,
       claims: {
-        'all 40 call in each whole second, and at no other time': (seen) =>
+        'all 40 clients call on each whole second, and at no other time': (seen) =>
           callTimes(worldInQuestion(seen)).startsWith('1,2,3,4,5,') && worldInQuestion(seen).calls.length === 40 * 18,
       },
     },
@@ -98,7 +98,7 @@ export const backoff: PictureLesson<'calls'> = {
     {
       name: 'Spread out',
       introCues: begin(EXPONENTIAL, JITTERED),
-      caption: say`In the lower picture, each client draws its wait at random: up to 1, 2, 4, then 8 seconds. This chance is called jitter.`,
+      caption: say`In the lower picture, each client picks its wait at random: up to 1, 2, 4, then 8 seconds. This randomness is called jitter.`,
       question: {
         prompt: 'The clients now wait less on average. Does the lower service come back?',
         options: [
@@ -108,21 +108,21 @@ export const backoff: PictureLesson<'calls'> = {
             partlyRecovers,
             'That takes eleven calls at once, and chance seldom brings so many together.',
           ],
-          ['No, it gets even more calls', staysDown, 'What breaks it is the calls at one moment, not their total.'],
+          ['No, it gets even more calls', staysDown, 'Only simultaneous calls overload it, not the total number.'],
         ],
       },
       answerCues: [toTheEnd],
       explanation: say`The calls arrive a few at a time, so the service stays up. Each client that has its answer stops calling, and leaves more room for the rest.`,
       claims: {
         'without jitter it breaks down': ({ end }) => countCrashes(end.worlds[0]) > 1,
-        'no two retries come in the same moment': (seen) =>
+        'no two retries arrive at the same moment': (seen) =>
           callTimes(worldInQuestion(seen)).split(',').length === worldInQuestion(seen).calls.length - 39,
       },
     },
     {
       name: 'Chance alone',
       introCues: begin(JITTERED, RANDOM),
-      caption: say`Perhaps chance is all it takes. In the lower picture, each wait is random, but never grows: it is always less than a second.`,
+      caption: say`Perhaps randomness is all it takes. In the lower picture, each wait is random, but never grows: it is always less than a second.`,
       question: {
         prompt: 'Does the lower service come back?',
         options: [
@@ -130,13 +130,13 @@ export const backoff: PictureLesson<'calls'> = {
           [
             'Only after more breakdowns',
             partlyRecovers,
-            'The waits never grow, so each new start meets the same crowd.',
+            'The waits never grow, so each restart faces the same crowd.',
           ],
           ['No, it breaks down each time', staysDown],
         ],
       },
       answerCues: [toTheEnd],
-      explanation: say`The clients send about 80 calls a second, twice what the service can do. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
+      explanation: say`The clients send about 80 calls a second, twice what the service can handle. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
       claims: {
         'there are about 80 calls a second': (seen) =>
           Math.abs(worldInQuestion(seen).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
@@ -146,7 +146,7 @@ export const backoff: PictureLesson<'calls'> = {
   ],
   takeaways: [
     'Clients that fail together come back together, and can bring a recovering service down.',
-    'Back-off makes each wait longer than the last. That means fewer calls, but still in step.',
+    'Back-off makes each wait longer than the last. That means fewer calls, but they still come in waves.',
     'Jitter makes each wait random. Use both, as Polder’s retries do by default.',
   ],
 };

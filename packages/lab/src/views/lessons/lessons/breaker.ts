@@ -94,7 +94,7 @@ export const breaker: PictureLesson<'calls'> = {
         ],
       },
       answerCues: [run(8.6)],
-      explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls into the timeout to learn the same.`,
+      explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker lets six calls time out to learn the same thing.`,
       claims: {
         'the pause takes three seconds': (seen) => openDurations(seen)[0] === 3,
         'the upper breaker sends six calls': (seen) => countSent(seen, UPPER_WORLD) === 6,
@@ -145,14 +145,14 @@ export const breaker: PictureLesson<'calls'> = {
             'Half-open lasts only until the probe has a result.',
           ],
           [
-            'It pauses once more, for less',
+            'It opens again, but briefly',
             (seen) => breakerStates(seen).endsWith(',open'),
             'Only a failure opens a breaker.',
           ],
         ],
       },
       answerCues: [run(16)],
-      explanation: say`A good probe closes the breaker, and it counts failures from zero again. All in all, far fewer calls have waited for a timeout than without it.`,
+      explanation: say`A successful probe closes the breaker, which counts failures from zero again. All in all, far fewer calls have waited for a timeout than without a breaker.`,
       claims: {
         'less than a third as many calls have timed out': ({ end }) => {
           const [above = 0, below = 0] = end.worlds.map(
@@ -166,6 +166,6 @@ export const breaker: PictureLesson<'calls'> = {
   takeaways: [
     'Closed: calls pass, and the breaker counts failures. Open: calls fail at once.',
     'Half-open: after a pause, a probe tests the service. Success closes the breaker, and failure opens it for longer.',
-    'A breaker makes no call succeed. It makes failing cheap, and notices a recovery late.',
+    'A breaker cannot make a call succeed. It makes failing cheap, but is slow to notice a recovery.',
   ],
 };

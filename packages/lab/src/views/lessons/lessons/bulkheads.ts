@@ -42,9 +42,9 @@ export const bulkheads: PictureLesson<'calls'> = {
     {
       name: 'Shared',
       introCues: begin(SHARED),
-      caption: say`A shop has eight workers, one in each row, which call two services: payments and reviews. Now the service for reviews hangs.`,
+      caption: say`A shop has eight workers, one in each row, which call two services: payments and reviews. Now the review service hangs.`,
       question: {
-        prompt: 'The service for payments is healthy. What happens to payments?',
+        prompt: 'The payment service is healthy. What happens to payments?',
         options: [
           ['They go on', paymentsContinue, 'They do not need the reviews, but they need a free worker.'],
           [
@@ -67,7 +67,7 @@ export const bulkheads: PictureLesson<'calls'> = {
     {
       name: 'More workers',
       introCues: begin(SHARED, MORE_WORKERS),
-      caption: say`The lower shop has twice as many workers. The service for reviews hangs again.`,
+      caption: say`The lower shop has twice as many workers. The review service hangs again.`,
       question: {
         prompt: 'What happens to payments there?',
         options: [
@@ -80,7 +80,7 @@ export const bulkheads: PictureLesson<'calls'> = {
           [
             'They stop at the same time',
             (seen) => paymentsStopAtS(worldInQuestion(seen)) === paymentsStopAtS(upperWorld(seen)),
-            'Calls for reviews come no faster than before, so they need longer to take 16 workers.',
+            'Calls for reviews come no faster than before, so they take longer to tie up 16 workers.',
           ],
         ],
       },
@@ -139,12 +139,12 @@ export const bulkheads: PictureLesson<'calls'> = {
           [
             'Both',
             (seen) => rejectsReviews(upperWorld(seen)) && rejectsReviews(worldInQuestion(seen)),
-            'Without one, reviews may use every free worker, and eight are enough.',
+            'Without a bulkhead, reviews may use every free worker, and eight are enough.',
           ],
         ],
       },
       answerCues: [toTheEnd],
-      explanation: say`The bulkhead refuses reviews although workers are free. So choose its limit above what a busy day needs, and below the number of all workers.`,
+      explanation: say`The bulkhead refuses reviews although workers are free. So choose its limit above what a busy day needs, and below the total number of workers.`,
       claims: {
         'reviews need five workers': (seen) =>
           new Set(upperWorld(seen).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
@@ -154,7 +154,7 @@ export const bulkheads: PictureLesson<'calls'> = {
   ],
   takeaways: [
     'A service that hangs holds on to the workers, connections or memory of its callers. That stops other work, too.',
-    'A bulkhead limits how many calls to one service run at once, so that the rest goes on.',
+    'A bulkhead limits how many calls to one service run at once, so that other work can continue.',
     'Doing without one part is called graceful degradation. Add a timeout, so that stuck workers come back.',
   ],
 };

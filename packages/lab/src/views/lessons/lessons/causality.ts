@@ -67,14 +67,14 @@ export const causality: PictureLesson<'clocks'> = {
     {
       name: 'By the time',
       introCues: [],
-      caption: say`To find out what went wrong, you join the logs of the three computers. Each line has the time on the clock of its computer.`,
+      caption: say`To find out what went wrong, you merge the logs of the three computers. Each line has the time on the clock of its computer.`,
       question: {
         prompt: 'You sort the log by time. Which line comes first?',
         options: [
           [
             'A sends the customer',
             (seen) => findLine(seen, CUSTOMER) === 0,
-            'That did happen first, but sorting believes the clocks.',
+            'That did happen first, but sorting by time trusts the clocks.',
           ],
           ['B gets the customer', (seen) => findLine(seen, CUSTOMER_AT_B) === 0],
           [
@@ -95,7 +95,7 @@ export const causality: PictureLesson<'clocks'> = {
     {
       name: 'By counting',
       introCues: [{ type: 'clock', clock: 'lamport' }],
-      caption: say`Now each line has a Lamport clock, too: a number that is higher than all that its computer has seen.`,
+      caption: say`Now each line has a Lamport clock, too: a number that is higher than any number its computer has seen.`,
       question: {
         prompt: 'You sort by that number. What does C get first in the log?',
         options: [
@@ -113,7 +113,7 @@ export const causality: PictureLesson<'clocks'> = {
         ],
       },
       answerCues: [sort('lamport')],
-      explanation: say`Now no line stands above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
+      explanation: say`Now no line appears above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
       claims: {
         'no line is listed above its cause': (seen) =>
           countEarly(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
@@ -127,12 +127,12 @@ export const causality: PictureLesson<'clocks'> = {
       ],
       caption: say`A vector clock counts the known events of ${A}, ${B} and ${C}. It is 2\u00a00\u00a00 at the backup, and 1\u00a02\u00a01 where ${C} gets the order.`,
       question: {
-        prompt: 'The backup stands above the order. Can it have affected the order?',
+        prompt: 'The backup is listed above the order. Could it have affected the order?',
         options: [
           [
-            'Yes, it stands above it',
+            'Yes, it is listed first',
             ({ start }) => start.relation === 'after',
-            'Every cause stands above its effect, but not every earlier line is a cause.',
+            'Every cause is listed above its effect, but not every earlier line is a cause.',
           ],
           ['No, the order never heard of it', ({ start }) => start.relation === 'concurrent'],
           [
@@ -143,7 +143,7 @@ export const causality: PictureLesson<'clocks'> = {
         ],
       },
       answerCues: [{ type: 'mark', events: [ORDER_AT_C], showsHistory: true }],
-      explanation: say`The order knows one event of ${A}, and the backup is the second. Only the events that are not faded can have led to it: they are its causal history.`,
+      explanation: say`The order knows one event of ${A}, and the backup is the second. Only the events that are not faded could have led to the order: they are its causal history.`,
       claims: {
         'the backup is listed above the order': (seen) => findLine(seen, BACKUP) < findLine(seen, ORDER),
         'the backup has 2 0 0, and the order at C 1 2 1': ({ end }) =>
@@ -154,7 +154,7 @@ export const causality: PictureLesson<'clocks'> = {
   ],
   takeaways: [
     'An effect can arrive before its cause. A store with causal consistency holds it back until the cause is there.',
-    'A log that is sorted by time can lie, if clocks differ by more than a message takes. Sorted by Lamport clocks, each cause stands above its effects.',
-    'The causal history of an event is all that can have led to it, and a vector clock names it.',
+    'A log that is sorted by time can lie, if clocks differ by more than a message’s delay. Sorted by Lamport clocks, each cause appears above its effects.',
+    'The causal history of an event is everything that could have led to it. A vector clock summarizes that history.',
   ],
 };

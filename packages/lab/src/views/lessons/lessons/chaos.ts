@@ -61,7 +61,7 @@ export const chaos: PictureLesson<'seeds'> = {
         { type: 'searches', tests: [NO_FAULTS] },
         { type: 'runs', runs: [{ ...NO_FAULTS, title: 'The five replicas in run 1', seed: 1 }] },
       ],
-      caption: say`This Raft has a bug: a leader calls a write saved when only two of five have it. A test runs it 20 times, and checks that nothing saved is lost.`,
+      caption: say`This Raft has a bug: a leader calls a write saved when only two of five have it. A test runs the cluster 20 times, and checks that nothing saved is lost.`,
       question: {
         prompt: 'No replica stops, and the network works. How many runs fail?',
         options: [
@@ -79,7 +79,7 @@ export const chaos: PictureLesson<'seeds'> = {
         ],
       },
       answerCues: [{ type: 'run' }, { type: 'search' }],
-      explanation: say`While nothing breaks, the leader stays and every write reaches all five. Code for bad days is not tested on good ones.`,
+      explanation: say`While nothing breaks, the leader stays and every write reaches all five. A test without failures never runs the code that handles them.`,
       claims: {
         'one replica leads all the time, and writes are saved': ({ end }) =>
           end.timeline?.worlds.every(
@@ -94,7 +94,7 @@ export const chaos: PictureLesson<'seeds'> = {
       question: {
         prompt: 'How many of the 20 runs fail now?',
         options: [
-          ['None', (seen) => countFailures(seen, CUTS) === 0, 'Nobody aims at the bug, but chance tries many moments.'],
+          ['None', (seen) => countFailures(seen, CUTS) === 0, 'With so many random cuts, a few come at just the wrong time.'],
           ['Some', (seen) => isSomeButNotAll(countFailures(seen, CUTS))],
           [
             'All',
@@ -104,7 +104,7 @@ export const chaos: PictureLesson<'seeds'> = {
         ],
       },
       answerCues: [{ type: 'search' }, { type: 'runs', runs: [{ ...FAILING, title: `Run ${SEED}` }] }, { type: 'run' }],
-      explanation: say`In run 11, the leader ${A} is cut off with ${B}, and calls a write saved. The other three elect ${C}, which has never heard of it.`,
+      explanation: say`In run 11, the leader ${A} is cut off with ${B}, and calls a write saved. The other three elect ${C}, which has never heard of that write.`,
       claims: {
         'run 11 fails': (seen) =>
           seen.end.searches[1]?.failed[SEED - 1] === true && getVerdict(seen, 0)?.hasViolation === true,
@@ -207,7 +207,7 @@ export const chaos: PictureLesson<'seeds'> = {
         { type: 'searches', tests: [REPAIRED, DISK_CUTS, DISK_POWER] },
         { type: 'search' },
       ],
-      explanation: say`This bug shows only when the power fails, as in the third test. A chaos test finds only what its kinds of trouble can reach, so passing it is no proof.`,
+      explanation: say`This bug shows only when the power fails, as in the third test. A chaos test finds only the bugs that its faults can trigger, so passing is not a proof.`,
       claims: {
         'the repaired code passes all seeds': (seen) => countFailures(seen, REPAIRED) === 0,
         'power failures find the bug': (seen) => isSomeButNotAll(countFailures(seen, DISK_POWER)),
@@ -215,8 +215,8 @@ export const chaos: PictureLesson<'seeds'> = {
     },
   ],
   takeaways: [
-    'Bugs in the handling of failures hide from calm tests. So break things at random, and check a guarantee in each run.',
+    'Tests without faults miss bugs in failure handling. So break things at random, and check a guarantee in each run.',
     'In a simulator, a seed repeats a run exactly. Always print the seed of a failure.',
-    'Runs that pass prove nothing about other runs. Use many seeds, and many kinds of trouble.',
+    'Runs that pass prove nothing about other runs. Use many seeds, and many kinds of faults.',
   ],
 };

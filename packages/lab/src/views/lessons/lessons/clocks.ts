@@ -65,12 +65,12 @@ export const clocks: PictureLesson<'clocks'> = {
     {
       name: 'Count instead',
       introCues: [{ type: 'begin', clock: 'lamport' }, typing, sendLunch, { ...receiveLunch, hidesTimestamp: true }],
-      caption: say`The same again, but now each computer counts its events. A message carries the number of its sender, here 2.`,
+      caption: say`The same again, but now each computer counts its events. A message carries its sender’s count, here 2.`,
       question: {
         prompt: 'For B this is the first event. Which number does it get?',
         options: [
           [
-            '1, because it is the first of B',
+            '1, because it is B’s first event',
             (seen) => lastEvent(seen)?.lamport === 1,
             'Then the message would seem to arrive before it was sent.',
           ],
@@ -103,7 +103,7 @@ export const clocks: PictureLesson<'clocks'> = {
           [
             '5, like the last event of A',
             (seen) => lastEvent(seen)?.lamport === 5,
-            'Numbers travel only with messages, and C has got none.',
+            'Numbers travel only with messages, and C has received none.',
           ],
           ['1, because C has heard of nothing', (seen) => lastEvent(seen)?.lamport === 1],
         ],
@@ -171,8 +171,8 @@ export const clocks: PictureLesson<'clocks'> = {
     },
   ],
   takeaways: [
-    'Clocks of computers differ. So their times do not tell what came first.',
-    'With Lamport clocks, what follows from an event has a higher number. But a higher number does not mean that it follows.',
+    'Computers’ clocks differ, so timestamps do not tell you what came first.',
+    'With Lamport clocks, an effect has a higher number than its cause. But the numbers alone do not prove cause and effect.',
     'Vector clocks also show which events knew nothing of each other. So a store notices when two people change the same thing.',
   ],
 };

@@ -37,7 +37,7 @@ export const elections: Lesson = {
         prompt: 'C stops. What happens?',
         options: [
           [
-            'The others elect one at once',
+            'The others elect a leader at once',
             ({ start: { atUs }, end }) => end.atUs - atUs < 50_000,
             'Nobody tells them that C has stopped: they only notice that it is silent.',
           ],
@@ -50,7 +50,7 @@ export const elections: Lesson = {
         ],
       },
       answerCues: [stop(C), untilAnyCampaigns, wait(6)],
-      explanation: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask at once.`,
+      explanation: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask for votes at once.`,
       claims: {
         'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
         'only A is a candidate': ({ end }) => candidateIds(end).join() === '1',
@@ -70,9 +70,9 @@ export const elections: Lesson = {
           ],
           ['Three of the five', ({ end }) => member(end, A).votes.length === 3],
           [
-            'All four that run',
+            'All four that are running',
             ({ end }) => member(end, A).votes.length === 4,
-            'A cannot know who runs, so it counts against all five.',
+            'A cannot know who is running, so it needs a majority of all five.',
           ],
         ],
       },
@@ -139,7 +139,7 @@ export const elections: Lesson = {
         ],
       },
       answerCues: [untilAnyCampaigns, untilWorldsDiverge],
-      explanation: say`One asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
+      explanation: say`One of them asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
       claims: {
         'one of the two is a candidate': ({ end }) => candidateIds(end).length === 1,
         'A leads': ({ end }) => leaderIds(end).join() === '1',
@@ -156,7 +156,7 @@ export const elections: Lesson = {
           [
             'They wait for A',
             ({ end }) => candidateIds(end).length === 0 && leaderIds(end).length === 0,
-            'They cannot know that A still runs, and their patience ends.',
+            'They cannot know that A is still running, and their patience runs out.',
           ],
           [
             'They cannot agree without A',
@@ -166,7 +166,7 @@ export const elections: Lesson = {
         ],
       },
       answerCues: [untilAnyElected, wait(40)],
-      explanation: say`Three votes are enough. ${A} has noticed that it reaches no majority, and leads no more.`,
+      explanation: say`Three votes are enough. ${A} has noticed that it cannot reach a majority, and has stepped down.`,
       claims: {
         'A no longer leads': ({ end }) => member(end, A).role !== 'leader',
       },
@@ -175,6 +175,6 @@ export const elections: Lesson = {
   takeaways: [
     'A replica that hears no leader for a while asks for votes.',
     'A majority of votes makes a leader. Each replica has one vote per term.',
-    'The highest term counts, so an old leader steps back.',
+    'The highest term wins, so an old leader steps down.',
   ],
 };

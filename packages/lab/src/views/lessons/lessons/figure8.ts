@@ -84,12 +84,12 @@ export const figure8: Lesson = {
           [
             'No, they wait for A',
             ({ end }) => end.members.every(({ role }) => role !== 'leader'),
-            'Four replicas run, and three votes are enough.',
+            'Four replicas are running, and three votes are enough.',
           ],
         ],
       },
       answerCues: E_LEADS,
-      explanation: say`${B} refuses, because its log has more. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
+      explanation: say`${B} refuses, because its log is longer. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
       claims: {
         'only A and B have x = 1': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'C and D vote for E, and B does not': ({ end }) => votesFor(end, E) === '3,4,5',
@@ -127,7 +127,7 @@ export const figure8: Lesson = {
       name: 'Still hollow',
       worlds: WORLDS,
       introCues: [],
-      caption: say`${B}, ${C} and ${D} have x = 1, a majority. But it is from term 2, the second election, and ${B} leads in term 4.`,
+      caption: say`${B}, ${C} and ${D} have x = 1, a majority. But that write is from term 2, the second election, and ${B} leads in term 4.`,
       question: {
         prompt: 'Does B call x = 1 saved?',
         options: [
@@ -161,7 +161,7 @@ export const figure8: Lesson = {
         options: [
           ['It stays', isKept, 'Three copies do not protect it: C and D have voted for a leader that lacks it.'],
           ['E replaces it with x = 2', isReplaced],
-          ['They keep both writes', haveBoth, 'Each place in the log holds one write, and both want the first place.'],
+          ['They keep both writes', haveBoth, 'Each log position holds one write, and both are at position 1.'],
         ],
       },
       answerCues: E_OVERWRITES,
@@ -188,13 +188,13 @@ export const figure8: Lesson = {
           [
             'Yes, C and D keep both writes',
             haveBoth,
-            'Each place in the log holds one write, and both want the first place.',
+            'Each log position holds one write, and both are at position 1.',
           ],
         ],
       },
       answerCues: E_OVERWRITES,
       lostValue: 1,
-      explanation: say`Without the rule a saved write is lost, although only two of five replicas have stopped. With it, x = 1 is replaced, too, but nobody has relied on it.`,
+      explanation: say`Without the rule a saved write is lost, although only two of five replicas have stopped. With the rule, x = 1 is replaced, too, but nobody has relied on it.`,
       claims: {
         'x = 1 is saved at first': ({ start: before }) => isSaved(before, 1),
         'A and B have stopped': ({ end }) => runningIds(end).join() === '3,4,5',
@@ -228,7 +228,7 @@ export const figure8: Lesson = {
         until('E has x = 3', (scene) => replicasWith(scene, 3).includes(E)),
         wait(20),
       ],
-      explanation: say`Nobody who has x = 3 votes for ${E}. So x = 3 is safe, and with it all that comes before it.`,
+      explanation: say`Nobody who has x = 3 votes for ${E}. So x = 3 is safe, and so is everything before it.`,
       claims: {
         'E follows B': ({ end }) => member(end, E).leader === B,
         'E has x = 1 and x = 3, but no x = 2': ({ end }) => logText(end, E) === 'x=1 x=3',

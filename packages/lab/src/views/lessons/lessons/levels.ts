@@ -64,7 +64,7 @@ export const levels: PictureLesson<'registers'> = {
         ],
       },
       answerCues: [read(A, 'eventual')],
-      explanation: say`${A} says what it has, and cannot know that there is something newer. This level is called eventual, because the new value comes in the end.`,
+      explanation: say`${A} says what it has, and cannot know that there is something newer. This level is called eventual, because the new value arrives eventually.`,
       claims: {
         'C, D and E have x = 2': ({ start }) => storedValues(start) === '11222',
         'A answers at once': ({ end }) => latencyMs(end, A, 'eventual') === 0,
@@ -82,12 +82,12 @@ export const levels: PictureLesson<'registers'> = {
             (seen) => readResult(seen) === '1',
             'A will not give its own value until a majority has confirmed that none is newer.',
           ],
-          ['2, the new value', (seen) => readResult(seen) === '2', 'All three copies of the 2 are behind the water.'],
+          ['2, the new value', (seen) => readResult(seen) === '2', 'All three copies of the 2 are across the water.'],
           ['No answer', (seen) => readResult(seen) === null],
         ],
       },
       answerCues: [read(A, 'strong', 'eventual')],
-      explanation: say`${A} reaches only ${B}, and two are no majority. A strong read gets no answer rather than an old one.`,
+      explanation: say`${A} reaches only ${B}, and two of five is not a majority. A strong read gets no answer rather than an old one.`,
       claims: {
         'strong reads at A and B are refused': ({ end }) =>
           readValue(end, A, 'strong') === null && readValue(end, B, 'strong') === null,
@@ -99,7 +99,7 @@ export const levels: PictureLesson<'registers'> = {
       introCues: [heal, { ...write(D, 'eventual'), moments: 1 }],
       caption: say`The network works again. A client has just written x = 3 at ${D}, and the others do not have it yet.`,
       question: {
-        prompt: 'The same client reads at A, with the level causal. What does it get?',
+        prompt: 'The same client reads at A, at the causal level. What does it get?',
         options: [
           [
             '2, because A has nothing newer',
@@ -138,7 +138,7 @@ export const levels: PictureLesson<'registers'> = {
         ],
       },
       answerCues: [read(A, 'strong', 'eventual', 'causal')],
-      explanation: say`A strong read asks a majority each time, even if nothing has changed. The others find all they need at ${A}.`,
+      explanation: say`A strong read asks a majority each time, even if nothing has changed. The other levels find all they need at ${A}.`,
       claims: {
         'all have x = 3': ({ start }) => storedValues(start) === '33333',
         'the others are answered at once': ({ end }) =>
@@ -148,7 +148,7 @@ export const levels: PictureLesson<'registers'> = {
     {
       name: 'Weaker writes',
       introCues: [cut, write(A, 'eventual')],
-      caption: say`The network is cut once more. ${A} accepts x = 4 with the level eventual, which needs no majority.`,
+      caption: say`The network is cut once more. ${A} accepts x = 4 at the eventual level, which needs no majority.`,
       question: {
         prompt: 'What does a strong read at D get?',
         options: [
@@ -156,13 +156,13 @@ export const levels: PictureLesson<'registers'> = {
           [
             '4, the newest value',
             (seen) => readResult(seen) === '4',
-            'The 4 is only on A and B, and a majority can do without both.',
+            'The 4 is only on A and B, and a majority need not include either.',
           ],
           ['No answer', (seen) => readResult(seen) === null, 'D reaches C and E, and three are a majority.'],
         ],
       },
       answerCues: [read(D, 'strong', 'eventual')],
-      explanation: say`Strong reads are sure to find only strong writes, because both ask a majority. ${D} hears of x = 4 when the network works again.`,
+      explanation: say`A strong read is sure to see a write only if that write was strong too, so that both involve a majority. ${D} hears of x = 4 when the network works again.`,
       claims: {
         'only A and B have x = 4': ({ start }) => storedValues(start) === '44333',
       },
@@ -172,7 +172,7 @@ export const levels: PictureLesson<'registers'> = {
     'Eventual: an answer at once, which may be old.',
     'Causal: never older than what you have seen yourself.',
     'Strong: the newest strong write, or no answer. It needs a majority, and takes longer.',
-    'There is also weak, which is like eventual, but a write can be lost with its replica.',
+    'There is also weak, which is like eventual, but a write can be lost if its replica crashes.',
   ],
 };
 

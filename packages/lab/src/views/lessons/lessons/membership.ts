@@ -73,7 +73,7 @@ export const membership: Lesson = {
     {
       name: 'A newcomer',
       introCues: FIRST_WRITE,
-      caption: say`${A}, ${B} and ${C} are a cluster, and ${C} leads. ${D} and ${E} run, too, but do not belong to it and have no data.`,
+      caption: say`${A}, ${B} and ${C} are a cluster, and ${C} leads. ${D} and ${E} are running, too, but do not belong to it and have no data.`,
       question: {
         prompt: 'D joins the cluster. What does it get first?',
         options: [
@@ -101,7 +101,7 @@ export const membership: Lesson = {
     {
       name: 'Four votes',
       introCues: [changeMembers(C, { promote: [D] }), untilVoters([A, B, C, D]), wait(30), stop(A), stop(B), wait(10)],
-      caption: say`${D} has all data now, and got a vote: the fourth. Then ${A} and ${B} stopped.`,
+      caption: say`${D} has caught up and become the fourth voter. Then ${A} and ${B} stopped.`,
       question: {
         prompt: 'Can C and D save x = 2?',
         options: [
@@ -129,12 +129,12 @@ export const membership: Lesson = {
       name: 'Two at once',
       setup: BUGGY,
       introCues: [...TWO_LEARNERS, ...SPLIT],
-      caption: say`A new run, with a mistake: ${C} gave votes to ${D} and ${E} in a single step, and now counts five. ${A} and ${B} were cut off, and still count three.`,
+      caption: say`A new run, with a mistake: ${C} gave votes to ${D} and ${E} in a single step, and now counts five voters. ${A} and ${B} were cut off, and still count three.`,
       question: {
         prompt: 'Each side gets a write. Who can save it?',
         options: whoSavesOptions({
-          left: 'C counts by the new list, in which C, D and E are enough.',
-          right: 'A and B count by the old list, in which two are enough.',
+          left: 'C uses the new voter list, in which C, D and E are enough.',
+          right: 'A and B use the old voter list, in which two are enough.',
         }),
       },
       answerCues: WRITES,
@@ -153,7 +153,7 @@ export const membership: Lesson = {
         withoutRule: { setup: BUGGY, note: 'only new votes count' },
       },
       introCues: [...TWO_LEARNERS, ...PROMOTION, untilWorldsDiverge],
-      caption: say`Now compare a run that has a rule. To change the votes, ${C} needs a majority of the old three and a majority of the new five.`,
+      caption: say`Now compare a run that has a rule. To change the voters, ${C} needs a majority of the old three and a majority of the new five.`,
       question: {
         prompt: 'Each side gets a write. Who can save it with the rule?',
         options: whoSavesOptions({
@@ -162,7 +162,7 @@ export const membership: Lesson = {
         }),
       },
       answerCues: [untilElected(A), wait(5), ...WRITES],
-      explanation: say`${C} had three of the new five, but only itself of the old three. So the votes did not change, and only one side can save writes.`,
+      explanation: say`${C} had three of the new five, but only itself of the old three. So the voters did not change, and only one side can save writes.`,
       claims: {
         'exactly one leader is active': ({ end }) => leaderIds(end).length === 1,
       },
@@ -184,7 +184,7 @@ export const membership: Lesson = {
           [
             'D can only join as a fourth',
             ({ end }) => votersKnownTo(end, C) === '1,2,3,4',
-            'That would leave four votes, of which one never answers; one change can add and remove.',
+            'That would leave four voters, one of them dead, and a single change can both add and remove.',
           ],
         ],
       },
@@ -197,8 +197,8 @@ export const membership: Lesson = {
   ],
   takeaways: [
     'A new member copies the data first. Only then does it get a vote.',
-    'If members count by different lists, two majorities may have no replica in common, and save different writes.',
+    'If members use different voter lists, two majorities may have no replica in common, and save different writes.',
     'Changing one member at a time prevents that, but only if each new leader first saves a write of its own term.',
-    'Polder can change several at once, as it asks the old and the new majority.',
+    'Polder can change several at once, because it requires a majority of both the old and the new voters.',
   ],
 };

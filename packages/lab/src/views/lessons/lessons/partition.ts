@@ -43,7 +43,7 @@ export const partition: Lesson = {
           [
             '“Saved”',
             ({ recording, end }) => isAnswered(recording, end, 1),
-            'That could be untrue: the other side may give this place in the log to another write.',
+            'That could be untrue: the other side may give this log position to another write.',
           ],
           ['Nothing yet', ({ recording, end }) => !isAnswered(recording, end, 1) && replicasWith(end, 1).length > 0],
           [
@@ -54,7 +54,7 @@ export const partition: Lesson = {
         ],
       },
       answerCues: [write(C, 1), wait(60)],
-      explanation: say`Two of five are no majority. ${C} cannot know what the other side does, so it promises nothing.`,
+      explanation: say`Two of five is not a majority. ${C} cannot know what the other side does, so it promises nothing.`,
       claims: {
         'C thinks that it leads': ({ start: scene }) =>
           member(scene, C).role === 'leader' && leaderIds(scene).length === 0,
@@ -85,7 +85,7 @@ export const partition: Lesson = {
         ],
       },
       answerCues: [untilAnyElected, wait(15), write(A, 2), untilSaved(2), wait(30)],
-      explanation: say`Three replicas elect ${A} and save the write. This side works on as if nothing had happened.`,
+      explanation: say`Three replicas elect ${A} and save the write. This side carries on as if nothing had happened.`,
       claims: {
         'A leads': ({ end }) => leaderIds(end).join() === '1',
         'x = 1 still waits': ({ recording, end }) => !isAnswered(recording, end, 1) && !isSaved(end, 1),
@@ -121,7 +121,7 @@ export const partition: Lesson = {
     {
       name: 'Healed',
       introCues: [heal, wait(2)],
-      caption: say`The water is gone, and four replicas hear each other. The clients of x = 1 and x = 3 still wait.`,
+      caption: say`The water is gone, and four replicas hear each other. The clients that wrote x = 1 and x = 3 are still waiting.`,
       question: {
         prompt: 'What do these two clients hear?',
         options: [
@@ -129,7 +129,7 @@ export const partition: Lesson = {
           [
             'Only x = 3 gets an answer',
             ({ recording, end }) => !isAnswered(recording, end, 1) && isAnswered(recording, end, 3),
-            'x = 1 went to the old leader, but C has kept it and knows the new one now.',
+            'x = 1 went to the old leader, but C has kept it and now knows the new leader.',
           ],
           [
             'Neither gets an answer',
@@ -150,6 +150,6 @@ export const partition: Lesson = {
   takeaways: [
     'Only a side with a majority can save writes.',
     'The other side gives no answer rather than a wrong one.',
-    'This is the choice of CAP. During a cut, a store can answer everywhere or stay consistent, not both.',
+    'This is the CAP trade-off. During a cut, a store can answer everywhere or stay consistent, not both.',
   ],
 };

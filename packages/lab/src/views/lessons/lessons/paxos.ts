@@ -50,7 +50,7 @@ export const paxos: Lesson = {
           [
             'None, nobody can lead now',
             ({ end }) => leaderIds(end).length === 0,
-            'Four replicas run, and three promises are enough.',
+            'Four replicas are running, and three promises are enough.',
           ],
         ],
       },
@@ -66,7 +66,7 @@ export const paxos: Lesson = {
     {
       name: 'Half done',
       introCues: [cutOff([A, B], 5), wait(10), write(A, 1), wait(30), stop(A), heal, wait(15)],
-      caption: say`${A} got x = 1, copied it to ${B} only, and stopped. ${B}, ${D} and ${E} still run.`,
+      caption: say`${A} got x = 1, copied it to ${B} only, and stopped. ${B}, ${D} and ${E} are still running.`,
       question: {
         prompt: 'What happens to x = 1?',
         options: [
@@ -86,7 +86,7 @@ export const paxos: Lesson = {
         ),
         wait(50),
       ],
-      explanation: say`${D} needs three promises to lead, including one from ${B}. In its promise, ${B} tells what it has accepted, and ${D} finishes that first.`,
+      explanation: say`${D} needs three promises to lead, including one from ${B}. In its promise, ${B} reports what it has accepted, and ${D} finishes that first.`,
       claims: {
         'only A and B have x = 1 at first': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'D leads, with a promise from B': ({ recording, start: { atUs }, end }) =>
@@ -126,7 +126,7 @@ export const paxos: Lesson = {
     },
   ],
   takeaways: [
-    'To lead, a replica needs promises from a majority, for a number higher than all before.',
+    'To lead, a replica needs promises from a majority, for a number higher than any used before.',
     'A promise says what was accepted before. The new leader finishes that first.',
     'Lower numbers are ignored, so old leaders do no harm.',
   ],

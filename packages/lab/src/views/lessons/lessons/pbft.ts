@@ -77,12 +77,12 @@ export const pbft: Lesson = {
   setup: THREE_REPLICAS,
   hasClients: true,
   // The last step's run has ended, so the link opens a fresh one.
-  view: { link: '#cluster?pbft=4&seed=12&at=90000', text: 'Break a cluster of PBFT yourself' },
+  view: { link: '#cluster?pbft=4&seed=12&at=90000', text: 'Break a PBFT cluster yourself' },
   steps: [
     {
       name: 'Three replicas',
       introCues: [wait(60), lie(A), wait(30)],
-      caption: say`Three replicas keep the same data, and two of them are a majority. But ${A}, which leads, lies.`,
+      caption: say`Three replicas keep the same data, and two of them are a majority. But ${A}, the leader, is a liar.`,
       question: {
         prompt:
           'Two clients write x = 1 and x = 2. A tells B only of the first, and C only of the second. What do B and C save?',
@@ -93,11 +93,11 @@ export const pbft: Lesson = {
             'Each of them hears two of three agree, and has no reason to wait.',
           ],
           [
-            'Both the same',
+            'The same write',
             ({ end }) => savedBy(end, B) !== '' && savedBy(end, B) === savedBy(end, C),
             'That needs an honest replica in both majorities, and these two share only A.',
           ],
-          ['Each what it has heard', ({ end }) => savedBy(end, B) === 'x=1' && savedBy(end, C) === 'x=2'],
+          ['Whatever each was told', ({ end }) => savedBy(end, B) === 'x=1' && savedBy(end, C) === 'x=2'],
         ],
       },
       answerCues: [write(A, 1), write(A, 2), untilContradiction],
@@ -114,13 +114,13 @@ export const pbft: Lesson = {
         withoutRule: { setup: THREE_REPLICAS, note: 'two of three are enough' },
       },
       introCues: [wait(60), lie(A), wait(31), write(A, 1), write(A, 2), write(A, 3), untilWorldsDiverge],
-      caption: say`PBFT, a protocol against liars, takes four replicas: a write counts once three say the same. In both worlds, ${A} tells each replica of a different write.`,
+      caption: say`PBFT, which tolerates liars, uses four replicas: a write counts once three agree. In both worlds, ${A} tells each replica of a different write.`,
       question: {
         prompt: 'The three replicas go wrong again. What do the four save?',
         options: [
           ['Nothing', ({ end }) => [B, C, D].every((id) => savedBy(end, id) === '')],
           [
-            'Each what it has heard',
+            'Whatever each was told',
             ({ end }) => [B, C, D].every((id) => savedBy(end, id) !== ''),
             'Nobody takes the leader’s word alone: two others must say the same.',
           ],
@@ -154,7 +154,7 @@ export const pbft: Lesson = {
           [
             'Each saves what it has heard',
             ({ end }) => new Set([B, C, D].map((id) => savedBy(end, id))).size === 3,
-            'Waiting does not lower the bar: a write still needs three that say the same.',
+            'Waiting does not lower the bar: a write still needs three replicas to agree.',
           ],
         ],
       },
@@ -188,7 +188,7 @@ export const pbft: Lesson = {
         ],
       },
       answerCues: [read(D), until('the client has its answer', (scene) => readResultAt(scene, D) !== null), wait(20)],
-      explanation: say`Only one replica lies, so one of two that say the same is honest. Nobody confirms the 0 of ${A}.`,
+      explanation: say`Only one replica lies, so if two agree, at least one of them is honest. Nobody confirms the 0 from ${A}.`,
       claims: {
         'A says 0': (seen) => repliesTo(D, seen).some(({ from, word }) => from === A && word === 'x=0'),
         'it is the first to answer': (seen) => repliesTo(D, seen)[0]?.from === A,
@@ -208,7 +208,7 @@ export const pbft: Lesson = {
             'Before, only A backed each story; now B backs them, too, and that makes three.',
           ],
           [
-            'Both the same',
+            'The same write',
             ({ end }) => savedBy(end, C) !== '' && savedBy(end, C) === savedBy(end, D),
             'That needs an honest replica in both groups of three, and these share only A and B.',
           ],
@@ -225,8 +225,8 @@ export const pbft: Lesson = {
     },
   ],
   takeaways: [
-    'Against one liar it takes four replicas, against two it takes seven: three for each liar, and one more.',
+    'Tolerating one liar takes four replicas, and two liars take seven: three for each liar, and one more.',
     'Any two groups of three share an honest replica, which never agrees with two different writes.',
-    'A client believes what two replicas say if one can lie, and what three say if two can.',
+    'A client needs two matching replies if one replica can lie, and three if two can.',
   ],
 };

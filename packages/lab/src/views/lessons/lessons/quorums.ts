@@ -66,7 +66,7 @@ export const quorums: Lesson = {
     {
       name: 'Two stop',
       introCues: [stop(B), wait(25), stop(E), wait(25)],
-      caption: say`${B} and ${E} stop. Three of the five replicas still run.`,
+      caption: say`${B} and ${E} stop. Three of the five replicas are still running.`,
       question: {
         prompt: 'Can the cluster save x = 2?',
         options: [
@@ -84,7 +84,7 @@ export const quorums: Lesson = {
         ],
       },
       answerCues: [write(C, 2), untilSaved(2), wait(40)],
-      explanation: say`Three of five are a majority: more than half. ${C} waits for no more, and tells the client that x = 2 is saved.`,
+      explanation: say`Three of five are a majority: more than half. ${C} needs no more copies, and tells the client that x = 2 is saved.`,
       claims: {
         'A, C and D have x = 2': ({ end }) => replicasWith(end, 2).join() === '1,3,4',
         'C leads': ({ end }) => leaderIds(end).join() === '3',
@@ -93,7 +93,7 @@ export const quorums: Lesson = {
     {
       name: 'Three stop',
       introCues: [stop(D), wait(25)],
-      caption: say`${D} stops, too. Only ${A} and ${C} still run.`,
+      caption: say`${D} stops, too. Only ${A} and ${C} are still running.`,
       question: {
         prompt: 'C gets x = 3. What happens to it?',
         options: [
@@ -111,7 +111,7 @@ export const quorums: Lesson = {
         ],
       },
       answerCues: [write(C, 3), wait(60)],
-      explanation: say`Two of five are no majority. x = 3 stays hollow, and its client waits for an answer.`,
+      explanation: say`Two of five is not a majority. x = 3 stays hollow, and its client waits for an answer.`,
       claims: {
         'A and C have x = 3': ({ end }) => replicasWith(end, 3).join() === '1,3',
         'the client has no answer': ({ recording, end }) => !isAnswered(recording, end, 3),
@@ -182,7 +182,7 @@ export const quorums: Lesson = {
         withoutRule: { setup: BUGGY, note: 'two copies are enough' },
       },
       introCues: [untilAllFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), untilWorldsDiverge],
-      caption: say`Two worlds begin anew, and water cuts ${B} and ${C} off. In one of them, ${C} is content with two copies of x = 1.`,
+      caption: say`Here are two new runs, in which the water cuts ${B} and ${C} off. In one run, ${C} is content with two copies of x = 1.`,
       question: {
         prompt: 'B and C stop, and the other three elect a leader. Does it have x = 1?',
         options: [
@@ -201,7 +201,7 @@ export const quorums: Lesson = {
       },
       answerCues: [wait(20), stop(B), stop(C), untilAnyElected],
       lostValue: 1,
-      explanation: say`Two replicas and the other three have none in common, so a saved write is lost. With the rule, nobody has told the client that it is saved.`,
+      explanation: say`None of the other three has a copy, so a saved write is lost. With the rule, nobody has told the client that it is saved.`,
       claims: {
         'only B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
         'the client has heard that it is saved': ({ recording, start: scene }) => isAnswered(recording, scene, 1),
@@ -213,6 +213,6 @@ export const quorums: Lesson = {
   takeaways: [
     'A write is saved once a majority, or quorum, has it: three of five.',
     'Five replicas can lose any two, and go on.',
-    'Two majorities always share a replica. So what a majority has is never forgotten, but two copies can be.',
+    'Two majorities always share a replica. So a write that reached a majority survives, but a write with only two copies can be lost.',
   ],
 };

@@ -102,7 +102,7 @@ export const reads: Lesson = {
         }),
       },
       answerCues: READ_AT_C,
-      explanation: say`Only ${B} says yes, and two of five are no majority. Perhaps the others have a new leader by now, and newer data.`,
+      explanation: say`Only ${B} says yes, and two of five is not a majority. Perhaps the others have a new leader by now, and newer data.`,
       claims: {
         'C thinks that it leads': ({ start, end }) => [start, end].every((scene) => member(scene, C).role === 'leader'),
         'only B says yes': (seen) =>
@@ -121,7 +121,7 @@ export const reads: Lesson = {
       question: {
         prompt: 'A client asks C for x. What does it hear?',
         options: readResultOptions({
-          fresh: 'x = 2 is saved, but only behind the water.',
+          fresh: 'x = 2 is saved, but only across the water.',
           nothing: 'C would wait only if it asked a majority, and here it does not.',
         }),
       },
@@ -143,7 +143,7 @@ export const reads: Lesson = {
           [
             'All four',
             (seen) => messagesLabelled(seen, 'do I lead?').length >= 4,
-            'That is the cost that the lease saves: they have promised to wait.',
+            'That is the cost that the lease saves: the others have promised not to elect anyone yet.',
           ],
           [
             'Two, for a majority',
@@ -154,7 +154,7 @@ export const reads: Lesson = {
         ],
       },
       answerCues: [read(C), untilAnswered, wait(30)],
-      explanation: say`Until the lease ends, nobody else can lead, so the copy of ${C} is up to date. Each majority that hears ${C} renews it.`,
+      explanation: say`Until the lease ends, nobody else can lead, so the data on ${C} is up to date. Each majority that hears ${C} renews the lease.`,
       claims: {
         'C leads and x = 1 is saved': isCInitialLeader,
         'the client hears x = 1': readReturns('x=1'),
@@ -167,7 +167,7 @@ export const reads: Lesson = {
       question: {
         prompt: 'A client asks C for x. What does it hear?',
         options: readResultOptions({
-          fresh: 'x = 2 is saved, but only behind the water.',
+          fresh: 'x = 2 is saved, but only across the water.',
           nothing: 'With a correct clock, the lease would have ended and C would wait.',
         }),
       },

@@ -49,7 +49,7 @@ export const replication: Lesson = {
           [
             'Only one of them is written',
             ({ end }) => !allReplicasHave(end, 1, 2),
-            'The writes do not compete for one place: the log has room for both.',
+            'The writes do not compete for one position: the log has room for both.',
           ],
         ],
       },
@@ -100,7 +100,7 @@ export const replication: Lesson = {
     {
       name: 'Two logs',
       introCues: [cutOff([B, C], 5), wait(15), write(C, 4), wait(30)],
-      caption: say`The network is cut, and ${C} gets x = 4. Only ${B} can copy it, so it stays hollow.`,
+      caption: say`The network is cut, and ${C} gets x = 4. Only ${B} can copy it, so its box stays hollow.`,
       question: {
         prompt: 'Can the other side save x = 5?',
         options: [
@@ -142,12 +142,12 @@ export const replication: Lesson = {
           [
             'Each side keeps its own',
             ({ end }) => new Set(end.members.map(({ log }) => log[3]?.text)).size === 2,
-            'A cluster has one log: followers give up what differs from their leader’s.',
+            'A cluster has one log: followers discard entries that conflict with the leader’s log.',
           ],
         ],
       },
       answerCues: [until('all have both', (scene) => allReplicasHave(scene, 4, 5)), wait(50)],
-      explanation: say`${B} and ${C} now follow ${A}, and copy its log. The client of x = 4 still waits, so ${C} passes it on, and it comes after x = 5.`,
+      explanation: say`${B} and ${C} now follow ${A}, and copy its log. The client that wrote x = 4 is still waiting, so ${C} forwards that write, which lands after x = 5.`,
       claims: {
         'x = 4 comes after x = 5 everywhere': ({ end }) => end.members.every(({ log }) => log[4]?.text === 'x=4'),
         'C passes x = 4 on to A': ({ recording, start: { atUs } }) =>
@@ -162,6 +162,6 @@ export const replication: Lesson = {
   takeaways: [
     'The leader puts all writes in one order, and the others copy its log.',
     'A replica that missed something gets what it lacks.',
-    'A saved write keeps its place. Any other can still move, or vanish.',
+    'A saved write keeps its position. An unsaved write can still move, or vanish.',
   ],
 };

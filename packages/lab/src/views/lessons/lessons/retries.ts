@@ -27,7 +27,7 @@ export const retries: PictureLesson<'fleet'> = {
   id: 'retries',
   name: 'Retries',
   term: 'metastable failures',
-  about: 'Why does a service stay down when its trouble is over?',
+  about: 'Why does a service stay down after the cause is gone?',
   source: {
     paper: 'Bronson and others, “Metastable Failures in Distributed Systems” (2021)',
     section: '§2.1',
@@ -45,11 +45,11 @@ export const retries: PictureLesson<'fleet'> = {
         options: [
           ['At once', (seen) => recoveryS(seen) < 1, 'New calls stand in line behind all those that have piled up.'],
           ['After some seconds', (seen) => recoveryS(seen) >= 1 && !neverRecovers(seen)],
-          ['Never', neverRecovers, 'The service can do 200 calls a second more than arrive, so the line shrinks.'],
+          ['Never', neverRecovers, 'The service has capacity for 200 extra calls a second, so the line shrinks.'],
         ],
       },
       answerCues: [toTheEnd],
-      explanation: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late: they are striped.`,
+      explanation: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late (the striped area).`,
       claims: {
         'there are about 800 calls a second': ({ end }) => Math.abs(sampleAt(end, 5).offered - 800) < 40,
         'the service answers 300 during the outage, and 1,000 after it': ({ end }) =>
@@ -60,7 +60,7 @@ export const retries: PictureLesson<'fleet'> = {
     {
       name: 'Try again',
       introCues: begin({ retries: true }),
-      caption: say`The same outage, but now callers try again: each call that fails is repeated up to three times.`,
+      caption: say`The same outage, but now callers try again: each call that fails is retried up to three times.`,
       question: {
         prompt: 'When are calls answered in time again?',
         options: [
@@ -78,7 +78,7 @@ export const retries: PictureLesson<'fleet'> = {
         ],
       },
       answerCues: [toTheEnd],
-      explanation: say`Each call now comes four times, which is more than the service can do. So all of them wait too long, fail, and are repeated.`,
+      explanation: say`Each call now comes four times, which is more than the service can handle. So all of them wait too long, fail, and are retried.`,
       claims: {
         'there are four times as many calls': ({ end }) =>
           Math.abs(sampleAt(end, 50).load / sampleAt(end, 50).offered - 4) < 0.3,
@@ -89,7 +89,7 @@ export const retries: PictureLesson<'fleet'> = {
     {
       name: 'A budget',
       introCues: begin({ budget: true }),
-      caption: say`The service stayed down although its trouble was over: a metastable failure. Now callers have a budget, one retry for ten calls.`,
+      caption: say`The service stayed down although the outage was over: a metastable failure. Now callers have a budget, one retry per ten calls.`,
       question: {
         prompt: 'Does the service come back this time?',
         options: [
@@ -112,7 +112,7 @@ export const retries: PictureLesson<'fleet'> = {
     {
       name: 'A breaker',
       introCues: begin({ breaker: true }),
-      caption: say`Another way is a breaker. While half of its calls fail, a caller sends nothing at all for a moment.`,
+      caption: say`Another way is a breaker. When half of its calls fail, a caller sends nothing at all for a moment.`,
       question: {
         prompt: 'With the budget, it took about ten seconds. And now?',
         options: [
@@ -137,8 +137,8 @@ export const retries: PictureLesson<'fleet'> = {
     },
   ],
   takeaways: [
-    'Retries multiply the calls just when a service can do least. That can keep it down for good.',
-    'A budget limits retries to a small share of all calls. Use one wherever you repeat calls.',
+    'Retries multiply the calls just when a service is weakest. That can keep it down for good.',
+    'A budget limits retries to a small share of all calls. Use one wherever you retry calls.',
     'A breaker gives the service a moment to recover, and fails quickly in the meantime.',
   ],
 };

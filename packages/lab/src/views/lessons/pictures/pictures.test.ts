@@ -27,7 +27,7 @@ describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson
       step.question.options.filter(([, , whyNot]) => whyNot === undefined),
       'Each wrong answer needs an explanation',
     ).toEqual(correctOptions);
-    // The page gets the frames from a worker.
+    // Frames must be cloneable, because the page gets them from a worker.
     expect(structuredClone(frames)).toEqual(frames);
     const { frameMs } = await STAGES[lesson.picture]();
     expect((frames.length - questionFrame) * frameMs, 'The step takes too long to play').toBeLessThan(12_000);

@@ -1,6 +1,7 @@
 /**
- * The pictures of lessons that do not use the ring. A lesson scripts its picture as a list of parts. A worker runs them
- * with Polder's code (each picture's `recording.ts`), and the page draws the resulting frames (`stage.tsx`).
+ * The pictures of lessons that do not use the default ring of replicas. A lesson scripts its picture as a list of
+ * instructions, called parts. A worker executes the parts with Polder's code (each picture's `recording.ts`), and the
+ * page draws the resulting frames (`stage.tsx`).
  */
 import type { JSX } from 'preact';
 import type * as calls from './calls/recording.ts';
@@ -22,7 +23,7 @@ export type PictureId = keyof Pictures;
 export type PartOf<Id extends PictureId> = Pictures[Id][0];
 export type FrameOf<Id extends PictureId> = Pictures[Id][1];
 
-/** Returns the frames for the parts in `next`, after applying those in `past`. Always returns at least one frame. */
+/** Returns the frames for `nextParts`, after applying `pastParts`. Always returns at least one frame. */
 export type RecordFrames<Id extends PictureId> = (
   past: readonly PartOf<Id>[],
   next: readonly PartOf<Id>[],

@@ -2,12 +2,12 @@
 import type { AnyPictureLesson } from '../lesson.ts';
 import type { PictureId } from './pictures.ts';
 
-/** The input from which the worker computes a lesson step's frames. A part is one instruction to the picture. */
+/** The input from which the worker computes a lesson step's frames. A cue is one instruction to the picture. */
 export interface Script {
   readonly picture: PictureId;
-  /** The parts of all earlier steps. */
+  /** The cues of all earlier steps. */
   readonly past: readonly unknown[];
-  /** The parts that lead up to the question. `answerCues` holds the parts that reveal the answer. */
+  /** The cues that lead up to the question. `answerCues` then reveal the answer. */
   readonly introCues: readonly unknown[];
   readonly answerCues: readonly unknown[];
 }
@@ -18,7 +18,7 @@ export interface Frames {
   readonly questionFrame: number;
 }
 
-/** `id` identifies the step. */
+/** The response echoes `id`, so that the page can ignore stale responses. */
 export interface ToWorker {
   readonly id: number;
   readonly script: Script;

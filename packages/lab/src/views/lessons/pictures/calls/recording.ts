@@ -32,8 +32,9 @@ interface ShopSetting {
 
 export type Setting = { readonly title: string } & (HerdSetting | BreakerSetting | ShopSetting);
 
+/** One instruction in a lesson's script for this picture. */
 export type Part =
-  /** Shows these worlds, starting at `atS` seconds. */
+  /** Shows one simulation ("world") per setting, starting at `atS` seconds. */
   | { readonly type: 'begin'; readonly worlds: readonly Setting[]; readonly atS: number }
   | { readonly type: 'run'; readonly untilS: number };
 
@@ -252,7 +253,7 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
       { kind: 'payment', outcome: 'answered', text: 'payments done' },
       { kind: 'payment', outcome: 'refused', text: 'payments refused' },
       fault === 'hangs'
-        ? { kind: 'review', outcome: 'waiting', text: 'reviews wait' }
+        ? { kind: 'review', outcome: 'waiting', text: 'reviews waiting' }
         : { kind: 'review', outcome: 'answered', text: 'reviews done' },
       { kind: 'review', outcome: 'refused', text: 'reviews refused' },
     ],

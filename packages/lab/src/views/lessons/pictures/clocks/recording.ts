@@ -12,6 +12,7 @@ export interface EventName {
   readonly text: string;
 }
 
+/** One instruction in a lesson's script for this picture. */
 export type Part =
   /** Starts a new sequence of events, timestamped by this clock. */
   | { readonly type: 'begin'; readonly clock: Clock }
@@ -53,7 +54,7 @@ export interface Frame {
   readonly causalHistory: readonly number[];
   /** The causal relation of the first highlighted event to the second, if there are two. */
   readonly relation: Causality | null;
-  /** The order of the log, or null if the picture has none. */
+  /** The sort order of the log, or null if the picture shows no log. */
   readonly sortedBy: Sorting | null;
 }
 

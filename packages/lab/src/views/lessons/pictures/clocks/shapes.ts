@@ -9,7 +9,10 @@ export interface EventShape {
   /** The vertical centres of the text and the timestamp, on the side away from the messages. */
   readonly textY: number;
   readonly timeY: number;
-  /** Empty for a receive event, whose send event already shows the text. Beside a log, every event has its text. */
+  /**
+   * Empty for a receive event, whose send event already shows the text. When the log is shown too, every event is
+   * labelled.
+   */
   readonly text: string;
   /** The timestamp, or a question mark. */
   readonly time: string;
@@ -27,9 +30,9 @@ export interface DiagramShapes {
 
 /** The maximum number of events in a lesson. Columns are fixed, so that adding an event does not move the others. */
 const COLUMNS = 7;
-/** Fewer columns are used beside a log, where every event is labelled and needs more space. */
+/** Fewer columns are used when the log is shown, because every event is then labelled and needs more space. */
 const LOG_COLUMNS = 6.2;
-/** Space for the times and texts above the first line, and below the last one. */
+/** Space for the timestamps and labels above the first line, and below the last one. */
 const MARGIN = 64;
 const MAX_LANE_SPACING = 190;
 

@@ -85,7 +85,7 @@ const COLUMNS = [
 ] as const;
 const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
 
-/** The merged log. The user can re-sort it until the lesson changes its order. */
+/** The merged log. The user can re-sort it, and that choice lasts until the lesson sets another sort order. */
 function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: Sorting }): JSX.Element {
   const [sortColumn, setSortColumn] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);

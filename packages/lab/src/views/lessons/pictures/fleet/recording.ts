@@ -1,7 +1,8 @@
-/** The frames of a service with a short outage and its clients, as in the Load view. */
+/** Computes frames that show a service and its clients during a short outage, as in the Load view. */
 import { BROWNOUT, type FleetSample, simulateFleet } from '@polder/resilience/fleet';
 import { DEFAULT_SETTINGS, formatSettings, type Settings, toFleetOptions } from '../../../load/settings.ts';
 
+/** One instruction in a lesson's script for this picture. */
 export type Part =
   /** Restarts the outage with other client settings, shown from `atS` seconds. */
   | { readonly type: 'begin'; readonly settings: Partial<Settings>; readonly atS: number }

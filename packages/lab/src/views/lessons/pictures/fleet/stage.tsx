@@ -7,7 +7,7 @@ import '../../../load/load.css';
 
 export const stage: Stage<'fleet'> = { Picture, frameMs: 50 };
 
-/** A fixed scale for all steps, so that it does not give the answer away. */
+/** The top of the chart's scale. It is the same in all steps, so that the scale does not give the answer away. */
 const MAX_SENT = 5_000;
 
 function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
@@ -15,7 +15,7 @@ function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
   return (
     <div class="picture curves" ref={box}>
       {size.value.width > 0 && (
-        <Chart {...frame} {...size.value} maxSent={MAX_SENT} previousRunLabel="in time in the last run" />
+        <Chart {...frame} {...size.value} maxSent={MAX_SENT} previousRunLabel="on time, previous run" />
       )}
     </div>
   );

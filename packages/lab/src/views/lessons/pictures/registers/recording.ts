@@ -4,7 +4,10 @@ import type { Action } from '../../../levels/actions.ts';
 import { type Moment, RegisterWorld } from '../../../levels/world.ts';
 
 export type Part =
-  /** A partition, a heal or a write. If `moments` is set, the animation pauses after that many moments. */
+  /**
+   * A partition, a heal or a write. Its animation is a series of snapshots (`Moment`s). If `moments` is set, the
+   * animation pauses after that many snapshots.
+   */
   | (Action & { readonly moments?: number })
   /** Resumes the last action's animation where it paused. */
   | { readonly type: 'continue' }
@@ -46,12 +49,12 @@ export function recordFrames(past: readonly Part[], next: readonly Part[]): Fram
   });
 }
 
-/** Returns how many of the last action's moments have been shown after this part. */
+/** Returns how many of the last action's snapshots have been shown after this part. */
 function countShownMoments(part: Part | undefined, actions: readonly Action[]): number {
   return part !== undefined && 'moments' in part && part.moments !== undefined ? part.moments : play(actions).length;
 }
 
-/** Returns the moments after the last action. */
+/** Replays the actions, and returns the snapshots that the last action produces. */
 function play(actions: readonly Action[]): readonly Moment[] {
   const key = JSON.stringify(actions);
   if (cached?.key !== key) {

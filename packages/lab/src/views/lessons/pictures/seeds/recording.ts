@@ -24,6 +24,7 @@ export interface Test {
   readonly faults: 'none' | 'cuts' | 'power';
 }
 
+/** One instruction in a lesson's script for this picture. A search runs one test with many seeds. */
 export type Part =
   /** Resets the picture to these searches. The last one has not started yet. */
   | { readonly type: 'searches'; readonly tests: readonly Test[] }

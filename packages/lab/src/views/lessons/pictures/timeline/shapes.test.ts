@@ -7,7 +7,7 @@ import { recordFrames, simulateWorld } from '../calls/recording.ts';
 import { worldShapes } from './shapes.ts';
 import { countAt, statesAt } from './timeline.ts';
 
-/** The space for one world in windows that are 1440, 1024 and 390 pixels wide. */
+/** The size of one simulation's timeline in windows that are 1440, 1024 and 390 pixels wide. */
 const SIZES = [
   { width: 904, height: 287 },
   { width: 628, height: 221 },
@@ -30,7 +30,7 @@ describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
         expect(spans.filter(({ state, label }) => state === 'half-open' && label === null)).toEqual([]);
         const isOutOfBounds = ({ x, y, width, height }: (typeof calls)[number] | (typeof spans)[number]): boolean =>
           x + width > nowX + 4 || height < 2 || y + height > bottom;
-        expect([...calls, ...spans].filter(isOutOfBounds), 'Nothing is drawn ahead of time').toEqual([]);
+        expect([...calls, ...spans].filter(isOutOfBounds), 'Nothing is drawn past the current time').toEqual([]);
         expect(bottom).toBeLessThan(size.height);
       }
     }

@@ -33,7 +33,7 @@ export interface WorldShapes {
 }
 
 const AXIS_HEIGHT = 20;
-/** Space above a breaker's band for the label "half-open", which does not fit into that short state. */
+/** Space above a breaker's band for the label "half-open", which does not fit into that state's narrow span. */
 const HALF_OPEN_SPACE = 15;
 const CHAR_WIDTH = 6.6;
 const SINGLE_ROW_HEIGHT = 17;
@@ -95,7 +95,7 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
     return { cx: (x(fromMs) + x(toMs)) / 2, cy: y + barHeight / 2, rx: Math.max(9, (x(toMs) - x(fromMs)) / 2 + 5) };
   });
-  // The run ends with the loss, so nothing is drawn right of the present moment.
+  // The run ends when the loss is detected, so the space to the right of the current time is free for the label.
   const lossText = width < 600 ? '← lost' : '← saved, then lost';
   const lossLabel = losses[0] === undefined ? null : { x: x(atMs) + 12, y: losses[0].cy + 4, text: lossText };
   const tickIntervalMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
