@@ -12,6 +12,7 @@ export interface LiveState {
   readonly may: { readonly cut: boolean; readonly stop: boolean };
   /** The current load, or null until two samples have been taken. */
   readonly load: LiveLoad | null;
+  /** The leadership and latency history. */
   readonly past: LiveTimeSeries;
 }
 
@@ -25,7 +26,7 @@ export interface LiveMember {
   readonly isRunning: boolean | null;
   readonly isVoter: boolean;
   readonly term: number;
-  /** The 1-based index of its leader in `LiveState.members`, or 0. */
+  /** The 1-based index of this member's leader in `LiveState.members`, or 0. */
   readonly leader: number;
   readonly commit: number;
   readonly applied: number;
@@ -51,9 +52,9 @@ export interface LiveLoad {
 
 /** The history of the last hour. Data is collected only while a page is open. */
 export interface LiveTimeSeries {
-  /** The leader periods. */
+  /** Which member was the leader during each period. */
   readonly reigns: readonly LeaderPeriod[];
-  /** The latency samples. */
+  /** Request latency over time. */
   readonly slowness: readonly LatencySample[];
 }
 
@@ -120,6 +121,7 @@ export interface LiveLease {
   readonly remainingSeconds: number;
   readonly grantedSeconds: number;
   readonly keys: readonly string[];
+  /** The number of the lease's keys that are not listed. */
   readonly moreKeys: number;
 }
 

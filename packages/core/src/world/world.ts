@@ -26,7 +26,7 @@ export interface Network {
    * the frame afterwards.
    */
   send(peer: number, frame: Uint8Array): void;
-  /** Sends buffered frames now, ahead of unrelated work. Otherwise they leave at the end of the driver iteration. */
+  /** Sends buffered frames now, ahead of unrelated work. Otherwise they are sent at the end of the driver iteration. */
   flush?(): void;
 }
 
@@ -35,7 +35,7 @@ export interface Network {
  * submitted. Appended bytes must not be modified afterwards, except as `releasesBytes` allows.
  */
 export interface Disk {
-  /** Whether the caller may reuse appended bytes once the result is reported. Default: false. */
+  /** Whether the caller may reuse an append's buffer once the result is reported. Default: false. */
   readonly releasesBytes?: boolean;
   submit(token: number, operation: DiskOperation): void;
 }

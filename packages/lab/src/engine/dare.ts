@@ -1,6 +1,6 @@
 /**
  * The two clients of the Dare, the lab's opening challenge. They take turns: each reads the counter and increments it.
- * They run inside the simulation, so their operations follow from the seed and need not be encoded in links.
+ * They run inside the simulation, so their operations follow from the seed and need not be encoded in shared URLs.
  */
 import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core';
 import { type Actor, kv } from '@polder/core/simulation';
@@ -18,7 +18,8 @@ const TURN_TIMEOUT_US = 100_000;
 /** The pause between two turns. */
 const TURN_GAP_US = 8_000;
 /**
- * After seeing the counter go backwards, the clients pause their writes for this long, so that visitors notice it too.
+ * When the clients see the counter go backwards, they pause their writes for this long, so that visitors have time to
+ * notice the loss.
  */
 const PAUSE_AFTER_LOSS_US = 60_000;
 const TIMEOUT_US = 1_500_000;
@@ -61,6 +62,7 @@ interface State {
   last: { readonly writer: number; readonly atUs: number };
   /** The clients do not write until this time. */
   pausedUntilUs: number;
+  /** Whether a poll is scheduled. */
   isAwake: boolean;
 }
 
@@ -76,7 +78,7 @@ export class Writers implements Actor<unknown> {
     isAwake: false,
   };
 
-  /** The run must call `wake` at each fault. */
+  /** The owner of the run must call `schedulePoll` at each fault, because polling stops while all members are down. */
   constructor(run: AnyRun) {
     this.#run = run;
     this.#actorId = run.simulation.attach(this);

@@ -2,10 +2,10 @@
 import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario, Spec } from '@polder/core/simulation';
 import type { ProtocolAdapter, Recorder } from './recorder.ts';
 
-/** A hook through which instrumented members reach the currently attached recorder. Returns null if there is none. */
+/** Returns the currently attached recorder, or null. Instrumented members report through this function. */
 export type RecorderHook = () => Recorder | null;
 
-/** What the page installs in the members: the hook to the recorder, and optionally an injected bug. */
+/** What the page installs in the members: access to the recorder, and optionally an injected bug. */
 export interface Instrumentation {
   readonly tap: RecorderHook;
   readonly bug: RaftSimulationOptions['sabotage'];
@@ -18,7 +18,7 @@ export type AnySpec = Spec<ProtocolTypes>;
 export type Campaigns = Readonly<Record<string, (instrumentation: Instrumentation) => AnyScenario>>;
 
 export interface Engine extends ProtocolAdapter {
-  /** A fault-free cluster for the user to break, slow enough to watch. */
+  /** Creates a fault-free cluster for the user to break. It runs slowly enough to watch. */
   readonly cluster: (members: number, instrumentation: Instrumentation) => AnySpec;
   /**
    * Whether the cluster's clients send their own requests, because the page does not know the protocol's operations.

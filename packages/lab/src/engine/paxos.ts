@@ -9,7 +9,7 @@ import { tapOptions } from './tapped-store.ts';
 
 type Sabotage = NonNullable<PaxosSimulationOptions['sabotage']>;
 
-/** Returns simulation options with which the members report to the recorder. */
+/** Returns simulation options that make the members report to the recorder. */
 export const createPaxosOptions = (tap: RecorderHook, bug?: Sabotage): PaxosSimulationOptions => {
   const isVote = (message: PaxosMessage, role: string): boolean => message.type === 'promise' && role === 'candidate';
   return tapOptions(tap, isVote, bug);

@@ -54,7 +54,7 @@ function quorumSize(members: number): number {
 
 /**
  * Returns the log entries in a message. Only the primary's proposal contains operations. The operations of one batch
- * share a sequence number, so they get fractional indexes just below it.
+ * share a sequence number n, so they get fractional indexes between n - 1 and n.
  */
 function extractEntries(content: Json): LogEntry[] {
   if (content === null || typeof content !== 'object' || !('batch' in content) || !('view' in content)) return [];
@@ -63,7 +63,7 @@ function extractEntries(content: Json): LogEntry[] {
   return labels.map((text, i) => ({ index: sequence - 1 + (i + 1) / BATCH_MAX, term: view, text }));
 }
 
-/** A prepare carries only a digest, so the label shows the operations that it stands for. */
+/** Labels a prepare message with the operations that its digest stands for. */
 function formatPrepare({ log }: MemberState, content: Json): string {
   const { sequence } = content as { readonly sequence: number };
   const operations = formatBatch(log.filter(({ index }) => index > sequence - 1 && index <= sequence));

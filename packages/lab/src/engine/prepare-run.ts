@@ -20,7 +20,7 @@ const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promis
   registers: async () => (await import('./registers.ts')).engine,
 };
 
-/** Loads the engine for the setup's protocol. `code` is the path of the user's own scenario, or null. */
+/** Loads the engine for the setup's protocol. `scriptPath` is the path of the user's own scenario, or null. */
 export async function loadEngine({ protocol, scenario = '' }: Setup, code: string | null): Promise<Engine> {
   return protocol === 'own' ? (await import('./plain.ts')).loadCustomEngine(scenario, code) : ENGINES[protocol]();
 }

@@ -14,7 +14,7 @@ import { formatCommand, formatEntries } from './entry-text.ts';
 import type { MessageLabel } from './recorder.ts';
 import { tapOptions } from './tapped-store.ts';
 
-/** Returns simulation options with which the members report to the recorder. */
+/** Returns simulation options that make the members report to the recorder. */
 export const createRaftOptions = ({ tap, bug }: Instrumentation): RaftSimulationOptions => {
   const isVote = (message: RaftMessage, role: string): boolean =>
     message.type === 'voteReply' && message.granted && role === (message.preVote ? 'precandidate' : 'candidate');
@@ -22,8 +22,8 @@ export const createRaftOptions = ({ tap, bug }: Instrumentation): RaftSimulation
 };
 
 /**
- * Returns a bare spec. Using `Scenario` and `raft` would add seed search, shrinking and the explorer to the initial
- * bundle.
+ * Returns a cluster as a plain `Spec`. Using `Scenario` and `raft` instead would add seed search, shrinking and the
+ * explorer to the initial bundle.
  */
 export function createCluster(
   members: number,

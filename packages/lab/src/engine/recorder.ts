@@ -20,7 +20,9 @@ import type { Watcher } from './watch.ts';
 
 /** The label and colour of a message. */
 export interface MessageLabel {
+  /** The label's text, which may be empty. */
   readonly word: string;
+  /** The message's category, which determines its colour. */
   readonly tone: Tone;
 }
 
@@ -58,7 +60,7 @@ type Status = ProtocolTypes['status'] &
 const MAX_LOG_ENTRIES = 16;
 /** Maximum characters in one line of a member's state. */
 const MAX_LINE_LENGTH = 300;
-/** The fraction of a link that a lost message travels. */
+/** How far along its link a lost message is drawn before it disappears. */
 const LOST_AT_FRACTION = 0.4;
 
 export class Recorder implements Watcher {

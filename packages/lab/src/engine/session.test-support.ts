@@ -24,7 +24,7 @@ export class DirectEngine implements Engine {
   }
 }
 
-/** Returns a store with a running engine, and a function that lets both finish their work. */
+/** Returns a store connected to an in-process engine, and a function that runs the engine until it is idle. */
 export function newRun(): { readonly run: RunStore; readonly settle: () => Promise<void> } {
   const engine = new DirectEngine();
   return { run: new RunStore(engine), settle: () => engine.settle() };

@@ -1,6 +1,6 @@
 /**
- * Holds the runs of one page, each in a `Lane` with its recording, and handles the page's messages, which worker.ts
- * relays.
+ * Holds the runs of one page, each in a `Lane` with its recording. Handles the messages that worker.ts relays from the
+ * page.
  */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
@@ -95,7 +95,7 @@ export class Session {
   }
 
   #change({ atUs, change }: TimedChange): void {
-    // First simulates up to the time of the change, whether or not the page has shown that far.
+    // First simulate up to the time of the change, even if the page's playback has not reached that time.
     this.#runUntil(atUs);
     const [lane] = this.#lanes;
     if (lane === undefined) return;

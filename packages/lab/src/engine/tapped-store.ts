@@ -1,7 +1,4 @@
-/**
- * Instruments members that replicate the key-value store, to observe votes and log entries. A "tap" returns the tracer
- * that is currently attached.
- */
+/** Instruments members that replicate the key-value store, to observe their votes and log entries. */
 import type { Effect, LogRecord } from '@polder/core';
 import { noSabotage, type Sabotage } from '@polder/core/simulation';
 import { toLogEntry } from './entry-text.ts';
@@ -10,12 +7,12 @@ import type { Recorder } from './recorder.ts';
 /** The callbacks through which instrumented members report. */
 export type StoreTracer = Pick<Recorder, 'onEntry' | 'onRecovered' | 'onVote'>;
 
-/** Whether a message is a vote for its receiver, whose role is `role`. */
+/** Whether a message grants a vote to its receiver. `role` is the receiver's role. */
 export type IsVote<Message> = (message: Message, role: string) => boolean;
 
 /**
- * Returns options that make simulated members report to the tracer. They use the bug injection hook (`sabotage`), but
- * do not change behaviour.
+ * Returns options that make simulated members report to the tracer. The options use the bug injection hook
+ * (`sabotage`), but do not change the members' behaviour.
  */
 export function tapOptions<Message, Rules>(
   tap: () => StoreTracer | null,

@@ -16,8 +16,8 @@ export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine[
 };
 
 /**
- * Creates a cluster that checks only Election Safety. A violation would end the run, and no lesson violates that
- * invariant.
+ * Creates a cluster that checks only Election Safety, which no lesson violates. Lessons break other invariants on
+ * purpose, and checking those would end the run.
  */
 function createLenientCluster(
   members: number,

@@ -2,7 +2,7 @@ import { raft, scenario } from '@polder/core/simulation';
 import { expect, test, vi } from 'vitest';
 import { withWatcher } from './watch.ts';
 
-test("a watched scenario builds the cluster of a trace's edition", () => {
+test('withWatcher forwards the seed, the member count and the edition to `replicas`', () => {
   const createProtocol = vi.fn(() => raft(3));
   const { replicas } = withWatcher(scenario({ replicas: createProtocol, edition: 2 }).spec, () => null).options;
   if (typeof replicas === 'function') replicas(7, 3, 1);

@@ -7,7 +7,7 @@ const { port1, port2 } = new MessageChannel();
 let isWorking = false;
 let messageChain = Promise.resolve();
 
-/** Works in slices, so that messages from the page are handled in between. */
+/** Runs the simulation in slices, so that messages from the page are handled in between. */
 function work(): void {
   isWorking = session.runSlice();
   if (isWorking) port2.postMessage(null);

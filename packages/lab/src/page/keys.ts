@@ -14,7 +14,7 @@ export function onKey(event: KeyboardEvent): void {
   const target = event.target instanceof Element ? event.target : null;
   if (target?.closest('input:not([type=radio], [type=range]), select, textarea, [contenteditable]')) return;
   const name = shortcutName(event);
-  // Sliders and radio buttons use the arrow keys and Space, but no letters.
+  // Leave non-letter keys to a focused slider or radio button, which uses the arrow keys and Space.
   if (name.length > 1 && target?.closest('input')) return;
   // These keys belong to the focused element.
   if ((name === 'Space' || name === 'Enter') && target?.closest('button, a, summary, [role=button]')) return;

@@ -73,7 +73,7 @@ async function openFile(run: RunStore, file: File): Promise<void> {
 let lastWrittenHash: string | null = null;
 
 function writeHash(address: string): void {
-  // A short link, such as #lessons/quorums/2, is already complete.
+  // Leave a short link, such as #lessons/quorums/2, unchanged: it already identifies the state.
   if (location.hash.includes('/')) return;
   lastWrittenHash = address;
   history.replaceState(null, '', address);
@@ -168,7 +168,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   const shareLink = async (): Promise<void> => {
     writeHash(run.address(view.id));
     if (view.hasRun && isOwnScenario(location.hash)) return save(OWN_SCENARIO_NOTICE);
-    // A view without a run needs no scenario.
+    // Strip the scenario parameters from the link, because a view without a run needs no scenario.
     isCopied.value = await share(run, location.hash.replace(/\bown=\d+&|&scenario=[^&]*/g, ''));
     setTimeout(() => (isCopied.value = false), 2_000);
   };

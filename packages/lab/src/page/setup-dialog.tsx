@@ -1,4 +1,4 @@
-/** Chooses another run: protocol, number of replicas, seed. */
+/** The dialog for starting a new run with a chosen protocol, number of replicas and seed. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';

@@ -1,4 +1,4 @@
-/** Shares a link: phones open their share sheet, and other devices copy it. */
+/** Shares a link: phones open their share sheet, and other devices copy the link to the clipboard. */
 import type { RunStore } from '../run/store.ts';
 import { isLocal, shareableLink } from '../save/link-for-others.ts';
 

@@ -7,7 +7,10 @@ export interface Size {
   readonly height: number;
 }
 
-/** Returns the size of the element that gets `box` as its `ref`, so that pictures are drawn for their real size. */
+/**
+ * Tracks an element's size, so that pictures can be drawn at their real size. Pass the returned `box` as the element's
+ * `ref`.
+ */
 export function useSize(): { readonly box: RefObject<HTMLDivElement | null>; readonly size: Signal<Size> } {
   const box = useRef<HTMLDivElement>(null);
   const size = useSignal<Size>({ width: 0, height: 0 });

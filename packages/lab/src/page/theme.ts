@@ -1,4 +1,4 @@
-/** The colour theme. It follows the system until the user chooses one. */
+/** The colour theme. It follows the system setting until the user chooses a theme. */
 import { signal } from '@preact/signals';
 import { readStored, writeStored } from '../run/local-storage.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The views of the page. A new view is one folder in `views/` and one line here; README.md says how it gets its data.
- * A view is loaded when it is first opened.
+ * The views of the page. To add a view, create a folder in `views/` and add an entry here. README.md explains how a
+ * view gets its data. A view is loaded when it is first opened.
  */
 import type { ComponentType } from 'preact';
 import type { RunStore } from '../run/store.ts';
@@ -16,7 +16,7 @@ export interface View {
   readonly Words: ComponentType<ViewProps>;
   /** The picture. */
   readonly Stage: ComponentType<ViewProps>;
-  /** The row below both. Default: the playback controls and timeline of the simulated run. */
+  /** The row below the sidebar and the picture. Default: the playback controls and timeline of the simulated run. */
   readonly Time?: ComponentType<ViewProps>;
 }
 

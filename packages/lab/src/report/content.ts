@@ -14,7 +14,10 @@ export interface ReportContent {
 /** The placeholder in the template that the content replaces. */
 const PLACEHOLDER = 'NOTHING</script>';
 
-/** The content is deflated and base64-encoded, so user text cannot close the script element. */
+/**
+ * Embeds the content in the template. The content is deflated and base64-encoded, so user text cannot close the script
+ * element.
+ */
 export async function renderReport(template: string, content: ReportContent): Promise<string> {
   const stream = new Blob([JSON.stringify(content)]).stream().pipeThrough(new CompressionStream('deflate'));
   const bytes = new Uint8Array(await new Response(stream).arrayBuffer());

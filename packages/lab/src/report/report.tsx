@@ -65,7 +65,7 @@ function TextColumn({ files, run, story, content: { hints, link } }: TextColumnP
   const currentIndex = story.findLastIndex((moment) => moment.atUs <= atUs);
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
-    // Scrolls only a list that has its own scrollbar. On a phone, the whole page would jump.
+    // Scroll only if the list has its own scrollbar. Otherwise, as on a phone, the whole page would jump.
     const isScrollable = list.current !== null && getComputedStyle(list.current).overflowY !== 'visible';
     if (isScrollable) list.current?.children[currentIndex]?.scrollIntoView({ block: 'nearest' });
   }, [currentIndex]);

@@ -31,7 +31,7 @@ export function loadReport({ shown }: ReportContent): ReportState {
   const replayedRun = { ...shown.told, steps: renumberSteps(shown.told.steps) };
   const run = createRunStore(replayedRun);
   const { finding, ...opened } = toOpenedFile(replayedRun);
-  // Omits the list of last moments, because the full story includes them.
+  // Drop the finding's list of final moments, because the full story already includes them.
   const order = finding.order?.title === LAST_MOMENTS ? null : finding.order;
   files.show({ ...opened, finding: { ...finding, order } });
   return {
@@ -58,7 +58,7 @@ export function getMarkTime(files: FileViewer, mark: number): number | null {
   return x === undefined || chart?.clock == null ? null : Math.round(timeAt(chart.clock, x));
 }
 
-/** Returns the last mark of a replica at or before this time, or -1. */
+/** Returns the index of the last replica event in the chart at or before this time, or -1. */
 export function findLastMark(files: FileViewer, atUs: number): number {
   const marks = files.chart.peek()?.marks ?? [];
   return marks.findLastIndex(({ id }, i) => id >= 0 && (getMarkTime(files, i) ?? 0) <= atUs);

@@ -70,7 +70,10 @@ function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Flight[
   });
 }
 
-/** The labels of election messages, as in the lab's ring. Other messages of these protocols are routine. */
+/**
+ * The label and colour of each message kind, as in the lab's ring. Only election messages get a text, because the
+ * others are routine.
+ */
 const LABELS: Readonly<Record<string, readonly [word: string, tone: Tone]>> = {
   requestVote: ['vote?', 'ask'],
   prepare: ['promise?', 'ask'],
@@ -162,7 +165,7 @@ function inferInitialFields(steps: readonly StoryStep[]): Fields {
   return fields;
 }
 
-/** `field` is a path such as `transactions.5.decision`. */
+/** Returns a copy of `fields` with one value set. `field` is a path such as `transactions.5.decision`. */
 function withField(fields: Fields, field: string, value: Json): Fields {
   const [name = '', ...rest] = field === '' ? ['state'] : field.split('.');
   if (rest.length === 0) return { ...fields, [name]: value };

@@ -21,7 +21,8 @@ export function clientShapes(clients: readonly SceneClient[], layout: Layout): C
 }
 
 /**
- * Positions a client beside a neighbour of the first replica, clear of the partition line and the replica descriptions.
+ * Positions a client next to the replica that is left (`side` -1) or right (`side` 1) of the top replica, clear of the
+ * partition line and the replica descriptions.
  */
 export function clientPosition(side: number, { isNarrow, centre, positions, width }: Layout): Point {
   const halfWidth = getHalfWidth(isNarrow);
@@ -53,8 +54,8 @@ function clientShape({ name, mood, says, member }: SceneClient, side: number, la
 }
 
 /**
- * Returns the path from a client to a replica. In a wide picture the path to a far replica bends inwards, so that it
- * does not appear to end at a nearer one.
+ * Returns the path from a client to a replica. In a wide picture, the path to a distant replica bends inwards, so that
+ * it does not appear to end at a nearer replica.
  */
 function linePath(from: Point, halfWidth: number, to: Point, { isNarrow, centre, halo }: Layout): string {
   const isAbove = to.y < from.y && Math.abs(to.x - from.x) >= Math.abs(centre.x - from.x) - 1;

@@ -13,7 +13,7 @@ function buttonProps(label: string, hint: string, onPress: (() => void) | undefi
   if (onPress === undefined) return { role: 'img', 'aria-label': label } as const;
   return {
     role: 'button',
-    // In SVG, names of attributes are case-sensitive.
+    // Lower case on purpose: SVG attribute names are case-sensitive.
     tabindex: 0,
     'aria-label': `${label} ${hint}`,
     onClick: onPress,

@@ -35,8 +35,8 @@ export interface RingProps extends RingActions {
   /** Whether the picture is paused, in which case each message can be focused with the keyboard. */
   readonly isPaused?: boolean;
   /**
-   * Whether to label each side of a partition with its quorum status. Lessons turn this off, so that users must work it
-   * out.
+   * Whether to label each side of a partition with its quorum status. Lessons turn the labels off, so that users must
+   * work out which side has a quorum.
    */
   readonly showsSideLabels?: boolean;
 }
@@ -94,7 +94,7 @@ function usePointer(shapes: RingShapes, actions: RingActions): { dragLine: Line 
     if (links.length > 0) actions.onCut?.(links);
     line.value = null;
   };
-  /** Messages are on top of everything else. The end of a drag is not a click. */
+  /** Gives messages priority over the shapes under them, and suppresses the click that ends a drag. */
   const onClickCapture = (event: MouseEvent): void => {
     const point = eventPoint(event);
     const hit = shapes.messages.find(({ x, y }) => Math.hypot(x - point.x, y - point.y) < HIT_RADIUS);

@@ -46,7 +46,10 @@ export function cutBetween(group: readonly number[], members: number): Link[] {
 /** Caches the last river of each layout, which stays the same over many frames. */
 const rivers = new WeakMap<Layout, { readonly cuts: readonly Link[]; readonly river: River | null }>();
 
-/** Returns the river between two groups that are neighbours on the ring, or null if no river could separate them. */
+/**
+ * Returns the river between the two sides of a partition, or null unless there are exactly two sides, each contiguous
+ * on the ring.
+ */
 export function getRiver(layout: Layout, cuts: readonly Link[]): River | null {
   const last = rivers.get(layout);
   if (last?.cuts === cuts) return last.river;

@@ -102,7 +102,7 @@ describe('a reading client', () => {
     expect(readAt(3, 'x=1').label).toContain('A client has heard from it: x=1.');
   });
 
-  test.each([1, 2, 3, 4, 5])('its bubble fits into the picture at replica %i', (id) => {
+  test.each([1, 2, 3, 4, 5])('has a bubble that fits into the picture at replica %i', (id) => {
     for (const size of [WIDE, PHONE]) {
       const { x = -1, width = 0, y = -1 } = readAt(id, 'no answer', size).read ?? {};
       expect(Math.min(x, y)).toBeGreaterThanOrEqual(0);

@@ -70,8 +70,9 @@ export interface ChordShape {
 export interface MessageShape extends Point {
   readonly flight: SceneFlight;
   readonly id: number;
+  /** Distinguishes the copies of a duplicated message. */
   readonly copy: number;
-  /** The end of its trail, relative to the message. */
+  /** The end of the message's trail, relative to its position. */
   readonly trail: Point;
   readonly word: string;
   readonly tone: Tone;
@@ -104,7 +105,10 @@ const CELLS_MAX = 3;
 const TEXT_MAX = 12;
 /** Maximum lines of a replica's state, and characters per line, by the description's position. */
 const LINES = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 } } as const;
-/** Width in pixels for the entries under a replica, in a ring of up to five replicas and in a larger one. */
+/**
+ * Width in pixels for the log entries under a replica: `few` for rings of up to five replicas, and `many` for larger
+ * rings.
+ */
 const NARROW_CELLS = { few: 118, many: 82 } as const;
 const ELLIPSIS = { text: '…', look: 'earlier', width: 12 } as const;
 /** The width that a client occupies beside the first replica in a narrow picture. */
@@ -138,7 +142,7 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
   return { layout, river, chords, replicas, clients, arcs, messages, label: ringLabel(scene) };
 }
 
-/** Moves the first replica's description to the left if the river runs only on its right. */
+/** Moves the first replica's description to the left if the river passes that replica only on the right. */
 export function placeDescription(
   position: ReplicaPosition,
   { positions }: Layout,
@@ -273,7 +277,7 @@ function truncate(text: string, maxLength: number): string {
   return text.length > maxLength ? `${text.slice(0, maxLength - 1)}…` : text;
 }
 
-/** One arc around a candidate, which is filled when a member has voted for it. */
+/** Returns one of the arcs around a candidate. The arc is filled once the corresponding member has granted its vote. */
 function voteShape(
   { x, y }: ReplicaPosition,
   { halo, isNarrow }: Layout,

@@ -36,7 +36,10 @@ type Box = readonly [x: number, y: number, halfX: number, halfY: number, cost: n
 const COST = { replica: 20, text: 1, river: 0.2 } as const;
 const GRID_STEP = 8;
 
-/** Returns the point on this side of the river at which a label covers the least, close to the side's centre. */
+/**
+ * Returns the point on this side of the river that is close to the side's centre and at which a label hides as little
+ * as possible.
+ */
 function findLabelPosition(side: readonly number[], layout: Layout, river: River, hasClients: boolean): Point {
   const [halfX, halfY] = layout.isNarrow ? [46, 19] : [84, 17];
   const sidePositions = layout.positions.filter(({ id }) => side.includes(id));

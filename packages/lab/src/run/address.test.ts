@@ -35,7 +35,7 @@ const FULL_ADDRESS: Address = {
   viewState: 'a&b=c~d',
 };
 
-describe('an address', () => {
+describe('a page address (URL fragment)', () => {
   test('round-trips all of its fields', () => {
     expect(parseAddress(formatAddress(FULL_ADDRESS))).toEqual(FULL_ADDRESS);
   });

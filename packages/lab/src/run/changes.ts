@@ -1,4 +1,4 @@
-/** The changes that a user can make to a run. A link contains their list, so that it reproduces the run. */
+/** The changes that a user can make to a run. A shared URL lists all changes, so that opening it reproduces the run. */
 import type { Link } from './recording.ts';
 
 export type Change =
@@ -18,7 +18,10 @@ export type Change =
   | { readonly type: 'clock'; readonly member: number; readonly percent: number }
   /** An operator asks this leader for a single membership change. */
   | ({ readonly type: 'members'; readonly member: number } & MemberChanges)
-  /** The message that would arrive at `dueUs` arrives at these times instead. */
+  /**
+   * Reschedules the message that is due at `dueUs` to arrive at the times in `arrivesUs`. An empty list drops the
+   * message.
+   */
   | {
       readonly type: 'message';
       readonly from: number;

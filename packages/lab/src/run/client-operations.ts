@@ -8,6 +8,7 @@ export interface ClientOperation {
   readonly process: number;
   /** The replica that received the request, or 0 if it is not known. */
   readonly member: number;
+  /** The operation's name, such as `read`. */
   readonly f: string;
   readonly key: string;
   /** The value that was written or read. */

@@ -9,7 +9,7 @@ import type { Setup } from './setup.ts';
 export interface OwnScenario {
   readonly name: string;
   readonly members: number;
-  /** The path of its code, relative to the page. */
+  /** The path of the scenario's script, relative to the page. */
   readonly code: string;
 }
 

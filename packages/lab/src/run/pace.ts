@@ -5,7 +5,7 @@ import { latestAt, type Recording } from './recording.ts';
 const CROSSING_S = 0.85;
 /** The speedup while no labelled message is in flight. */
 const IDLE_SPEEDUP = 2.6;
-/** A silence longer than this many message latencies is played in `SILENCE_S` seconds. */
+/** A gap without messages that exceeds the typical latency by this factor is played in `IDLE_GAP_SECONDS`. */
 const LONG_SILENCE_LATENCIES = 40;
 const SILENCE_S = 1.2;
 
@@ -14,7 +14,7 @@ export function playbackSpeedAt(recording: Recording, atUs: number): number {
   const slowSpeed = recording.typicalLatencyUs / CROSSING_S;
   const hasLabelledFlight = recording.flightsAt(atUs).some(({ word }) => word !== '');
   if (hasLabelledFlight) return slowSpeed;
-  // When all members have stopped, the silence lasts until the user restarts one, so it is not skipped.
+  // When all members have stopped, the gap lasts until the user restarts a member, so do not fast-forward.
   const areAllStopped = !recording.members.some((states) => latestAt(states, atUs)?.up === true);
   const silenceUs = areAllStopped ? 0 : recording.silenceAt(atUs);
   return silenceUs > LONG_SILENCE_LATENCIES * recording.typicalLatencyUs
@@ -37,7 +37,10 @@ export class ReadingTimer {
   #text = '';
   #shownS = 0;
 
-  /** Records that `shown` stayed visible for another `seconds`. Returns whether playback may advance to `next`. */
+  /**
+   * Records that the `current` caption stayed visible for another `seconds`. Returns whether playback may advance to
+   * `next`.
+   */
   canAdvance(shown: Narration, next: Narration, seconds: number): boolean {
     this.#shownS = shown.text === this.#text ? this.#shownS + seconds : 0;
     this.#text = shown.text;

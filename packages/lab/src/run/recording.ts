@@ -1,6 +1,6 @@
 /**
- * The recording of one run, from its start to as far as the engine has simulated it. The engine's worker sends it in
- * parts, and all views read it. Times are virtual microseconds, and members are numbered from 1.
+ * The recording of one run, as far as the engine has simulated it. The engine's worker sends the recording in parts,
+ * and all views read from it. Times are virtual microseconds, and members are numbered from 1.
  */
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { Fault, TracedViolation } from '@polder/core/simulation';
@@ -77,11 +77,15 @@ export const NEW_MEMBER: MemberState = {
 /** A member's election timer, which was set at `atUs`. */
 export interface ElectionTimer {
   readonly atUs: number;
-  /** When it fires unless the member hears from a leader. `Infinity` if it is not running. */
+  /** When the timer fires unless the member hears from a leader. `Infinity` if the timer is not running. */
   readonly untilUs: number;
 }
 
-/** The category of a message, which determines its colour. */
+/**
+ * The category of a message, which determines its colour: a heartbeat (`lead`), log entries (`entry`), an
+ * acknowledgement (`got`), a vote request (`ask`), a granted or denied vote (`yes`, `no`), or routine traffic
+ * (`quiet`).
+ */
 export type Tone = 'lead' | 'entry' | 'got' | 'ask' | 'yes' | 'no' | 'quiet';
 
 /** A message in flight between two members. */
@@ -106,6 +110,7 @@ export interface Flight {
   /** A label of one or two words. Empty for heartbeats and other routine messages. */
   readonly word: string;
   readonly tone: Tone;
+  /** The message's fields, for display in a table. */
   readonly facts: readonly FieldRow[];
 }
 
@@ -176,7 +181,7 @@ export function latestAt<Item extends Timed>(items: readonly Item[], atUs: numbe
   return items[countUntil(items, atUs, getTime) - 1] ?? null;
 }
 
-/** How many preceding messages are examined to find where a silence begins. */
+/** How many preceding messages are examined to find where an idle gap begins. */
 const SILENCE_LOOKBACK = 30;
 
 /** How many messages are sampled to estimate the typical latency. */
@@ -295,7 +300,10 @@ export class Recording {
     return next === undefined || fromUs > atUs ? 0 : next.sentUs - fromUs;
   }
 
-  /** Whether two runs are the same as far as both are known. Rolling hashes stay different once they differ. */
+  /**
+   * Whether two runs are identical up to the end of the shorter recording. Comparing one hash is enough, because
+   * rolling hashes stay different once they differ.
+   */
   equals(other: Recording): boolean {
     const last = Math.min(this.hashes.length, other.hashes.length) - 1;
     return this.hashes[last] === other.hashes[last];

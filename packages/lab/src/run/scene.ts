@@ -39,17 +39,17 @@ export interface SceneFlight extends Flight {
 /** A client, drawn as a figure beside the ring. */
 export interface SceneClient {
   readonly name: string;
-  /** The text of its speech bubble, at most 24 characters. Empty for no bubble. */
+  /** At most 24 characters. Empty for no speech bubble. */
   readonly says: string;
   /** The bubble's style: `waits` is hollow, `heard` dark, `saved` green, and `protests` red. */
   readonly mood: 'waits' | 'heard' | 'saved' | 'protests';
-  /** The member that it talks to, or 0. */
+  /** The member that the client talks to, or 0. */
   readonly member: number;
 }
 
 export interface Scene {
   readonly atUs: number;
-  /** The quorum size. With Byzantine faults it can exceed a simple majority. */
+  /** With Byzantine faults, the quorum can exceed a simple majority. */
   readonly majority: number;
   readonly members: readonly SceneMember[];
   readonly flights: readonly SceneFlight[];
@@ -218,7 +218,7 @@ function entryKey({ index, term }: LogEntry): string {
   return `${index}:${term}`;
 }
 
-/** Whether the member is a voter. Others never campaign. */
+/** Whether the member is a voter. Non-voters never start an election. */
 function isVoter({ membership }: MemberState, id: number): boolean {
   return membership?.voters.some((group) => group.includes(id)) ?? true;
 }

@@ -1,7 +1,7 @@
 /** The setup that identifies a run. */
 /**
- * The protocols that the page can run, with the cluster sizes that users can choose. For an `isPlain` protocol, the
- * page shows messages and states as text, because it does not know their meaning.
+ * The protocols that the page can run, with the cluster sizes that users can choose. With `isShownAsText`, the page
+ * shows messages and states as text, because it does not know their meaning.
  */
 export const PROTOCOLS = {
   raft: { name: 'Raft', members: [3, 5, 7], isPlain: false },

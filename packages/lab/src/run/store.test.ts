@@ -148,7 +148,7 @@ describe('time', () => {
   });
 });
 
-test('a change in the past keeps the run that the user has seen', async () => {
+test('a change in the past forks the run, and keeps the original that the user has seen', async () => {
   const { run, settle } = await openRun(FAULT_FREE_SETUP);
   const beganUs = run.atUs.value;
   run.stop(1);
@@ -164,7 +164,7 @@ test('a change in the past keeps the run that the user has seen', async () => {
 });
 
 describe('a link', () => {
-  test('shows the same moment of the same changed and forked run', async () => {
+  test('reproduces the same moment of a run that was changed and forked', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
     const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.change({ type: 'write', member, value: 1 });

@@ -112,7 +112,10 @@ export class RunStore {
     return this.#plan.value;
   }
 
-  /** The whole run, or null until the engine has started. A component that reads it is re-rendered when it grows. */
+  /**
+   * The whole run, or null until the engine has started. Components that read this getter are re-rendered when the
+   * recording grows.
+   */
   get recording(): Recording | null {
     return this.#recordings.value[0] ?? null;
   }
@@ -318,7 +321,7 @@ export class RunStore {
         return this.#onRecordingGrown();
       case 'changed':
         this.#recordings.value[0]?.truncate(message.atUs);
-        // Playback had stopped at an end that the change has removed.
+        // If playback had stopped at the end of the run, resume it: the changed run may continue further.
         if (this.#stoppedAtEnd) this.play();
         return;
       case 'forked': {

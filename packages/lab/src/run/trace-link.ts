@@ -4,8 +4,8 @@ import type { ProtocolId, Setup } from './setup.ts';
 import { PROTOCOLS } from './setup.ts';
 
 /**
- * Returns the setup that replays this trace. `ownScenario` is the user's own scenario, if any. Throws an error with a
- * message for the user.
+ * Returns the setup that replays this trace. `ownScenario` is the user's own scenario, if any. If the trace cannot be
+ * opened, throws an error with a message for the user.
  */
 export async function traceToSetup(text: string, ownScenario: OwnScenario | null): Promise<Setup> {
   const { scenario, members, seed } = parseHeader(text);

@@ -1,11 +1,14 @@
 /** Builds links that other people can open. An "address" is the URL fragment that encodes what the page shows. */
 
-/** Whether the address shows the user's own scenario, whose code only their `polder lab` has. */
+/** Whether the address refers to the user's own scenario, whose code is served only by that user's `polder lab`. */
 export function isOwnScenario(address: string): boolean {
   return parseFields(address).has('own');
 }
 
-/** Returns the full link to an address of the page. It omits the query, which may contain the server's secret. */
+/**
+ * Returns the full link to an address of the page. The link omits the query string, which may contain the server's
+ * secret.
+ */
 export function shareableLink(address: string): string {
   return address === '' ? '' : buildLink(address, location.origin + location.pathname, publicAddress());
 }

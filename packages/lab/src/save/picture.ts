@@ -16,7 +16,7 @@ const OMITTED_SELECTOR = '.unseen, .grip, .gap, .controls, .overview, input, sel
 const MARGIN = 32;
 const TITLE_TEXT = { size: 22, line: 30 } as const;
 const FOOTER_TEXT = { size: 12, line: 18 } as const;
-/** The maximum number of lines for the printed link. A longer one would take more space than the picture. */
+/** The maximum number of lines for the printed link. A longer link would take more space than the picture. */
 const MAX_LINK_LINES = 24;
 const LINK_TOO_LONG_TEXT =
   'The link to this run is too long to print. Save the picture as SVG to click it, or the run as a page.';

@@ -14,6 +14,7 @@ export async function saveRun(run: RunStore, view: string): Promise<void> {
   const isFile = view === 'runs';
   const opened = isFile ? openFiles.opened.peek() : await replayInWorker(run);
   if (opened === null) throw new Error('Open a file first. There is nothing to save yet.');
+  // `told` is the replayed run with its story, or null if the file is a history or a log.
   const { told } = opened;
   const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-STEPS_MAX) } };
   const link = isFile ? await currentLink() : run.address(view);

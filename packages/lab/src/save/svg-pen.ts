@@ -135,7 +135,7 @@ export class SvgPen implements Pen {
     const anchor = ANCHORS[this.textAlign];
     const attributes = {
       x: this.#x + x,
-      // Not every SVG viewer supports non-default baselines.
+      // Shift the text by hand, because not every SVG viewer supports non-default baselines.
       y: this.#y + y + (this.textBaseline === 'middle' ? Number(size) * 0.35 : 0),
       fill: toColour(this.fillStyle),
       'font-family': family,
@@ -167,7 +167,9 @@ export class SvgPen implements Pen {
   }
 }
 
-/** The page draws with plain colours only. */
+/**
+ * Converts a fill or stroke style to an SVG colour. Gradients and patterns are unsupported, because the page uses none.
+ */
 function toColour(paint: Pen['fillStyle']): string {
   return typeof paint === 'string' ? paint : 'none';
 }

@@ -12,7 +12,7 @@ export function svgElement(name: string, attributes: Attributes = {}, text = '')
   return element;
 }
 
-/** Replaces the characters that XML cannot contain, even escaped. */
+/** Replaces the characters that XML forbids even in escaped form. */
 export function xmlText(text: string): string {
   return text.replace(/[\p{Cc}\p{Cs}\ufffe\uffff]/gu, ' ');
 }

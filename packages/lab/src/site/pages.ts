@@ -1,6 +1,7 @@
 /**
  * Generates what search engines and link previews read: a plain HTML page for each lesson, and each page's meta tags.
- * The build calls this in Node. `npm run site` later inserts the pictures at the comments "preview" and "picture".
+ * The build runs this module in Node. `npm run site` later inserts the pictures at the HTML comments "preview" and
+ * "picture".
  */
 import { escapeMarkup } from '@polder/core/clocks';
 import type { Words } from '../ring/names.tsx';
@@ -32,7 +33,7 @@ interface Page {
   readonly path: string;
   readonly title: string;
   readonly description: string;
-  /** The HTML of a page that is only text. */
+  /** The body of a static page. Absent for the interactive lab page. */
   readonly text?: string;
 }
 

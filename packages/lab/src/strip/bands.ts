@@ -14,7 +14,7 @@ export interface Band {
   readonly toUs: number;
 }
 
-/** Returns the bands by start time. Two simultaneous leaders get a band each. */
+/** Returns the bands, sorted by start time. Two simultaneous leaders get a band each. */
 export function computeBands(recording: Recording): Band[] {
   const times = new Set([0, ...recording.cuts.map(({ atUs }) => atUs)]);
   for (const states of recording.members) {

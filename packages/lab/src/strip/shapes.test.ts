@@ -6,7 +6,7 @@ import { computeBands } from './bands.ts';
 import { computeWindowEndUs, formatTime, stripShapes } from './shapes.ts';
 import { findNextStepUs } from './steps.ts';
 
-/** Returns a forked run in which the leader is partitioned off, and the majority elects another one. */
+/** Returns a forked run in which the leader is cut off, and the majority elects a new leader. */
 async function runPartition() {
   const { run, settle } = newRun();
   run.begin(DEFAULT_SETUP);
@@ -23,7 +23,7 @@ async function runPartition() {
   return { run, recording, original };
 }
 
-describe('the strip', () => {
+describe('the timeline strip', () => {
   test('shows two simultaneous leaders, and which of them has no quorum', async () => {
     const { recording } = await runPartition();
     const bandsAfterFork = computeBands(recording).filter(({ toUs }) => toUs > 650_000);
@@ -66,7 +66,7 @@ describe('stepping through a run', () => {
     for (let i = 20; i > 1; i--) expect(findNextStepUs(recording, times[i] ?? 0, -1, false)).toBe(times[i - 1]);
   });
 
-  test('skips to the next election, fault or commit with isImportant', async () => {
+  test('skips to the next election, fault or commit with importantOnly', async () => {
     const { recording } = await runPartition();
     const next = findNextStepUs(recording, 640_000, 1, true);
     expect(recording.moments.find(({ atUs }) => atUs === next)).toMatchObject({ type: 'fault', text: 'partition' });

@@ -93,7 +93,7 @@ function markedMoments(moments: readonly Moment[]): readonly Moment[] {
   return commitCount > COMMIT_MARKS_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
 }
 
-/** Assigns each overlapping leader its own row. */
+/** Assigns a row to each band, so that the bands of simultaneous leaders do not overlap. */
 function assignRows(bands: readonly Band[]): number[] {
   const rows: number[] = [];
   for (const [i, band] of bands.entries()) {

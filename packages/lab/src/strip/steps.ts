@@ -1,7 +1,7 @@
 /** Finds the next moment at which something visible happens. */
 import { countUntil, type Recording } from '../run/recording.ts';
 
-/** Returns the time of the next or previous visible event. With `isImportant`, only notable events count. */
+/** Returns the time of the next or previous visible event. With `importantOnly`, only notable events count. */
 export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, isImportant: boolean): number {
   const candidates = isImportant ? importantTimes(recording) : visibleTimes(recording, atUs, direction);
   const times = [...new Set(candidates)].sort((a, b) => a - b);

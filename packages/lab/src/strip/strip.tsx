@@ -64,7 +64,7 @@ interface Zoom {
   readonly zoomBy: (factor: number, centreUs: number) => void;
 }
 
-/** Returns the visible part of the run: everything played so far, until the user zooms. */
+/** Returns the visible time span of the run. Unless the user has zoomed, it covers everything played so far. */
 function useSpan(run: RunStore): Zoom {
   const zoomedSpan = useSignal<Span | null>(null);
   const furthestPlayed = useRef<{ recording: Recording | null; atUs: number }>({ recording: null, atUs: 0 });

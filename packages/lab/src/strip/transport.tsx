@@ -1,4 +1,4 @@
-/** The playback buttons. */
+/** The play, pause and step buttons, with the clock. */
 import type { JSX } from 'preact';
 import { Icon, PauseIcon } from '../page/icons.tsx';
 import type { RunStore } from '../run/store.ts';

@@ -78,7 +78,7 @@ describe('a partition', () => {
     return fiveMembers.hash;
   }
 
-  it('with a single group cuts that group off from all other members', () => {
+  it('isolates the group from all other members if only one group is given', () => {
     const hash = hashAfterPartition((fiveMembers) => fiveMembers.partition([1, 2]));
     expect(hash).toBe(hashAfterPartition((fiveMembers) => fiveMembers.partition([1, 2], [3, 4, 5])));
     expect(hash).not.toBe(hashAfterPartition(() => {}));
@@ -93,7 +93,7 @@ describe('a partition', () => {
     expect(fiveMembers.leader()).toBe(0);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])('chosen at random has two sides, and only the larger has a leader (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4, 5, 6])('has two sides when chosen at random, and only the larger has a leader (seed %i)', (seed) => {
     const fiveMembers = cluster(5, { seed });
     fiveMembers.run(seconds(1));
     const groups = fiveMembers.partitionRandomly();

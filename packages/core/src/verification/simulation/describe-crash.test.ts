@@ -56,7 +56,7 @@ describe('an exception in a callback', () => {
     );
   });
 
-  it('is reported from onStored even if the member may stop because of a damaged disk', () => {
+  it('is reported for onStored, even if disk damage has allowed the member to stop', () => {
     const message = runAndGetErrorMessage('store', (simulation) => simulation.excuse(1));
     expect(message).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
   });

@@ -6,7 +6,10 @@ import type { Step } from './step-log.ts';
 export interface SeekableRun {
   /** Returns the rolling hash after this event, or the last hash if the run is shorter. Returns 0 for event 0. */
   hashAt(event: number): number;
-  /** Returns the steps after the previous event, up to this one. Past the last event, returns the remaining steps. */
+  /**
+   * Returns the steps since the previous event, up to and including `event`. If the run ends before `event`, returns
+   * the remaining steps.
+   */
   stepsAt(event: number): readonly Step[];
   /** Whether the run has at least this many events. */
   reaches(event: number): boolean;
@@ -19,7 +22,7 @@ export interface Divergence {
   /** The first step that differs in each run, or null if that run had already ended. */
   readonly a: Step | null;
   readonly b: Step | null;
-  /** Describes both steps and how they differ. */
+  /** A message that describes both steps and how they differ. */
   readonly sentence: string;
 }
 

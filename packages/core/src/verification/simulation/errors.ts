@@ -5,6 +5,7 @@ import type { Activity, ViolationDetails } from './protocol.ts';
 /** An invariant violation: which invariant was violated, how, and when. */
 export class Violation extends Error {
   override readonly name = 'Violation';
+  /** The name of the violated invariant. */
   readonly rule: string;
   /** Describes what happened, without the invariant's name. */
   readonly sentence: string;
@@ -24,8 +25,8 @@ export class Violation extends Error {
 export const TEST_BODY_RULE = 'The test';
 
 /**
- * Returns a headline such as `Seed 4 violates the invariant "No crash"`. Without a seed, the headline starts with
- * "This".
+ * Returns a headline such as `Seed 4 violates the invariant "No crash"`, or `This violates the invariant "No crash"` if
+ * there is no seed.
  */
 export function describeViolation(rule: string, seed?: number): string {
   if (rule === TEST_BODY_RULE) return seed === undefined ? 'The test fails' : `The test fails with seed ${seed}`;
@@ -54,8 +55,8 @@ export function isPromise(value: unknown): boolean {
 }
 
 /**
- * Throws if a value would not survive a JSON round trip. `name` is the root of the reported path. `usage` says who uses
- * the value, such as "Member 1 sends".
+ * Throws if a value would not survive a JSON round trip. `name` is the root of the reported path. `usedBy` says who
+ * uses the value and how, such as "Member 1 sends".
  */
 export function requirePlainJson(value: unknown, name: string, usage: string): void {
   const invalidPart = findNonJson(value);

@@ -76,6 +76,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
     this.#scheduleTurn();
   }
 
+  /** Kills the process. If `power` is true, the machine also loses power, so unsynced writes may be lost. */
   crash(power: boolean): void {
     this.#process = null;
     this.#isTurnQueued = false;
@@ -150,8 +151,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
   }
 
   /**
-   * Passes all waiting events to the process in one batch, so that the process can be saved between two simulation
-   * events.
+   * Passes all queued events to the process in one batch. No batch is ever half processed, so the process's state can
+   * be saved between any two simulation events.
    */
   #runTurn(process: Process<Types['status']>): void {
     const batch = this.#inbox;

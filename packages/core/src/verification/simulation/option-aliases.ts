@@ -3,7 +3,7 @@ import { PolderError } from '../../base/error.ts';
 
 const ALIASES = { troubleUs: 'faultPhaseUs', liars: 'byzantine', plot: 'collusionSeed', aimed: 'targeted' } as const;
 
-/** Returns the options under their current names. Throws `InvalidArgument` if one is given under both names. */
+/** Returns the options under their current names. Throws `InvalidArgument` if an option is given under both names. */
 export function resolveAliases<Options extends object>(options: Options): Options {
   const resolved = { ...options } as Record<string, unknown>;
   for (const [alias, name] of Object.entries(ALIASES)) {

@@ -12,16 +12,15 @@ export interface SourceLine {
   readonly code: string;
 }
 
-/**
- * A process's report of one action, which is in `deed`. `number` is the action's ID, assigned sequentially within the
- * run. In fields that refer to another action, -1 means none.
- */
+/** A process's report of one action. In fields that hold the ID of another action, -1 means none. */
 export interface ActionReport {
   /** The member's display name in stories, such as `member 4 (redis)`. */
   readonly name: string;
+  /** The action itself. */
   readonly deed: ProgramAction<string | Uint8Array>;
   /** The line that caused the action, and its callers. Empty if the stack contained only library code. */
   readonly lines: readonly SourceLine[];
+  /** The action's ID, assigned sequentially within the run. */
   readonly number: number;
   /** The ID of the previous action of the same task. */
   readonly after: number;
@@ -36,8 +35,8 @@ export interface ActionReport {
 }
 
 /**
- * Something that a program does. `Data` is what it reads or writes: modules report bytes or strings, stories keep
- * strings.
+ * An action of a program. `Data` is the type of the data that the program reads or writes: the simulated Node modules
+ * report bytes or strings, and stories store strings.
  */
 export type ProgramAction<Data = string> =
   /** A file operation has taken effect, or has failed with the code `error`. The path of a directory ends in `/`. */
@@ -61,11 +60,14 @@ export type ProgramAction<Data = string> =
       readonly type: 'request';
       readonly action: 'send' | 'receive';
       readonly peer: string;
-      /** The method and the path. */
+      /** The request line: method and path. */
       readonly line: string;
       readonly data: Data;
     }
-  /** The response to the HTTP request `line`. If `error` is set, there was no response and `status` is 0. */
+  /**
+   * An HTTP response. `line` is the method and path of its request. If `error` is set, there was no response and
+   * `status` is 0.
+   */
   | {
       readonly type: 'response';
       readonly action: 'send' | 'receive';
@@ -115,7 +117,7 @@ export type ProgramAction<Data = string> =
       /** The statement alone, if `data` also lists its parameters. Used to find it in the source code. */
       readonly statement?: string;
       readonly result?: string;
-      /** The step that the process's death interrupted, such as `sync shop.db-wal`. */
+      /** The step that was about to run when the process died, such as `sync shop.db-wal`. */
       readonly cutBefore?: string;
       readonly error?: string;
     }

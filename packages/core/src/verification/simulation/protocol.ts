@@ -11,8 +11,8 @@ import type { ResponseCounts } from './search/responses.ts';
 import type { SimulatedDisk } from './world/disk.ts';
 
 /**
- * One incarnation of one member. The simulator creates a process at each start and drops it at a crash. The disk of its
- * `World` survives.
+ * One incarnation of one member. The simulator creates a process at each start and drops it at a crash. Only the
+ * member's disk survives.
  */
 export interface Process<Status> {
   start(): void;
@@ -20,7 +20,10 @@ export interface Process<Status> {
   onDisk(token: number, result: DiskResult): void;
   /** Called when the wake-up that the process requested is due. */
   onWake(): void;
-  /** Called when a client sends a request. The process responds through `environment.answer`, never before `turn`. */
+  /**
+   * Called when a client sends a request. The process responds through `environment.answer`, but not before the next
+   * call to `turn`.
+   */
   onRequest(id: number, request: Uint8Array): void;
   /** Called with an operator's command. The process ignores commands that its protocol does not know. */
   onControl(command: Control): void;
@@ -54,7 +57,7 @@ export type Activity =
    */
   | ({ readonly type: 'attributed' } & Pick<ActionReport, 'number' | 'operation' | 'lines'>);
 
-/** What the world gives to a process. */
+/** The identity, resources and callbacks that the simulator provides to a process. */
 export interface Environment<Outcome> {
   readonly member: number;
   readonly members: readonly number[];
@@ -72,7 +75,7 @@ export interface Environment<Outcome> {
   readonly isTold?: () => boolean;
 }
 
-/** A plain JSON value, as histories and traces contain it. */
+/** A plain JSON value, as stored in histories and traces. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };
 
 /**
@@ -120,9 +123,7 @@ export interface Readable<Status> {
 export interface Protocol<Types extends ProtocolTypes> {
   readonly name: string;
   readonly members: number;
-  /**
-   * Number of members, counted from member 1, that receive client operations. The others are backends. Default: all.
-   */
+  /** Only members 1 to this number receive client operations. The others are backends. Default: all members. */
   readonly askedMembers?: number;
   /** Members that random faults never stop, pause or damage. Their links can still break. Default: none. */
   readonly reliable?: readonly number[];
@@ -137,12 +138,13 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly answerOf: (outcome: Types['outcome']) => Answer;
   /**
    * Returns the frame that a member receives after a bit flip, or null if the corruption is detected and the frame is
-   * dropped. By default, the real transport's checksum decides.
+   * dropped. `word` is a random number that selects the bit. By default, the real transport's checksum detects
+   * corruption.
    */
   readonly damage?: (frame: Uint8Array, word: number) => Uint8Array | null;
   /**
-   * The version of the fault model; default: 1, under which seeds of earlier releases give the same runs. With 2,
-   * `crash` and `blackout` also target critical moments, and slow disk operations speed up again when their fault ends.
+   * The version of the fault model. The default, 1, keeps the seeds of earlier releases reproducible. With 2, `crash`
+   * and `blackout` also target critical moments, and slow disk operations speed up again when their fault ends.
    */
   readonly faultRules?: 1 | 2;
   /** Lets reports show messages and states. Without it, they show only the kinds of messages and which member leads. */
@@ -152,7 +154,7 @@ export interface Protocol<Types extends ProtocolTypes> {
     readonly name: string;
     readonly holds: (members: readonly (Types['status'] | null)[]) => true | string;
   }[];
-  /** Names of the rules that the protocol reports itself, through `violated`. */
+  /** Names of the invariants that the protocol checks itself and reports through `RunContext.violated`. */
   readonly reports?: readonly string[];
   /** Returns the member's state as it is passed to checks at the end of a run. Default: the member's status. */
   readonly finalState?: (status: Types['status']) => unknown;
@@ -162,8 +164,8 @@ export interface Protocol<Types extends ProtocolTypes> {
    */
   readonly answersAll?: boolean;
   /**
-   * Whether members stop and start again by themselves when `onControl` gets `{ type: 'terminate', graceMs }`. They are
-   * not `ready` in between. Default: no, the simulation replaces the process immediately.
+   * Whether members shut down and restart by themselves when `onControl` gets `{ type: 'terminate', graceMs }`. They
+   * are not `ready` until the restart. If false (the default), the simulation replaces the process immediately.
    */
   readonly stopsGracefully?: boolean;
   /** Whether a run can be saved between two events. Default: yes. Runs of asynchronous code cannot be saved. */
@@ -204,12 +206,13 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   mayStop?(member: number, error: Error): boolean;
   /**
    * Called when a member has stopped by itself. Returns how it restarts as a new member: with its disk (`restart`) or
-   * an empty one (`wipe`). Frames in flight to it are dropped. Default: null, it stays down.
+   * with an empty disk (`wipe`). Frames in flight to the member are dropped. With null (the default), the member stays
+   * down.
    */
   recover?(member: number, error: Error): 'restart' | 'wipe' | null;
   /**
-   * Returns null if the running members are enough for the cluster to make progress, else what is missing. Default:
-   * more than half of all members must run.
+   * Returns null if enough members are running for the cluster to make progress, or else a description of what is
+   * missing. By default, a majority must be running.
    */
   suffices?(running: readonly Types['status'][]): string | null;
   /** Whether the invariants still hold if this member's log loses its durable tail; default: yes. */

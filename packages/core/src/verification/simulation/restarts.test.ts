@@ -6,7 +6,7 @@ import { unreachedConditions } from './search/search.ts';
 
 const SEEDS = 8;
 
-describe('restarting all members simultaneously while others join', () => {
+describe('restarting all members simultaneously while new members join', () => {
   it.each([
     ['Raft', raftRestarts()],
     ['Paxos', paxosRestarts()],

@@ -1,5 +1,5 @@
 /**
- * A smoke test that runs a few seeds of each scenario and a few injected bugs. `npm run test:long` runs all of them.
+ * A smoke test that runs a few seeds of each scenario and a few injected bugs. `npm run test:long` runs the full set.
  */
 import { describe, expect, it } from 'vitest';
 import { BUGS } from '../protocols/catalog.ts';

@@ -257,8 +257,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Processes the next event. Returns false if there will never be one. Throws `Violation` if an invariant is violated,
-   * and `EndlessRun` if the number of messages keeps growing.
+   * Processes the next event. Returns false if the event queue is empty. Throws `Violation` if an invariant is
+   * violated, and `EndlessRun` if the number of messages keeps growing.
    */
   step(): boolean {
     const queued = this.#queue.pop();
@@ -453,7 +453,7 @@ export class Simulation<Types extends ProtocolTypes> {
     for (const id of this.ids) this.restart(id);
   }
 
-  /** Crashes the member if it runs, and replaces its disk by an empty one with a new directory. */
+  /** Crashes the member if it is running, and gives it an empty disk with a new directory ID. */
   wipe(id: number): void {
     this.crash(id);
     this.member(id).wipe();
@@ -520,7 +520,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Continues exactly where `save` was called. The simulation must have been created with the same options and actors.
+   * Restores the state that `save` returned. This simulation must have the same options and actors as the saved one.
    */
   load(bytes: Uint8Array): void {
     checkArgument(BYTES, bytes, 'bytes', 'simulation.load(other.save())');

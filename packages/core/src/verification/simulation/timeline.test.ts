@@ -107,7 +107,7 @@ describe('a timeline', () => {
     }
   });
 
-  it('ends with the same violation as the run, even after going back', () => {
+  it('ends with the same violation as a plain run, even after seeking backward', () => {
     const failingScenario = generalRaft().always({
       name: 'Two',
       holds: ({ operations }) => operations.ok < 200 || 'too many',
@@ -122,7 +122,7 @@ describe('a timeline', () => {
     expect(timeline.run.report().violation).toEqual(violation);
   });
 
-  it('records a hash for every event that matches the hashes in the run report', () => {
+  it('records a hash for every event, consistent with the hashes in the run report', () => {
     const { hashes, events } = generalRaft().record(4);
     const timeline = generalRaft().timeline(4);
     for (const [i, hash] of hashes.entries()) {
@@ -168,7 +168,7 @@ describe('a timeline', () => {
 });
 
 describe('a fork', () => {
-  it('changing a fork does not affect the original timeline', () => {
+  it('can be changed without affecting the original timeline', () => {
     const timeline = generalRaft().timeline(5);
     const before = timeline.end();
     timeline.seek(1_234);
@@ -182,13 +182,13 @@ describe('a fork', () => {
     expect(fork.hashAt(1_233)).toBe(timeline.hashAt(1_233));
   });
 
-  it('an unchanged fork ends like the original timeline', () => {
+  it('ends like the original timeline if it is not changed', () => {
     const timeline = generalRaft().timeline(5);
     timeline.seek(2_000);
     expect(timeline.fork().end()).toEqual(timeline.end());
   });
 
-  it('a fork can seek to events before and after its changes', () => {
+  it('can seek to events before and after its changes', () => {
     const fork = generalRaft().timeline(5).fork();
     for (const [event, member] of [
       [0, 1],

@@ -1,6 +1,6 @@
 /**
  * A run that can seek in both directions. It goes forward by running. It goes back by loading the nearest checkpoint
- * into a new run and stepping on. Events are counted as in `Simulation.events`.
+ * into a new run and stepping forward. Events are counted as in `Simulation.events`.
  *
  *   0 ──────■────────■────────■──► event      ■ checkpoint      ◆ a change: the run was altered here
  *                    └─ seek ─►
@@ -48,7 +48,8 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   #log: StepLog;
   #checkpoints: Checkpoint[];
   /**
-   * An extra checkpoint just before the target of the last backward seek. Users often step back several times in a row.
+   * An extra checkpoint just before the target of the last backward seek, kept because users often step back several
+   * times in a row.
    */
   #recentCheckpoint: Checkpoint | null = null;
   /** How many logged steps come before the current position. */
@@ -80,7 +81,7 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
     return this.#run.simulation.events;
   }
 
-  /** Number of events that the timeline has already run. `seek` is fast within them. */
+  /** Number of events that the timeline has already run. Seeking to any of these events is fast. */
   get known(): number {
     return this.#log.events;
   }

@@ -12,7 +12,7 @@ export interface Action {
   readonly change: Change;
 }
 
-/** `value` is the next unused value to write. */
+/** Lists the available actions. `value` is the next unused value to write. */
 export function listActions(scene: Scene, value: number): Action[] {
   return [stopAction(scene), networkAction(scene), ...writeActions(scene, value), ...startActions(scene)];
 }

@@ -52,7 +52,7 @@ describe('the caption', () => {
     ]);
   });
 
-  test('says promises instead of votes for Paxos', async () => {
+  test('uses the word "promises" instead of "votes" for Paxos', async () => {
     const captions = (await collectCaptions(() => {}, { ...DEFAULT_SETUP, protocol: 'paxos' })).join(' ');
     expect(captions).toMatch(/has three promises, a majority/);
     expect(captions).not.toMatch(/vote/);
@@ -81,7 +81,7 @@ describe('the caption', () => {
   });
 });
 
-/** Opens the default run, with a function that plays it until its caption matches. */
+/** Opens the default run, and returns it with helpers for playing it and reading its caption. */
 async function watchRun() {
   const { run, settle } = newRun();
   run.begin(DEFAULT_SETUP);
@@ -167,7 +167,7 @@ describe('entering the Cluster view', () => {
     expect(run.scene.value?.members.map(({ up }) => up)).toEqual([true, false, true, true, true]);
   });
 
-  test('coming from the Dare view switches to a run without its clients', async () => {
+  test('coming from the Dare view switches to a run without the Dare’s clients', async () => {
     const { run, settle } = newRun();
     enterView(run, 'dare', DEFAULT_SETUP);
     await settle();
@@ -178,7 +178,7 @@ describe('entering the Cluster view', () => {
 });
 
 describe('the buttons', () => {
-  test('buttons name their target, and adapt to crashes and partitions', async () => {
+  test('name their target, and adapt to crashes and partitions', async () => {
     const { run, settle } = newRun();
     run.begin(DEFAULT_SETUP);
     await settle();

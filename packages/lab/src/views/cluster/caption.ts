@@ -5,7 +5,7 @@ import type { Narration } from '../../run/pace.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
 import { findLeader, memberName, type Scene, type SceneMember } from '../../run/scene.ts';
 
-/** A headline (`main`) and its explanation (`more`). */
+/** A headline and its explanation. */
 export interface Caption {
   readonly main: Words;
   readonly more: Words;

@@ -7,7 +7,7 @@ import type { SearchRequest, SearchResponse } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 import type { HuntTarget } from './seed-hunt.ts';
 
-/** Further attempts would barely shrink a run, and would keep the user waiting. */
+/** The limit on shrink attempts. More would barely shorten the trace, and would keep the user waiting. */
 const MAX_SHRINK_ATTEMPTS = 300;
 
 let scenario: Promise<AnyScenario> | null = null;

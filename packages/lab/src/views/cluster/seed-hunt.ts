@@ -1,4 +1,4 @@
-/** Runs seeds of the current scenario as `polder hunt` does, until one has a violation. */
+/** Runs seeds of the current scenario, as `polder hunt` does, until a seed causes a violation. */
 import { signal } from '@preact/signals';
 import { findCodePath, ownScenario } from '../../run/own-scenario.ts';
 import type { Setup } from '../../run/setup.ts';
@@ -7,9 +7,10 @@ import { traceToSetup } from '../../run/trace-link.ts';
 import { Search, type Searcher } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 
-/** The scenario that the workers run. `Search` passes it to them as JSON. */
+/** The scenario that the workers run. `Search` sends this object to the workers as JSON. */
 export interface HuntTarget {
   readonly setup: Setup;
+  /** The path of the script of the user's own scenario, or null. */
   readonly code: string | null;
 }
 

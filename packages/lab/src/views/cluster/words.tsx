@@ -49,7 +49,7 @@ export function Words({ run }: ViewProps): JSX.Element | null {
 
 type PlainView = typeof import('./plain-words.tsx').PlainWords;
 
-/** Loaded lazily, because most users never need it. */
+/** The sidebar for protocols that are shown as text. It is loaded lazily, because most users never need it. */
 function Plain({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
   const [Plain, setPlain] = useState<PlainView | null>(null);
   useEffect(() => void import('./plain-words.tsx').then(({ PlainWords }) => setPlain(() => PlainWords)), []);
@@ -79,7 +79,7 @@ function Explanation({ run }: ViewProps): JSX.Element {
   );
 }
 
-/** The text column at the end of a hunted or replayed run. Fault-free runs never end. */
+/** The sidebar at the end of a run with generated or replayed faults. Fault-free runs never end. */
 function Ending({ run, ending }: ViewProps & { readonly ending: NonNullable<Recording['ending']> }): JSX.Element {
   const { violation } = ending;
   const main = violation === null ? 'This run is over. It kept every promise.' : `${violation.rule} is broken.`;

@@ -128,7 +128,7 @@ describe('without the bug', () => {
     for (const { id, up } of view().scene.members) if (up) run.stop(id);
     await wait(1);
     for (let frame = 0; frame < 100; frame++) run.tick(0.1);
-    expect(view().caption).toMatch(/^0 of 5 run, and that is no majority/);
+    expect(view().caption).toMatch(/^0 of 5 are running, which is not a majority/);
     await press(/^Bring back/);
     await waitForConfirmedWrite();
     expect(view().resultLine('You')).toMatch(/^You stopped 3 leaders\. They lost 0 of \d+ writes\.$/);
@@ -138,8 +138,8 @@ describe('without the bug', () => {
 type Visit = Awaited<ReturnType<typeof visit>>;
 
 /**
- * Presses the main button until a write is confirmed. The button may offer a stop only while writes are being
- * confirmed.
+ * Presses the main button until a write is confirmed. The button may offer to stop the leader only while writes are
+ * being confirmed.
  */
 async function followMainButton({ run, view, moves, wait }: Visit, priorMoves: string): Promise<void> {
   const pressed: string[] = [];
@@ -158,7 +158,7 @@ async function followMainButton({ run, view, moves, wait }: Visit, priorMoves: s
       }
     } else {
       main.onClick();
-      // No time passes here, so only the button can end a wait.
+      // No simulated time passes here, so only the button itself can unblock the cluster.
       await wait(0);
     }
     expect(pressed.push(main.label), `the main button leads nowhere: ${describeContext()}`).toBeLessThan(10);
@@ -244,7 +244,7 @@ test('a move made after rewinding discards later moves, even if no event lies be
   expect(view().recording.faults.map(({ atUs }) => atUs - quietUs)).toEqual([1, 3]);
 });
 
-test('after a stop and a cut that leave no majority, the main button heals the network', async () => {
+test('if a crash and a partition leave no majority, the main button heals the network', async () => {
   const { view, moves, wait, press, recover: waitForConfirmedWrite } = await visit(DARE_SETUP.seed);
   await press(/^Stop/);
   await waitForConfirmedWrite();
@@ -260,7 +260,7 @@ test('after a stop and a cut that leave no majority, the main button heals the n
 });
 
 describe('with the bug', () => {
-  test.each(seeds)('the first stop loses a write, and the run goes on: seed %i', async (seed) => {
+  test.each(seeds)('the first leader crash loses a write, and the run continues: seed %i', async (seed) => {
     const { run, view, wait, press, recover: waitForConfirmedWrite } = await visit(seed, true);
     await wait((seed * 37_001) % 900_000);
     await press(/^Stop [A-E], which leads$/);

@@ -25,8 +25,8 @@ function plannedStop(run: RunStore): number | null {
 }
 
 /**
- * With the bug on, delays the stop until the leader has acknowledged an unreplicated write, so that the visitor's first
- * attempt loses data.
+ * Stops a member. With the bug enabled, the stop is delayed until the leader has acknowledged an unreplicated write, so
+ * that the visitor's first attempt loses data.
  */
 export function stop(run: RunStore, member: number): void {
   const { recording } = run;
@@ -45,8 +45,8 @@ export function startNewRun(run: RunStore, hasBug: boolean): void {
 }
 
 /**
- * Returns the buttons under the caption. The first is the main one and is never disabled: while no write can be
- * confirmed, it repairs the cause. `knowsBug` is whether the visitor has seen the bug's button before.
+ * Returns the buttons under the caption. The first is the main button, which is never disabled: while no write can be
+ * confirmed, it offers to repair the cause. `hasSeenBug` says whether the visitor has already seen a run with the bug.
  */
 export function listMoves(run: RunStore, scene: Scene, knowsBug = false): Move[] {
   const { recording } = run;

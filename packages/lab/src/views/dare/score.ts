@@ -34,7 +34,7 @@ export interface Turn {
 export interface Score {
   readonly confirmed: readonly Write[];
   readonly lost: readonly Loss[];
-  /** Each client's turn in progress, or null if the client is idle. */
+  /** Each client's increment in progress, or null if the client is idle. */
   readonly turns: readonly (Turn | null)[];
 }
 
@@ -91,7 +91,7 @@ export function countStoppedLeaders({ faults, members }: Recording, untilUs: num
 
 /**
  * Returns the next moment at which this leader has acknowledged a write without having replicated it, or null if the
- * recording has none. The engine is a few writes ahead of the playhead.
+ * recording has no such moment. Looking ahead works because the engine runs a few writes ahead of the playhead.
  */
 export function findUnreplicatedAck(recording: Recording, leader: number, fromUs: number): number | null {
   const write = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {

@@ -22,7 +22,7 @@ export function dareScene(scene: Scene, score: Score): Scene {
     const isSaved = copies >= scene.majority && !score.lost.some((loss) => loss.value === value);
     return { ...member, log: [{ ...entry, isSaved }] };
   });
-  // The labels of lost messages would hide those of the partition's sides.
+  // Remove the labels of lost messages, which would cover the quorum labels of the partition's sides.
   const flights = scene.flights.map((flight) => (flight.lost === null ? flight : { ...flight, word: '' }));
   return {
     ...scene,
@@ -79,10 +79,10 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
     );
   });
   if (selfStopped !== undefined && hasBug)
-    return { words: [selfStopped.id, ' finds that what it took for saved differs from the others. It stops itself.'] };
+    return { words: [selfStopped.id, ' finds that its saved number differs from the others’. It stops itself.'] };
   const running = members.filter(({ up }) => up).length;
   if (running < majority) {
-    const quorumText = `${running} of ${members.length} ${running === 1 ? 'runs' : 'run'}, and that is no majority.`;
+    const quorumText = `${running} of ${members.length} ${running === 1 ? 'is running' : 'are running'}, which is not a majority.`;
     return { words: [`${quorumText} Nobody is told “saved”, so Ann and Ben wait.`] };
   }
   const leader = findLeader(scene);
@@ -112,7 +112,7 @@ function describeLeader({ majority, members }: Scene, { id }: SceneMember, hasBu
     return [
       'With the bug, ',
       id,
-      ' says “saved” at once and sends the copies later. A stop now waits for the moment in between.',
+      ' says “saved” at once and sends the copies later. If you stop it, it crashes between those two steps.',
     ];
   const quorumRule = ` says “saved” only when a majority, ${majority} of ${members.length}, has a copy.`;
   return ['Ann and Ben write the next number in turn. ', id, quorumRule];

@@ -4,7 +4,10 @@ import type { AnyLesson } from './lesson.ts';
 
 const STORAGE_KEY = 'polder-lessons';
 
-/** The steps whose answers were seen, such as "quorums/1". Without storage they last until the page is closed. */
+/**
+ * The steps whose answers the user has seen, such as "quorums/1". If storage is unavailable, this set lasts only until
+ * the page is closed.
+ */
 const seenSteps = new Set<string>();
 
 /** Records that the user has answered this step's question and seen the result. */

@@ -82,7 +82,7 @@ interface BaseLesson<Step> {
   readonly steps: readonly Step[];
   readonly takeaways: readonly string[];
   readonly source: Source;
-  /** Where users can try it themselves. Default: the Cluster view, with the lesson's run. */
+  /** A link to a view in which users can experiment on their own. Default: the Cluster view, with the lesson's run. */
   readonly view?: { readonly link: string; readonly text: string };
 }
 
@@ -101,7 +101,7 @@ export interface Step extends BaseStep<Cue, Observation> {
 /** A lesson about a cluster in the ring. */
 export interface Lesson extends BaseLesson<Step> {
   readonly setup: Setup;
-  /** Whether clients are drawn beside the ring. Set in each lesson that mentions them. */
+  /** Whether clients are drawn beside the ring. Set in each lesson that mentions clients. */
   readonly hasClients?: true;
   /** Whether the picture shows Raft terms. Set in each lesson that mentions terms. */
   readonly showsTerms?: true;
@@ -129,12 +129,12 @@ export interface AnyPictureLesson extends BaseLesson<BaseStep<unknown, never>> {
 
 export type AnyLesson = Lesson | AnyPictureLesson;
 
-/** Returns both names of a lesson, such as "A liar: PBFT". */
+/** Returns a lesson's name and its technical term, such as "A liar: PBFT". */
 export function lessonTitle({ name, term }: AnyLesson): string {
   return `${name}: ${term}`;
 }
 
-/** A template tag for sentences, in which member numbers become their names. */
+/** A template tag for sentences. Interpolated member numbers are rendered as the members' names. */
 export function say(texts: TemplateStringsArray, ...members: readonly number[]): Words {
   return texts.flatMap((text, i) => {
     const member = members[i];

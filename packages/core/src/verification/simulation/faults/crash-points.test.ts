@@ -111,7 +111,7 @@ describe('a fault that waits for a crash point', () => {
 });
 
 describe('crashes and blackouts of participants', () => {
-  it('crashes often happen while data is not durable, unless `aimed` is false', () => {
+  it('crashes often hit a member that has unsynced writes, unless `aimed` is false', () => {
     const getUnsyncedFraction = (faults: FaultSource): number => {
       const crashes = collectCrashes(faults);
       return crashes.filter(({ unsaved }) => unsaved > 0).length / crashes.length;

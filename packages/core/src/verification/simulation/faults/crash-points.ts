@@ -12,22 +12,23 @@ import type { CrashPoint, PlannedStep } from './source.ts';
 const NON_SEND_POINTS = ['stored', 'answered', 'elected', 'restarted'] as const satisfies readonly CrashPoint[];
 
 interface PendingPlan {
+  /** The crash point that triggers the steps. */
   readonly moment: CrashPoint;
-  /** The kind of message, if `moment` is `sent`. */
+  /** The kind of message to wait for. Used only by the `sent` crash point. */
   readonly kind: number;
   readonly steps: readonly PlannedStep[];
 }
 
 /** A snapshot of a member after its last turn (batch of events). */
 interface MemberSnapshot {
-  /** Number of the member's crashes, or -1 while it is down. */
+  /** How many times the member has crashed, or -1 while it is down. */
   readonly incarnation: number;
   /** Nonzero while some of the member's writes are not durable yet. */
   readonly unsaved: number;
   readonly leads: boolean;
 }
 
-/** Planned steps that wait for a crash point. */
+/** Holds planned fault steps until their crash point is reached. */
 export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   readonly #simulation: Simulation<Types>;
   readonly #onReached: (steps: readonly PlannedStep[]) => void;

@@ -12,7 +12,7 @@ import {
 
 /**
  * Bit rot affects only files of at least this size, and only their first quarter, because a member can distinguish bit
- * rot from a torn write only if intact records follow.
+ * rot from a torn write only if intact records follow the damage.
  */
 const ROT_MIN_BYTES = 8_192;
 const STORE_PREFIX = 'store-';
@@ -62,12 +62,12 @@ export const disk = {
 
   /**
    * A disk hangs for a while: the process runs, but no disk operation completes. Half of the stalls target the leader's
-   * disk. A third affect only the file of Polder's store, if the member has that file.
+   * disk. One stall in three affects only the file of Polder's store, if the member has that file.
    */
   stall(): FaultSource {
     return createFaultSource('disk stall', 1, (context, draw) => {
-      // Stalls are long. If they usually overlapped, no healthy majority would be left and liveness could not be
-      // checked.
+      // Overlapping stalls are kept rare. Stalls are long, so frequent overlaps would leave no healthy majority, and
+      // liveness could not be checked.
       if (context.ids.some((id) => context.isStalled?.(id) === true) && draw(OVERLAP_ONE_IN) > 0) return [];
       const leader = context.leader();
       const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(context.ids, draw);
@@ -126,8 +126,8 @@ export const disk = {
       const newestSegment = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
       if (newestSegment === undefined) return [];
       const [file, size] = newestSegment;
-      // The first segment begins with the peers' directory IDs. A member that loses them ignores all peers and must be
-      // replaced.
+      // Spare the start of the first segment, which holds the peers' directory IDs. A member that loses those IDs
+      // ignores all peers and must be replaced.
       const maxBytes = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
       const bytes = Math.min(1 + draw(size), maxBytes);
       return planImmediately({ type: 'crash', member, power: true }, { type: 'truncate', member, file, bytes });

@@ -45,9 +45,9 @@ interface FaultDefinition<Payload> {
   readonly costs: 'nothing' | 'damage';
   /** The category under which diagrams show the fault. */
   readonly kind: FaultKind;
-  /** The kind of fault that ends this one. Absent if the fault is instantaneous. */
+  /** The fault type that ends this fault, such as `heal` for a partition. Absent if the fault is instantaneous. */
   readonly until?: string;
-  /** Other kinds of faults that this one ends, on all members. */
+  /** Ends, on all members, every active fault whose `until` is in this list. */
   readonly ends?: readonly string[];
   /** Whether the fault is a repair rather than a failure. Default: never. */
   readonly repairs?: (fault: Payload) => boolean;
@@ -408,7 +408,7 @@ export const FAULTS = {
       sentence: (fault, subject) => `${subject.possessive} next write to ${fault.file} lands at byte ${fault.offset}`,
     },
   ),
-  /** Removes the last bytes of a file, although they were synced. It only works on a member that is down. */
+  /** Removes the last bytes of a file, although they were synced. Has no effect unless the member is down. */
   truncate: defineFault(
     { member, file, bytes: integer(0, Number.MAX_SAFE_INTEGER) },
     {

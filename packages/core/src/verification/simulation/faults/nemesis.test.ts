@@ -109,7 +109,7 @@ describe('the fault budget, early in a run', () => {
 });
 
 describe('the nemesis (fault injector)', () => {
-  it('resumes from a save in the middle of a plan, and remembers which disks it has damaged', () => {
+  it('resumes from a state saved in mid-plan, and remembers which disks it has damaged', () => {
     let midPlanSaves = 0;
     for (let seed = 1; seed <= 12; seed++) {
       const sources = [pause(), partition('flapping'), disk.slow(), disk.full(), disk.lost(), blackout()];
@@ -142,7 +142,7 @@ describe('the nemesis (fault injector)', () => {
     for (const [name, count] of timesChosen) expect(Math.abs(count - 50), name).toBeLessThan(20);
   });
 
-  it('uses all fault sources without swarm testing, and never disables the only source', () => {
+  it('uses every fault source when swarm testing is off, and never disables a lone source', () => {
     expect(createNemesis({ members: 3, seed: 1, swarm: false }).nemesis.sources).toHaveLength(ALL_SOURCES.length);
     expect(createNemesis({ members: 3, seed: 1, sources: [pause()] }).nemesis.sources).toEqual(['pause']);
   });
@@ -157,7 +157,7 @@ describe('the nemesis (fault injector)', () => {
     expect(injected).toHaveLength(countBefore);
   });
 
-  it('starts no incident after the fault phase', () => {
+  it('starts no new fault after the fault phase', () => {
     const { simulation, injected } = createNemesis({ members: 3, seed: 3, sources: [crash()], swarm: false });
     simulation.run(10_000 * MS);
     expect(injected.length).toBeGreaterThan(3);

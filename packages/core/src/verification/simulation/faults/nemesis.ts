@@ -1,5 +1,5 @@
 /**
- * Decides what breaks, and when. With swarm testing (Groce and others, 2012), each seed uses only some of the
+ * Decides what breaks, and when. With swarm testing (Groce et al., 2012), each seed uses only some of the
  * scenario's fault sources, because some bugs stay hidden when all faults are enabled.
  */
 
@@ -21,6 +21,7 @@ export interface NemesisOptions {
   /** Whether each seed uses a random selection of the sources. */
   readonly swarm: boolean;
   readonly budget: FaultBudget;
+  /** The time scale of faults: the protocol's typical timeout, in microseconds. */
   readonly paceUs: number;
   /** The end of the fault phase, in virtual microseconds. No fault is injected after it. */
   readonly untilUs: number;
@@ -64,7 +65,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
       assert(bound >= 1, 'the bound of a random choice must be at least 1');
       return simulation.decisions.below(CONCERN.nemesis, 0, Math.floor(bound));
     };
-    // `aims`: by default, crashes wait for a critical moment, such as an unsynced write.
+    // With `aims`, crashes wait by default for a crash point, such as an unsynced write.
     this.#scene = { ...createScene(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
     this.#crashPoints = new CrashPoints(simulation, (steps) => {
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
@@ -211,7 +212,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   }
 }
 
-/** Returns the faults that bring back every member that is down or paused. */
+/** Returns the `restart` and `resume` faults that bring back every member that is down or paused. */
 export function recoverAll<Types extends ProtocolTypes>(simulation: Simulation<Types>): Fault[] {
   const faults: Fault[] = [];
   for (const member of simulation.ids) {

@@ -56,7 +56,7 @@ function findGroups(cutLinks: Set<string>, ids: readonly number[]): string[] | n
 
 const seeds = fc.nat(1_000_000);
 
-describe('a partition', () => {
+describe('partitions', () => {
   it('the shape "split" leaves two groups that cannot reach each other (S2)', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 9 }), seeds, (members, seed) => {
@@ -111,7 +111,7 @@ describe('a partition', () => {
     );
   });
 
-  it('the shape "ring" leaves each member its two neighbours, in a single cycle', () => {
+  it('the shape "ring" connects each member only to its two neighbours, in a single cycle', () => {
     fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), seeds, (members, seed) => {
         const cutLinks = getCutLinks('ring', members, seed);

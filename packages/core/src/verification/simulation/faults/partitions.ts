@@ -24,7 +24,10 @@ export function linksBetweenGroups(groups: readonly (readonly number[])[], ids: 
   return sides.flatMap((side, index) => linksBetween(side, sides.slice(index + 1).flat()));
 }
 
-/** Returns two random groups in ascending order. Neither is empty, unless there is only one member. */
+/**
+ * Splits the members into two random groups, each in ascending order. Neither is empty, unless there is only one
+ * member.
+ */
 export function randomSplit(ids: readonly number[], draw: Draw): [number[], number[]] {
   const chosen = shuffle(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
   return [ids.filter((id) => chosen.includes(id)), ids.filter((id) => !chosen.includes(id))];

@@ -48,12 +48,13 @@ export function crash(
   );
   const { targeted } = resolveAliases(options);
   return createFaultSource('crash', 2, (scene, draw) => {
-    // `scene.steps` counts the crash points that a member has passed inside SQLite calls.
+    // `context.steps` counts the crash points that a member has passed inside SQLite calls.
     const sqliteMembers = scene.ids.filter((id) => (scene.steps?.(id).most ?? 0) > 0);
     if (targeted !== false && sqliteMembers.length > 0 && draw(2) === 0) {
       return crashInCall(pickRandom(sqliteMembers, draw), options.loseUnsynced ?? draw(3) > 0, scene, draw);
     }
-    // `scene.aims` is the protocol's default for `targeted`. Member 0 stands for the member at the critical moment.
+    // `context.aims` is the protocol's default for `targeted`. Member 0 is a placeholder for whichever member reaches
+    // the crash point.
     if ((targeted ?? scene.aims ?? false) && draw(3) > 0) {
       const afterUs = draw(4) === 0 ? randomDelay(scene.paceUs, draw) : 1;
       const steps: PlannedStep[] = [
@@ -207,8 +208,8 @@ export function falseSuspicion(): FaultSource {
 }
 
 /**
- * An operator sends a command to the leader. `command` is called with a random non-leader, which may be lagging,
- * partitioned or down.
+ * An operator sends a command to the leader. `command` is called with the ID of a random non-leader, which may be
+ * lagging, partitioned or down.
  */
 export function operator(name: string, command: (to: number) => Control): FaultSource {
   const usage = "operator('transfer', (to) => ({ type: 'transferLeadership', to }))";

@@ -28,6 +28,7 @@ export type Draw = (bound: number) => number;
 /** A future fault. It is plain JSON, so that a partly executed plan can be saved. */
 export interface PlannedStep {
   readonly afterUs: number;
+  /** The action to execute after the delay. */
   readonly act: FaultAction;
   /** The name of the source that planned the step. The fault scheduler (`Nemesis`) fills it in. */
   readonly source?: string;
@@ -96,7 +97,7 @@ export function shuffle(ids: readonly number[], draw: Draw): number[] {
   return shuffled;
 }
 
-/** Plans these faults without delay. */
+/** Returns a plan that executes these actions immediately. */
 export function planImmediately(...acts: readonly FaultAction[]): PlannedStep[] {
   return acts.map((act) => ({ afterUs: 0, act }));
 }

@@ -75,7 +75,8 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
   }
 
   /**
-   * Drops obligations that later events have superseded: a member need not recover what it no longer knew at the crash.
+   * Drops the outputs that later events have superseded. A member need not recover an output that it had already
+   * forgotten before the crash.
    */
   onCrashed(member: number): void {
     if (!this.#startedMembers.includes(member)) return;

@@ -35,8 +35,8 @@ function explore(
   return protocol.explore(bounds);
 }
 
-describe('random numbers in model checking', () => {
-  it('tries a single value for numbers that only set timers, however large their bound', () => {
+describe('exploring random values', () => {
+  it('tries only one value if the choice affects only timer delays, however large its range', () => {
     const setRandomTimers = (self: Self<Message>): number[] => {
       self.setTimer('again', 1 + self.draw(250_000));
       self.setTimer('other', self.draw(1_000) + self.draw(1_000));
@@ -45,7 +45,7 @@ describe('random numbers in model checking', () => {
     expect(explore(setRandomTimers)).toMatchObject({ states: 3, transitions: 3, complete: true, leftOut: [] });
   });
 
-  it('tries all values for numbers that affect the state', () => {
+  it('tries every value if the choice affects the state', () => {
     expect(explore((self) => [self.draw(600)], { timeouts: 1 })).toMatchObject({ states: 601, complete: true });
     expect(explore((self) => [self.draw(600)], {}, 577).violation?.actions).toEqual([
       `1's timer "first" is due, drawing 577`,

@@ -89,7 +89,7 @@ describe('a participant’s state, messages, stored values and responses', () =>
 });
 
 describe('a response', () => {
-  it('is a copy, which later changes to the member’s list do not affect', () => {
+  it('is copied, so it is unaffected when the member later mutates the value', () => {
     const { history } = scenarioWith((recorder, self, id) => {
       recorder.state.heard.push('x');
       self.ok(id, recorder.state.heard);
@@ -138,7 +138,7 @@ describe('a callback that returns a promise', () => {
     expect(() => asyncScenario.run({ seeds: 1 })).toThrow(new RegExp(`^${callback} of member \\d returned a promise`));
   });
 
-  it('an asynchronous `create` is also rejected', () => {
+  it('is rejected: create', () => {
     const create = (): never => Promise.resolve({}) as never;
     expect(() => scenario({ replicas: recorders(1, { create }) }).run({ seeds: 1 })).toThrow(
       '`create` returned a promise: it cannot be asynchronous',

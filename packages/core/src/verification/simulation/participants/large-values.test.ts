@@ -4,7 +4,7 @@ import { RecorderWorld } from './recorder.test-support.ts';
 const MS = 1_000;
 const LARGE_VALUE = 'ä'.repeat(2_000_000);
 
-it('large values are stored and sent completely, however many there are', () => {
+it('several large values are stored and sent without truncation', () => {
   const world = new RecorderWorld(2);
   world.simulation.run(10 * MS);
   for (let i = 0; i < 5; i++) world.ask(1, 'store', [`v${i}`, LARGE_VALUE + i]);

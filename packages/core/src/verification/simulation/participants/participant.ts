@@ -16,8 +16,8 @@ export interface Participant<M extends Message> {
   /** The participant's entire in-memory state. Loading a saved run replaces it, so keep no state elsewhere. */
   state: unknown;
   /**
-   * Called at each start with the stored values. They include every value for which `onStored` was called, and perhaps
-   * later ones.
+   * Called on every start with the values recovered from disk. These include every value for which `onStored` was
+   * called, and possibly values that were stored later.
    */
   onStart(stored: Readonly<Record<string, Json>>): void;
   onMessage(from: number, message: M): void;
@@ -86,13 +86,13 @@ export interface ParticipantsOptions<M extends Message, State> {
   /** Invariants, checked after every event and in explorations. Each returns true or describes the violation. */
   readonly always?: readonly StateInvariant<State>[];
   /**
-   * Whether a member in this state still remembers an output that it has sent. Return true for outputs that it is
-   * allowed to forget. A member that remembered an output when it crashed must remember it again after `onStart`.
-   * Otherwise it violates the invariant `Memory`.
+   * Whether a member in this state still remembers an output that it has sent. Return true for outputs that the member
+   * may forget. An output that was remembered just before a crash must still be remembered after `onStart`. Otherwise
+   * the member violates the invariant `Memory`.
    */
   readonly remembers?: (output: MemberOutput<M>, state: State) => boolean;
   /** Used by `eventually`. Returns null if the members are idle and agree, or else a description of what is missing. */
   readonly settled?: (states: States<State>) => string | null;
-  /** Whether a member in this state is the leader. Faults and reports use it. */
+  /** Whether a member in this state is the leader. Used by faults and reports. */
   readonly leads?: (state: State) => boolean;
 }

@@ -14,6 +14,7 @@ interface MemberState {
   readonly state: Json;
   /** Names of the timers that are set. Each may be due at any moment. */
   readonly timers: readonly string[];
+  /** The durable values, by name. */
   readonly stored: { readonly [name: string]: Json };
   /** Values that are being written to the disk, in this order. */
   readonly storing: readonly (readonly [string, Json])[];
@@ -49,7 +50,7 @@ type Action = { readonly draws: readonly number[] } & (
   | { readonly type: 'crash' | 'start'; readonly member: number }
 );
 
-/** Number of values sampled first from a larger random range, to see whether the choice affects only a timer. */
+/** How many values are sampled from a large random range, to see whether the choice affects only timer delays. */
 const SAMPLES = 16;
 /** For a random choice with more possible values than this, only the samples are tried. */
 const MAX_VALUES = 1_000;

@@ -14,7 +14,7 @@ function startWorld(seed = 1, members = 1): RecorderWorld {
   return world;
 }
 
-describe('participants that amplify messages', () => {
+describe('participants that answer each message with a broadcast', () => {
   it('an endless message storm aborts the run with an error', () => {
     const protocol = participants<{ readonly type: 'echo' }>({
       name: 'echoes',
@@ -107,7 +107,7 @@ describe("a participant's stored values", () => {
     return world.state(1).found ?? {};
   };
 
-  it('values survive a power loss once onStored was called; the last value of each name wins', () => {
+  it('values survive a power loss once onStored has been called; the last write to a name wins', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const world = startWorld(seed);
       for (const [name, value] of [
@@ -197,7 +197,7 @@ describe('a participant', () => {
     expect(() => simulation.network.send(0, 1, 1, new Uint8Array([0]))).toThrow('does not send to itself');
   });
 
-  it('restored from a snapshot keeps its pending writes and timers', () => {
+  it('keeps its pending writes and timers when restored from a snapshot', () => {
     const world = startWorld(3, 2);
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.ask(1, 'store', ['x', 1]);

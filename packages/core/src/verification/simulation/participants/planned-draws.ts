@@ -4,8 +4,8 @@ import { assert } from '../../../base/assert.ts';
 export const MAX_DRAWS = 32;
 
 /**
- * Supplies predetermined random numbers to one step of the model checker, so that it can enumerate their values. A
- * *draw* is one request for a random number.
+ * Supplies predetermined random numbers to one step of a participant, so that the model checker can enumerate their
+ * values. A *draw* is one request for a random number.
  */
 export class PlannedDraws {
   /** The bound of the first draw that had no planned number, or 0. The step is aborted at that draw. */
@@ -33,7 +33,7 @@ export class PlannedDraws {
     throw new Error('no random number is planned');
   }
 
-  /** Runs `action`, and swallows the error that an unplanned draw throws to abort it. */
+  /** Runs `action`, and swallows the error with which an unplanned draw aborts the step. */
   run(action: () => void): void {
     try {
       action();

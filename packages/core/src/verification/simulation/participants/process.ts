@@ -71,7 +71,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
     try {
       this.#storage.onDisk(result);
     } catch (error) {
-      // Any other error is a bug in a callback.
+      // Only a disk error stops the member. Any other error is a bug in a callback, and is rethrown.
       if (!(error instanceof PolderError) || error.code !== 'DiskError') throw error;
       this.#environment.stop(error);
     }
@@ -100,8 +100,8 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
     const nextDeadlineUs = Math.min(Number.POSITIVE_INFINITY, ...this.#timers.values());
     this.#environment.world.clock.wakeAt(nextDeadlineUs);
     this.#turns++;
-    // Check the state at exponentially growing intervals, because a large state is slow to scan. The final state is
-    // checked separately, by `sweep`.
+    // Validate the state at exponentially growing intervals, because a large state is slow to scan. `ProtocolRun.sweep`
+    // validates the final state.
     if ((this.#turns & (this.#turns - 1)) === 0) this.requirePlainState();
   }
 

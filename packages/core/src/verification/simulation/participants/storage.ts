@@ -86,7 +86,7 @@ export class Storage extends Archivable {
       this.#recoveredValues = values;
       if (end === result.bytes.length) return this.#finishOpening();
       this.#phase = 'cutting';
-      // The tail of the file is torn. This record was never acknowledged as stored.
+      // Truncate the torn record at the end of the file. It was never acknowledged as stored.
       this.#submit({ type: 'truncate', file: FILE, length: end }, null);
       return this.#submit({ type: 'sync', file: FILE }, null);
     }
@@ -119,7 +119,7 @@ function encodeRecord(name: string, value: Json): Uint8Array {
   return record;
 }
 
-/** Returns the last value of each name, and where the intact records end. */
+/** Returns the latest value stored under each name, and the offset at which the intact records end. */
 function decodeRecords(bytes: Uint8Array): { values: [string, Json][]; end: number } {
   const latestValues = new Map<string, Uint8Array>();
   let end = 0;

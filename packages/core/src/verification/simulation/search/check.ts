@@ -21,7 +21,7 @@ import type { States } from '../participants/index.ts';
 /** The result of a check. */
 export interface CheckResult {
   readonly result: 'valid' | 'invalid' | 'unknown';
-  /** A message that says what is wrong, or why the result is unknown. Empty if the history is valid. */
+  /** One sentence that says what is wrong, or why the result is unknown. Empty if the history is valid. */
   readonly sentence: string;
   /** One event from each offending operation. If given, the failure report of a program omits all other operations. */
   readonly operations?: readonly Pick<HistoryEvent, 'index'>[];

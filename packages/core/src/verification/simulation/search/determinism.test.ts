@@ -9,13 +9,13 @@ import { formatTrace, parseTrace } from './trace.ts';
 const { spec } = generalRaft();
 
 describe('a simulated run', () => {
-  it('the same seed gives the same run twice in one process, with another seed in between (D2)', () => {
+  it('is identical for the same seed, even if another seed runs in between (D2)', () => {
     const first = generalRaft().record(7);
     generalRaft().record(8);
     expect(generalRaft().record(7)).toEqual(first);
   });
 
-  it('different seeds give different runs', () => {
+  it('differs from seed to seed', () => {
     expect(generalRaft().record(8).hash).not.toBe(generalRaft().record(10).hash);
   });
 
@@ -70,7 +70,7 @@ describe('a simulated run', () => {
 });
 
 describe('the event queue', () => {
-  it('returns events in time order, with ties broken by timers first and then by insertion order', () => {
+  it('orders events by time; on a tie, timers come first, and then insertion order decides', () => {
     const queue = new EventQueue();
     const random = new RandomStreams(1);
     for (let i = 0; i < 500; i++) {

@@ -85,20 +85,20 @@ describe('a nondeterministic campaign', () => {
 });
 
 describe('a campaign that checks nothing', () => {
-  it('a campaign without checks fails and says why', () => {
+  it('fails and explains why', () => {
     const { violations, evidence } = createScenario().run({ seeds: 3 });
     expect(evidence?.judged).toEqual([]);
     expect(violations).toMatchObject([{ rule: 'Checks', seed: 1, ofScenario: true }]);
     expect(violations[0]?.sentence).toContain('checks nothing');
   });
 
-  it('a campaign fails if no check fits the workload’s model, or if there is no workload', () => {
+  it('fails if no check fits the workload’s model, or if there is no workload', () => {
     expect(createScenario().check(consistent()).run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
     const withoutWorkload = scenario({ replicas: recorders(2) }).check(acceptAll);
     expect(withoutWorkload.run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
   });
 
-  it('a campaign passes with a check, an invariant or a liveness property, and reports their names', () => {
+  it('passes once it has a check, an invariant or a liveness property, and reports their names', () => {
     const always = [{ name: 'One', holds: () => true as const }];
     const report = scenario({ replicas: recorders(2, { always }) })
       .workload(broadcasts)
@@ -137,7 +137,7 @@ describe('checks that are run on mutated responses', () => {
       .run({ seeds: 4 });
   };
 
-  it('a warning is issued if the checks accept every mutated response', () => {
+  it('cause a warning if they accept every mutated response', () => {
     expect(vacuityWarnings(runWithChecks(linearizable()))).toEqual([]);
     expect(vacuityWarnings(runWithChecks(acceptAll))[0]).toMatch(
       /^The checks may be too weak: 4 responses were mutated/,
@@ -185,7 +185,7 @@ describe('the coverage of a campaign', () => {
     expect(addReports(legacyReport, whole).evidence).toEqual(whole.evidence);
   });
 
-  it('the number of event orders is estimated from a sample if it is large', () => {
+  it('is estimated from a sample if there are many event orders', () => {
     const sampleOrders = (seed: number, kinds: number): readonly SeenOrder[] => {
       const orders = new EventOrderSketch({ members: 1, kindOf: ([kind = 0]) => kind }, []);
       for (let n = 0; n < 20_000; n++) {

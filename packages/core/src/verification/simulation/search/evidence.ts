@@ -1,5 +1,5 @@
 /**
- * Measures how much confidence a passing campaign (one scenario run with many seeds) gives. A pass is vacuous if
+ * Measures how much confidence to place in a passing campaign (one scenario run with many seeds). A pass is vacuous if
  * nothing was checked, or if the checks accept every history.
  */
 
@@ -41,7 +41,7 @@ export function listCheckedProperties<Types extends ProtocolTypes>(
   protocol: Protocol<Types>,
 ): readonly string[] {
   const { rules, workload, always, eventually, checks } = spec;
-  // A protocol may report violations of rules that it has not declared.
+  // Fallback names are needed because a protocol may check invariants that it has not declared.
   const fallbackNames = rules ?? (protocol.always === undefined ? [`invariants of ${protocol.name}`] : []);
   const protocolRules = [...(protocol.always ?? []).map(({ name }) => name), ...(protocol.reports ?? fallbackNames)];
   // Without clients there is no history to check.
@@ -115,8 +115,8 @@ export function vacuityWarnings(report: CampaignReport): readonly string[] {
 }
 
 /**
- * Coverage is estimated from event orders: the kinds of the last four events at one member. A campaign keeps a bottom-k
- * sketch of their hashes, each with the first seed that produced it. This is k, the size of the sketch.
+ * The size k of the bottom-k sketch from which coverage is estimated. The sketch holds hashes of event orders (the
+ * kinds of the last four events at one member), each with the first seed that produced it.
  */
 
 const SAMPLE_SIZE = 256;
@@ -178,7 +178,7 @@ export function mergeOrders(a: readonly SeenOrder[], b: readonly SeenOrder[]): r
   return merged;
 }
 
-/** Estimates the number of distinct orders that were seen. The result is exact if there are few. */
+/** Estimates the number of distinct event orders seen. The result is exact below `SAMPLE_SIZE`. */
 export function countOrders(sample: readonly SeenOrder[]): number {
   return sample.length < SAMPLE_SIZE ? sample.length : Math.round(((SAMPLE_SIZE - 1) * HASH_RANGE) / lastHash(sample));
 }

@@ -3,7 +3,7 @@ import type { HistoryEvent } from '../../checkers/index.ts';
 import { linearizable } from './check.ts';
 import { HistoryChecks } from './history-checks.ts';
 
-test('a violation is thrown again if the responding member has caught it', () => {
+test('a violation is thrown again on the next update, in case a member swallowed the first error', () => {
   const checks = new HistoryChecks([linearizable()], 'register', () => 7);
   const event = (index: number, type: HistoryEvent['type'], value: number | null): HistoryEvent => ({
     index,

@@ -1,6 +1,6 @@
 /**
  * Feeds a run's history to its checks. This module imports no checker, so that bundles without checks, such as the
- * browser lab, do not load one.
+ * browser lab, contain no checker code.
  */
 import { draw, scaled } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
@@ -15,7 +15,7 @@ import { requireStringOrNull, requireVerdict } from './user-functions.ts';
 export class HistoryChecks {
   /** Why a check could not decide, or null. */
   undecidedReason: string | null = null;
-  /** The indexes of the events that a failed check blamed. */
+  /** The history events that made a check fail. */
   culprits: readonly number[] = [];
   readonly #checks: readonly Check[];
   readonly #model: string;

@@ -45,8 +45,8 @@ export class TracePlayer<Types extends ProtocolTypes> implements Actor<Types['ou
   onOutcome(): void {}
 
   /**
-   * The position in the script need not be saved here. It is the token of the pending timer, which the event queue
-   * saves.
+   * Saves everything except the position in the script. That position is the token of the pending timer, which the
+   * event queue saves.
    */
   save(writer: ByteWriter): void {
     writer.string(JSON.stringify(this.#missedFaults));
@@ -101,8 +101,8 @@ export function explainNoEffect<Types extends ProtocolTypes>(
 }
 
 /**
- * Describes the frames of the trace that were not sent. `fates` has one entry for each frame whose kind the protocol
- * knows.
+ * Describes the frames of the trace that were not sent. `fates` records what happened to each frame in the replay,
+ * omitting frames of a kind that the protocol does not know.
  */
 export function describeMissingFrames(
   frames: readonly TracedFrame[],
@@ -138,8 +138,8 @@ export function describeUnknownOperations<Request>({ script }: Trace, workload: 
 }
 
 /**
- * Samples the operations of one client that always succeeds, until all wanted names have occurred. Returns the names
- * that occurred, or null if the workload cannot be sampled like this.
+ * Samples the workload as a single client whose operations all succeed, until all `wantedNames` have occurred. Returns
+ * the names that occurred, or null if the workload cannot be sampled this way.
  */
 function sampleOperationNames<Request>(
   workload: Workload<Request>,

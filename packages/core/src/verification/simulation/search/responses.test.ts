@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { addResponses, type ResponseCounts, warnAboutResponses } from './responses.ts';
 
-it('adds responses by route and status, and counts routes beyond the first hundred together', () => {
+it('sums responses by route and status, and groups all routes beyond the first hundred', () => {
   let total: ResponseCounts = {};
   for (let n = 0; n < 150; n++) total = addResponses(total, { 'GET /': { 200: 1 }, [`GET /page-${n}`]: { 404: 2 } });
   expect(Object.keys(total)).toHaveLength(101);

@@ -131,7 +131,9 @@ export interface Invocation {
   readonly name: string;
   readonly atUs: number;
   readonly member: number;
+  /** The operation's name, such as `read`, as in Jepsen. */
   readonly f: string;
+  /** The key that the operation accesses, or an empty string. */
   readonly key: string;
 }
 

@@ -68,8 +68,8 @@ const DEFAULTS = {
 /** About 1 in N seeds gets the extra fault from `Scenario.afterwards`, once the members are idle. */
 const EXTRA_FAULT_ONE_IN = 4;
 /**
- * The liveness deadline, in multiples of `paceUs`. It applies twice: until operations succeed again after the fault
- * phase, and then until pending operations get their responses.
+ * The liveness deadline, in multiples of `paceUs`. It applies separately to two waits after the fault phase: for
+ * operations to succeed again, and then for pending operations to get their responses.
  */
 const PROGRESS_PACES = 60;
 /**
@@ -97,8 +97,8 @@ export class Run<Types extends ProtocolTypes> {
   readonly #nemesis: Nemesis<Types> | null;
   readonly #checks: HistoryChecks;
   /**
-   * Whether events are passed to the checks immediately. A timeline clears this while it reruns a part that is known to
-   * be valid. Not part of the saved state.
+   * Whether events are passed to the checks immediately. A timeline sets this to false while it reruns a part that is
+   * known to be valid. Not part of the saved state.
    */
   judging = true;
   #state: RunState;
@@ -163,7 +163,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.#state.healedAtUs !== null;
   }
 
-  /** The indexes of the history events that a failed check blamed. */
+  /** The indexes of the history events that made a check fail. */
   get culprits(): readonly number[] {
     return this.#checks.culprits;
   }
@@ -228,8 +228,8 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /**
-   * Continues exactly where `save` was called. The run must have been created with the same specification, seed and
-   * options.
+   * Restores the state that `save` returned. This run must have the same specification, seed and options as the saved
+   * run.
    */
   load(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
@@ -296,7 +296,7 @@ export class Run<Types extends ProtocolTypes> {
 
   /**
    * May inject the scenario's `afterwards` fault. The decision uses its own random stream, so it does not affect the
-   * rest of the run. The fault hits a member only if the others have all data and form a majority.
+   * rest of the run. The fault hits a member only if the others have all the data and form a majority.
    */
   #maybeInjectExtraFault(): boolean {
     const { simulation } = this;
@@ -337,7 +337,7 @@ export class Run<Types extends ProtocolTypes> {
     }
   }
 
-  /** Whether the members have settled. Their state changes only in turns, so the result is cached per turn. */
+  /** Whether the members have settled. Cached until some member handles another batch of events (a turn). */
   #isSettled(): boolean {
     const { turns } = this.simulation;
     if (turns === this.#lastUnsettledTurn) return false;
@@ -412,7 +412,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.clients === null || this.#state.operations.ok >= this.#state.course.okBefore + 3;
   }
 
-  /** Returns an unanswered operation that began at least `healedPaces` × `paceUs` after the fault phase. */
+  /** Returns an unanswered operation that began at least `graceFactor` × `paceUs` after the fault phase. */
   #findUnanswered(healedPaces: number): TimedOut | null {
     const { calmSinceUs, givenUp } = this.#state;
     if (calmSinceUs === null || givenUp.length === 0) return null;
@@ -524,7 +524,7 @@ export class Run<Types extends ProtocolTypes> {
     this.#tracePlayer = new TracePlayer(simulation, trace, (step) => {
       if (step.do === 'operation') return clients?.perform(step.operation);
       this.#onFault(step.fault);
-      // The trace already records the fate of each frame, so network conditions are not applied again.
+      // The trace already records each frame's delay or loss, so network conditions are not applied again.
       if (step.fault.type !== 'weather') applyFault(simulation, step.fault);
     });
   }
@@ -539,7 +539,7 @@ export class Run<Types extends ProtocolTypes> {
 
   #onOperation(operation: ScriptedOperation): void {
     const { client, member, f, key, timeoutUs } = operation;
-    // The timeout is random, so it tells otherwise equal operations apart, even after shrinking has moved them.
+    // The random timeout distinguishes otherwise equal operations, even after shrinking has moved them.
     const name = `${client} ${f} ${timeoutUs}`;
     this.#state.begun[client] = { atUs: this.simulation.nowUs, member, f, key, name };
     this.#state.silent = this.#state.silent.filter((id) => id !== member);

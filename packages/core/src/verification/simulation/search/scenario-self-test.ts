@@ -23,7 +23,7 @@ export interface SelfTestedRun {
 
 /**
  * A generator that yields runs instead of executing them, so that the caller can await asynchronous members. The caller
- * resumes it with the finished run.
+ * resumes the generator with each finished run.
  */
 export type Trials<Types extends ProtocolTypes, Result> = Generator<Trial<Types>, Result, Run<Types>>;
 
@@ -94,7 +94,7 @@ const DIVERGED = 'it diverged';
 /** The hint for asynchronous members, whose clocks and random numbers are simulated. */
 const ASYNC_CAUSES_HINT = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
 
-/** Reruns the seed. Returns how the second run differs from `first`, or null if it does not. */
+/** Reruns the seed. Returns how the second run differs from `firstReport`, or null if it does not. */
 export function* rerunAndCompare<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   first: RunReport,
@@ -153,8 +153,8 @@ const NONDETERMINISTIC: readonly (readonly [object: string, names: readonly stri
 ];
 
 /**
- * Runs `body` and returns the nondeterministic functions that it calls, each with its first call site. It patches them
- * temporarily, which is safe because `body` is synchronous.
+ * Runs `body` and returns the nondeterministic functions that it calls, each with its first call site. The functions
+ * are patched temporarily, which is safe because `body` is synchronous.
  */
 export function findNondeterministicCalls(body: () => void): readonly string[] {
   const locations = new Map<string, string>();

@@ -110,7 +110,7 @@ describe('a scenario', () => {
 describe('the invariants of a scenario', () => {
   const buggyScenario = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 } }).sometimes('', () => true);
 
-  it('all of the protocol’s invariants are checked, unless `always` names some', () => {
+  it('all built-in invariants are checked, unless `always` selects a subset', () => {
     const findViolatedRules = (raftScenario: typeof buggyScenario): Set<string> => {
       const { violations } = raftScenario.run({ from: 11, seeds: 2 });
       return new Set(violations.map(({ rule }) => rule));
@@ -121,7 +121,7 @@ describe('the invariants of a scenario', () => {
     expect([...findViolatedRules(buggyScenario.always(raft.leaderCompleteness))]).toContain('Leader Completeness');
   });
 
-  it('the participants’ invariants are skipped if `always` names other ones', () => {
+  it('a participant invariant is skipped if `always` selects only other invariants', () => {
     const always = [{ name: 'Nobody lives', holds: () => 'somebody lives' }];
     const failingScenario = shortScenario({ replicas: recorders(1, { always }) }).workload(broadcasts);
     expect(failingScenario.record(1).violation).toMatchObject({ rule: 'Nobody lives', sentence: 'somebody lives' });
@@ -155,7 +155,7 @@ describe('a campaign', () => {
     expect(report.violations).toEqual([]);
   });
 
-  it('counts events, and reports for separate ranges of seeds can be merged (D5)', () => {
+  it('counts events, with the same totals when separate seed ranges are merged (D5)', () => {
     const underTest = shortScenario().workload(broadcasts).faults(swarm(crash(), pause()));
     const whole = underTest.run({ seeds: 10 });
     expect(addReports(underTest.run({ seeds: 4 }), underTest.run({ seeds: 6, from: 5 }))).toEqual(whole);
@@ -202,7 +202,7 @@ describe('after the faults have ended', () => {
     expect(lateReport.violation?.sentence).toBe('"at last" did not come true within 500 ms after the faults ended');
   });
 
-  it('members must settle as their protocol defines it, or the violation says what is missing (D7)', () => {
+  it('members that never settle cause a violation that says what is missing (D7)', () => {
     const unsettled = recorders(3, { settled: (states) => `${states.length} members are restless` });
     const report = shortScenario({ replicas: unsettled })
       .eventually('rest', { withinUs: seconds(1) })

@@ -235,7 +235,7 @@ export class Scenario<Types extends ProtocolTypes> {
     return report;
   }
 
-  /** Makes a failing trace as small as possible. Throws `NothingToShrink` if it no longer fails. */
+  /** Makes a failing trace as small as possible. Throws `NothingToShrink` if the given trace no longer fails. */
   shrink(trace: Trace, options: ShrinkOptions = {}): ShrinkResult {
     const usage = 'scenario.shrink(parseTrace(text))';
     checkArgument(TRACE, trace, 'trace', usage);
@@ -263,8 +263,8 @@ export class Scenario<Types extends ProtocolTypes> {
 }
 
 /**
- * Creates a scenario for a protocol, with no clients, faults or checks yet. All of the protocol's own invariants are
- * checked unless `always` names some.
+ * Creates a scenario for a protocol, with no clients, faults or checks yet. All of the protocol's built-in invariants
+ * are checked unless `always` selects a subset.
  */
 export function scenario<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Scenario<Types> {
   checkArgument(

@@ -38,7 +38,7 @@ test('a multi-seed report lists the fault sources that never injected a fault, n
   expect(idleFaults(addReports(report, legacyReport))).toEqual([]);
 });
 
-test('a slow network counts as a fault, although it loses nothing', () => {
+test('a slow network counts as a fault, although it drops no frames', () => {
   const slowScenario = echoScenario.faults(network.slow()).check(acceptAll);
   expect(idleFaults(slowScenario.run({ seeds: 2 }))).toEqual([]);
 });

@@ -16,7 +16,7 @@ import type { TracedViolation } from './trace.ts';
 
 const OPTIONS = openFields({ seeds: NON_NEGATIVE, from: INTEGER, onSeed: FUNCTION }, 'seeds');
 
-/** Options of a campaign. */
+/** Options of a campaign: one scenario run with many seeds. */
 export interface CampaignOptions {
   /** Number of seeds to run. */
   readonly seeds: number;
@@ -128,7 +128,8 @@ export function runCampaign<Types extends ProtocolTypes>(spec: Spec<Types>, opti
 
 /**
  * Yields the runs of a campaign for the caller to execute. If a run throws, pass the error to the generator's `throw`.
- * The error is rethrown with the violations of earlier seeds added to its message and as `violations`.
+ * The generator rethrows the error, with the violations of earlier seeds in a `violations` property and the first of
+ * them in the message.
  */
 export function* campaign<Types extends ProtocolTypes>(
   spec: Spec<Types>,

@@ -72,7 +72,7 @@ describe('shrinking', () => {
     expect(listStepKinds(trace)).toContain('tell');
   });
 
-  it('keeps only the one frame that must be lost', () => {
+  it('keeps only the one frame loss that the violation needs', () => {
     const failingScenario = withInvariant(
       'Paused or lossy',
       (view) => hasFault(view, 'pause') && view.simulation.network.counts.lost > 0,
@@ -93,7 +93,7 @@ describe('shrinking', () => {
     }
   });
 
-  it('produces a trace that reproduces the violation with another workload', () => {
+  it('produces a trace that still reproduces the violation if the workload changes', () => {
     const { violations } = registerScenario().run({ seeds: 30 });
     for (const { seed } of violations.slice(0, 3)) {
       const { trace, report } = registerScenario().shrink(registerScenario().record(seed).trace as Trace);

@@ -8,8 +8,8 @@ import type { RunReport } from './run-state.ts';
 import { generateVariations, type ScriptStep, type Trace, type TracedFrame } from './trace.ts';
 
 /**
- * Number of timing variations to try per candidate. `group` applies when removing a group of operations, and
- * `allButLastQuarter` when removing all but the last quarter of them.
+ * Number of timing variations to try per candidate. `perRemovedGroup` applies to a candidate without one group of
+ * operations, and `lastQuarterOnly` to the candidate that keeps only the last quarter of the operations.
  */
 const VARIATIONS = { group: 8, allButLastQuarter: 30 } as const;
 /** The maximum number of events over all variations of one candidate, so that only short runs get many variations. */
@@ -165,8 +165,9 @@ class Shrinker {
   }
 
   /**
-   * Also tries a candidate with jittered timing. Removing an operation shifts the random numbers of all later ones, so
-   * a timing-sensitive violation would otherwise keep many unrelated operations.
+   * Tries a candidate, and then variations of it with jittered timing. Removing an operation shifts the random numbers
+   * of all later operations, so without jitter, many unrelated operations would seem necessary for a timing-sensitive
+   * violation.
    */
   *#tryWithJitter(candidate: Trace, variationsMax: number): ShrinkSearch<boolean> {
     if (yield* this.#try(candidate)) return true;
@@ -297,7 +298,7 @@ function sizeSignature({ script, frames, members, troubleUs }: Trace): string {
   return [script.length, frames.length, members, troubleUs].join(' ');
 }
 
-/** Returns the step for a cluster without the member `removed`, or null if nothing of the step is left. */
+/** Returns the step for a cluster without the member `removedId`, or null if nothing of the step is left. */
 function removeMember(step: ScriptStep, removed: number): ScriptStep | null {
   if (step.do === 'operation') return step.operation.member === removed ? null : step;
   const { fault } = step;

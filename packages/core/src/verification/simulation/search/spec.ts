@@ -65,7 +65,7 @@ export function counted(name: string): (view: Pick<View<never>, 'counts'>) => bo
   return ({ counts }) => (counts[name] ?? 0) > 0;
 }
 
-/** One of the protocol's own invariants, by its name. */
+/** A reference by name to one of the protocol's built-in invariants. */
 export interface Rule {
   readonly rule: string;
 }
@@ -79,6 +79,7 @@ export interface Always<Types extends ProtocolTypes> {
 /** A coverage condition that at least one seed must reach. */
 export interface Sometimes<Types extends ProtocolTypes> {
   readonly name: string;
+  /** Returns true if the condition holds now. */
   readonly seen: (view: View<Types>) => boolean;
 }
 
@@ -90,7 +91,7 @@ export interface Eventually<Types extends ProtocolTypes> {
   readonly holds: ((view: View<Types>) => boolean) | null;
 }
 
-/** All parts of a scenario, as its methods collected them. */
+/** The complete definition of a scenario, as built by the methods of `Scenario`. */
 export interface Spec<Types extends ProtocolTypes> {
   readonly name: string;
   readonly options: ScenarioOptions<Types>;
@@ -98,6 +99,7 @@ export interface Spec<Types extends ProtocolTypes> {
   readonly faults: { readonly sources: readonly FaultSource[]; readonly swarm: boolean };
   /** An extra fault that some seeds inject after the members have become idle. */
   readonly afterwards: FaultSource | null;
+  /** Names of the protocol's built-in invariants to check, or null to check all of them. */
   readonly rules: ReadonlySet<string> | null;
   readonly always: readonly Always<Types>[];
   readonly sometimes: readonly Sometimes<Types>[];

@@ -59,7 +59,9 @@ export interface Trace {
 
 /** A violated invariant, with the virtual time at which it was detected. */
 export interface TracedViolation {
+  /** The name of the invariant. */
   readonly rule: string;
+  /** A message that describes the violation. */
   readonly sentence: string;
   readonly atUs: number;
   readonly details?: ViolationDetails;
@@ -129,7 +131,7 @@ interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
   readonly frames: readonly FrameOverride[];
 }
 
-/** Builds the trace of a run. `plan` holds the run's parameters from the scenario or the replayed trace. */
+/** Builds the trace of a run. `parameters` come from the scenario or from the replayed trace. */
 export function buildTrace<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
   { scripting: isScriptComplete, frames, script, violation, hashes }: Recording,

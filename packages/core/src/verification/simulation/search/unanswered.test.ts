@@ -46,7 +46,7 @@ describe('an operation that nobody answers', () => {
     expect(violation?.sentence).toMatch(/^no operation succeeded within .*: member \d never answered/);
   });
 
-  it('is not blamed if members reject everything: the last response is reported instead', () => {
+  it('is not reported if members reject every operation; the violation shows the last response', () => {
     const replicas = recorders(3, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.fail(id, 'no leader') }),
     });

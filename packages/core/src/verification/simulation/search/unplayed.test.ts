@@ -9,7 +9,7 @@ const getReplayWarnings = (trace: Trace, scenario = registerScenario()): readonl
 const [first, ...others] = DUPLICATE_WRITE_TRACE.script as readonly [ScriptStep, ...ScriptStep[]];
 const [frame] = DUPLICATE_WRITE_TRACE.frames;
 
-describe('the warnings about trace steps that could not be replayed', () => {
+describe('a replay that cannot play all of its trace', () => {
   it('reports messages that the protocol no longer has', () => {
     expect(registerScenario().replay(DUPLICATE_WRITE_TRACE)).toMatchObject({
       violation: { rule: 'Linearizability' },
@@ -52,7 +52,7 @@ describe('the warnings about trace steps that could not be replayed', () => {
     ]);
   });
 
-  it('recognizes operations that the workload generates only after others', () => {
+  it('does not report an operation that the workload generates only after other operations', () => {
     const scenario = generalRaft().workload(kv.locks()).check();
     const step = { do: 'operation', operation: { client: 0, member: 1, timeoutUs: 9_000, key: 'lock-0', value: 1 } };
     const script = ['acquire', 'release'].map((f, i) => {

@@ -25,8 +25,8 @@ function shortScenario(
 }
 
 /**
- * One row per user-supplied function: its name in errors, a scenario in which it returns a given value, and its valid
- * return values.
+ * One row per user-supplied function: the name that errors use for it, a builder for a scenario in which it returns a
+ * given value, and its valid return values.
  */
 const cases: readonly (readonly [
   name: string,

@@ -43,7 +43,7 @@ describe('a replay with variations', () => {
     expect(lateFailureScenario.replay(otherTrace, { variations: 30 })).toEqual(lateFailureScenario.replay(otherTrace));
   });
 
-  it('keeps the order of the steps, and moves frames with them', () => {
+  it("keeps the steps in order, and shifts the frames' times along with them", () => {
     const variations = [...generateVariations(trace, 20)];
     expect(variations).toHaveLength(20);
     for (const { script, frames, troubleUs } of variations) {

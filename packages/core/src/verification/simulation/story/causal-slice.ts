@@ -24,7 +24,7 @@ export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   return filterRelevant(steps, candidates, past);
 }
 
-/** Returns the candidates that help to explain the violation. `past` holds the IDs of the violation's causal past. */
+/** Returns the candidates that help to explain the violation. */
 function filterRelevant(
   steps: readonly StoryStep[],
   candidates: readonly StoryStep[],
@@ -74,7 +74,10 @@ function causalPast(steps: readonly StoryStep[], end: StoryStep): Set<number> {
   return past;
 }
 
-/** Returns the initial starts of members, except those that immediately caused something. */
+/**
+ * Returns the step ID of each member's first start, unless that start made the member the leader or sent a relevant
+ * message.
+ */
 function findIdleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>): ReadonlySet<number> {
   const members = new Set<number>();
   const initialStarts = new Set<number>();
@@ -91,8 +94,8 @@ function findIdleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>):
 }
 
 /**
- * Returns the operations that began and succeeded after the fault phase, each as the ID of its invocation step
- * (`asked`). They do not explain a liveness violation.
+ * Returns the invocation step IDs of the operations that began and succeeded after the fault phase. Such operations do
+ * not help to explain a liveness violation.
  */
 function findSuccessfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
   const last = steps.at(-1)?.event;
@@ -185,9 +188,9 @@ function groupByOperation(history: readonly HistoryEvent[]): (readonly [number, 
   return operations;
 }
 
-/** How often a similar moment (one line of a story) is shown before further ones are only counted. */
+/** How many similar moments (lines of a story) are shown. Further repeats are only counted. */
 const MAX_REPEATS = 3;
-/** This many moments at the end are always shown. */
+/** This many moments at the end are never collapsed. */
 const LAST_MOMENTS = 6;
 
 /** Collapses moments that differ from earlier ones only in their numbers. */

@@ -1,6 +1,7 @@
 /**
  * Formats the story (failure report) of a Node program in the program's terms: requests, files, timers, and the source
- * lines that caused them. A moment is one line of the story. A `did` event holds a program's action in its `deed`.
+ * lines that caused them. A moment is one line of the story. Program actions are events of type `did`, and the action
+ * itself is in their `deed` field.
  */
 import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
@@ -24,7 +25,7 @@ const LATE_US = 20_000;
 const MAX_JSON_CHARACTERS = 400;
 
 interface Moment extends StoryMoment {
-  /** The text without durations, which differ between occurrences. Null if the moment is never collapsed. */
+  /** The text without durations, used to detect recurring moments. Null if the moment is never collapsed. */
   readonly pattern: string | null;
   /** The members, source lines and HTTP statuses involved. Moments that differ in these are never merged. */
   readonly origin: string;
@@ -218,7 +219,7 @@ function collapseRecurring(
     if (group.length <= 2) return moment;
     if (moment !== first && moment !== last) return [];
     const isSame = group.every(({ pattern }) => pattern === first.pattern);
-    // Keep the last occurrence if its values differ, because it shows the latest ones.
+    // Keep the last occurrence if it differs from the others, because it shows the latest values.
     if (moment === last) return isSame ? [] : moment;
     const repeatNote = `${isSame ? 'The same' : 'With other values'} ${group.length - 1} more times`;
     return { ...moment, text: `${moment.text} ${repeatNote}, until ${formatMilliseconds(last.atUs)}.` };

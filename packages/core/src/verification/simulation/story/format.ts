@@ -257,7 +257,7 @@ export function formatFault(fault: Fault): string {
   return fault.type === 'partition' ? formatPartition(fault.links) : describeFault(fault);
 }
 
-/** Describes a partition: which members no longer reach which others. */
+/** Describes a partition by listing which members can no longer reach which peers. */
 function formatPartition(links: readonly (readonly [number, number])[]): string {
   const isCut = (from: number, to: number): boolean => links.some(([a, b]) => a === from && b === to);
   const isMutual = ([from, to]: readonly [number, number]): boolean => isCut(to, from);

@@ -95,7 +95,8 @@ export class ProgramActionLog {
   }
 
   /**
-   * Shortens a long string. Keeps both ends, the first difference from `other`, and the values of recent operations.
+   * Shortens a long string. Keeps both ends, the first difference from `comparedText`, and the values of recent
+   * operations.
    */
   #shorten(text: string, other: string | undefined): string {
     if (text.length <= MAX_UNTRUNCATED_LENGTH) return text;

@@ -16,7 +16,8 @@ export function hasProgramActions(steps: readonly StoryStep[]): boolean {
 }
 
 /**
- * Returns the causal slice. `ignored` lists operations that are known to be irrelevant, by the ID of their first step.
+ * Returns the causal slice. `ignoredOperations` are known to be irrelevant, and are given by the ID of their first
+ * step.
  */
 export function programSlice(
   steps: readonly StoryStep[],
@@ -108,7 +109,8 @@ function causalPast(steps: readonly StoryStep[], violation: StoryStep): Readonly
 
 /**
  * Omits the setting and clearing of timers, so that a wait is shown only when it ends. There are two exceptions: a
- * timer that is still pending at a crash or at the end, and concurrent timers from one line, which may interfere.
+ * timer that is still pending at a crash or at the end of the run, and concurrent timers set by the same source line,
+ * which may interfere with each other.
  */
 function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
   const getTimerKey = (member: number, { lines: [line] }: ActionEvent): string =>
@@ -133,7 +135,10 @@ function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
   });
 }
 
-/** Drops the end of the fault phase, unless it repairs something or the violation is about liveness. */
+/**
+ * Drops the step that marks the end of the fault phase, unless something is repaired then or the violation is about
+ * liveness.
+ */
 function withoutIdleHeal(steps: readonly StoryStep[]): readonly StoryStep[] {
   const healIndex = steps.findIndex(({ event }) => event.type === 'healed');
   const last = steps.at(-1)?.event;

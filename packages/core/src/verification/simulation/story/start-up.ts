@@ -32,7 +32,7 @@ export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[
     if (index >= firstOrdinaryIndex || step.asked >= 0 || !isSetupStatement(step)) return false;
     const statement = getStatement(step) ?? '';
     if (TRANSACTION.test(statement)) return index <= lastCommit;
-    // Settings of a transaction, such as its isolation level, matter to a race.
+    // Keep a transaction's settings, such as its isolation level, because they help to explain a race.
     return !/^\s*set\s+(?:transaction|local)\b/i.test(statement);
   };
   const hasFailed = steps.some(

@@ -17,7 +17,7 @@ export interface StoryMessage {
 export interface StateChange {
   /** The path of the field, such as `role` or `transactions.5.decision`. Empty if the state is not an object. */
   readonly field: string;
-  /** In `before` and `after`, null also means that the field is absent. */
+  /** The old and the new value. Null stands for either a null value or an absent field. */
   readonly before: Json;
   readonly after: Json;
 }
@@ -48,7 +48,7 @@ export type StoryEvent =
       readonly message: StoryMessage;
       /** When each copy arrives. Empty if the message was lost. */
       readonly arrivesUs: readonly number[];
-      /** Whether it was lost because the link was cut. */
+      /** Whether the message was lost because the link was cut. */
       readonly cut: boolean;
     }
   /** The member handled a message. */
@@ -59,7 +59,7 @@ export type StoryEvent =
   | { readonly type: 'timer'; readonly name: string }
   /** The member started to write a value. */
   | { readonly type: 'storing'; readonly name: string; readonly value: Json }
-  /** The value survives a crash from now on. */
+  /** A write has become durable. */
   | { readonly type: 'stored'; readonly name: string; readonly value: Json }
   | { readonly type: 'changed'; readonly changes: readonly StateChange[] }
   /** The member became or stopped being the leader. `term` is set for a new leader if its state has a term. */
@@ -77,6 +77,7 @@ export type StoryEvent =
       readonly lines: readonly SourceLine[];
       /** The client whose operation caused the action, if any. */
       readonly forClient?: number;
+      /** Whether client code performed the action, rather than the program under test. */
       readonly byClient: boolean;
       /**
        * How long the message was in flight, or null if it never arrived. 0 if the time is unknown or the action is not
@@ -106,7 +107,9 @@ export type StoryEvent =
   | { readonly type: 'fault'; readonly fault: Fault }
   /** The fault phase ended. From here on, the members must make progress. */
   | { readonly type: 'healed' }
-  /** A violation. `isExact` means that the check itself identified the operations that caused it. */
+  /**
+   * A violation. `sentence` is its message. `isExact` means that the check itself identified the offending operations.
+   */
   | { readonly type: 'violation'; readonly rule: string; readonly sentence: string; readonly isExact?: true };
 
 /** Something that happened in a run. */

@@ -29,8 +29,8 @@ import {
 type Message = { readonly type: 'ask' | 'have'; readonly id: number; readonly f: string; readonly value: Json };
 
 /**
- * A register stored at member 1. Other members forward their requests to it. It has two bugs: it acknowledges writes
- * before they are durable, and it does not deduplicate requests.
+ * A register stored at member 1, to which the other members forward their requests. The register has two bugs: it
+ * acknowledges writes before they are durable, and it does not deduplicate requests.
  */
 class Register implements Participant<Message> {
   state: { value: Json } = { value: null };
@@ -123,7 +123,7 @@ describe('a story (the report of a failed run)', () => {
     });
   });
 
-  it('shows what a crash lost, and which operations and messages it left unanswered', () => {
+  it('shows the writes lost in a crash, and the messages that the crashed member missed', () => {
     const crash = { atUs: 5_020, do: 'fault', fault: { type: 'crash', member: 1, power: true } } as const;
     const script = [operation(5_000, 0, 1, 'write', 7), crash, operation(6_000, 1, 2, 'read', null)];
     const { steps } = recordStory(register, { trace: createTrace(script) });
@@ -132,7 +132,7 @@ describe('a story (the report of a failed run)', () => {
     expect(restartStep?.event).toEqual({ type: 'started', stored: {}, lost: { value: 7 } });
   });
 
-  it('a causal slice keeps only the steps that led to the violation, and explains it', () => {
+  it('can be sliced to the steps that led to the violation, which are enough to explain it', () => {
     const duplicatedFrame = { from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] };
     const { steps, report } = recordStory(register, {
       trace: createTrace(

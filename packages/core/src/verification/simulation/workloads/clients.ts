@@ -168,7 +168,8 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
       return this.#continue(i, client);
     }
     this.#lastFailure = value;
-    // The request did not happen, so it can be retried. The limit ends redirect loops while no leader is known.
+    // The request had no effect, so it can be retried. Redirects are limited, because they may loop while no leader is
+    // known.
     if (completion === 'fail' && ask !== 0 && client.referred < this.#simulation.size) {
       client.referred++;
       client.member = ask;

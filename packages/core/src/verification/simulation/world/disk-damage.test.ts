@@ -90,7 +90,7 @@ describe('the durable size of a file', () => {
   });
 });
 
-describe('a disk with planned failures', () => {
+describe('a disk with injected failures pending', () => {
   const createFaultyDisk = (): SimulatedDisk => {
     const disk = createDiskWithFile('abcdef');
     disk.misdirectNext('a', 1);
@@ -104,7 +104,7 @@ describe('a disk with planned failures', () => {
     return [...results, append(disk, 'a', 'XY'), readContents(disk, 'a')];
   };
 
-  it('planned failures survive a save and load', () => {
+  it('keeps the failures across a save and load', () => {
     const disk = createFaultyDisk();
     const writer = new ByteWriter();
     disk.save(writer);
@@ -119,7 +119,7 @@ describe('a disk with planned failures', () => {
     expect(runOperations(copy)).toEqual(originalResults);
   });
 
-  it('planned failures are cancelled when the faults end', () => {
+  it('cancels the failures when the fault phase ends', () => {
     const disk = createFaultyDisk();
     disk.calm();
     expect(runOperations(disk)).toEqual([{ type: 'done' }, { type: 'done' }, { type: 'done' }, 'abcdefXYXY']);

@@ -3,7 +3,7 @@ import { draw, scaled } from '../../../base/random.ts';
 import type { DiskResult } from '../../../world/world.ts';
 import { type RandomBelow, SimulatedDisk } from './disk.ts';
 
-/** Returns a random source that yields one stream of one seed. */
+/** Returns a deterministic random source for the given seed and stream. */
 export function createSeededRandom(seed: number, streamId: number): RandomBelow {
   let n = 0;
   return (bound) => scaled(draw(seed, streamId, 0, n++), bound);

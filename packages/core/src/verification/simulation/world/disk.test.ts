@@ -20,7 +20,7 @@ describe('a simulated disk', () => {
     expect(disk.execute({ type: 'size', file: 'b' })).toMatchObject({ type: 'error', code: 'ENOENT' });
   });
 
-  it('keeps synced bytes through every crash, and some of the unsynced ones', () => {
+  it('keeps all synced bytes and some unsynced bytes through a crash', () => {
     const lengths = new Set<number>();
     let garbledCount = 0;
     for (let seed = 0; seed < 200; seed++) {
@@ -91,7 +91,7 @@ describe('a simulated disk', () => {
     expect(disk.contents('a')).toEqual(utf8('acc'));
   });
 
-  it('a saved and reloaded disk has the same contents as the original after a crash', () => {
+  it('behaves like the original in a crash after it is saved and reloaded', () => {
     for (let seed = 0; seed < 50; seed++) {
       const disk = createDiskWithFile('abc');
       append(disk, 'a', 'x'.repeat(600));

@@ -31,7 +31,8 @@ type Change =
   | { readonly type: 'overwrite'; readonly offset: number; readonly bytes: Uint8Array };
 
 /**
- * A write at an arbitrary offset. Only simulated user programs issue it. Faults injected for `append` also apply to it.
+ * A write at an arbitrary offset, used only by simulated user programs. Faults injected for `append` also apply to
+ * these writes.
  */
 interface Write {
   readonly type: 'write';
@@ -44,8 +45,9 @@ interface Write {
 export type DiskFile = Content;
 
 /**
- * A directory entry change that is not durable yet. `to` is null if the file was not renamed; `content` is null if it
- * was removed. A name that ends in a slash is a directory, and renaming it also renames everything under it.
+ * A directory entry change that is not durable yet. `to` is the new name, or null if the file was not renamed.
+ * `content` is null if the file was removed. A name that ends in a slash is a directory; renaming a directory also
+ * renames everything in it.
  */
 interface NameChange {
   readonly file: string;
@@ -77,7 +79,7 @@ export class SimulatedDisk extends Archivable {
   /** By file name, the offset at which the next append lands instead of at the end. */
   #misdirected = new Map<string, number>();
   #full = false;
-  // `#steps` and `#interruption` are not saved: only simulated user programs use them, and those runs are never saved.
+  // The next two fields are not saved: only simulated user programs use them, and those runs are never saved.
   #steps = { latest: 0, most: 0 };
   #interruption: { readonly step: number; readonly power: boolean } | null = null;
 
@@ -185,7 +187,10 @@ export class SimulatedDisk extends Archivable {
     this.#full = false;
   }
 
-  /** Misdirects the next append to `file`: it overwrites the bytes at `offset` and leaves zeros where it belonged. */
+  /**
+   * Misdirects the next append to `file`: the append overwrites the bytes at `offset`, and leaves zeros at the end of
+   * the file.
+   */
   misdirectNext(file: string, offset: number): void {
     this.#misdirected.set(file, offset);
   }

@@ -145,7 +145,7 @@ export class EventQueue extends Archivable {
     heap[i] = item;
   }
 
-  /** Sifts the root down to a leaf, and back up if that was too far (bottom-up heapsort). */
+  /** Sifts the root all the way down to a leaf, and then back up to its correct position, as in bottom-up heapsort. */
   #siftDown(): void {
     const heap = this.#heap;
     const item = heap[0] as QueuedEvent;

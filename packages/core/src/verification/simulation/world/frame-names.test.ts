@@ -30,7 +30,7 @@ function findMatches(name: FrameName, sentUs: readonly number[]): number[] {
 describe('the name of a frame', () => {
   const sentUs = [100, 900, 900, 900, 4_000, 5_000];
 
-  it('each frame name matches exactly one frame', () => {
+  it('matches exactly one frame', () => {
     const names = nameFrames(sentUs, [500, 4_900]);
     expect(names.map((name) => findMatches(name, sentUs))).toEqual(sentUs.map((atUs) => [atUs]));
     expect(new Set(names.map((name) => JSON.stringify(name))).size).toBe(sentUs.length);
@@ -56,7 +56,7 @@ describe('the name of a frame', () => {
   });
 });
 
-describe('the frames listed in a trace', () => {
+describe('a plan of the frames listed in a trace', () => {
   it('reports whether a listed frame is missing or was sent on a cut link', () => {
     const plan = planFrame({ sinceUs: 10, nth: 1 });
     plan.delaysOf(STREAM, 0, 20, false);

@@ -26,7 +26,7 @@ interface LatestFrame extends Required<FrameName> {
   readonly atUs: number;
 }
 
-/** Names frames while a run is recorded. A stream is the ID of a combination of link and frame kind. */
+/** Assigns a name to each frame while a run is recorded. A *stream* is all frames of one kind on one link. */
 export class FrameNames extends Archivable {
   #latest = new Map<number, LatestFrame>();
   #stepUs = 0;
@@ -76,7 +76,7 @@ interface PlannedFrame {
 interface PlannedStream {
   /** The frames, sorted by `sinceUs`. */
   readonly frames: readonly PlannedFrame[];
-  /** How many of the frames have been assigned a `number`. */
+  /** How many of the frames have been assigned a `streamIndex`. */
   numberedCount: number;
   readonly byNumber: Map<number, PlannedFrame>;
 }
@@ -104,8 +104,8 @@ export class PlannedFrames extends Archivable {
   }
 
   /**
-   * Returns the recorded delays for the frame being sent, or null if the trace does not list it. Call it for every
-   * frame. `number` is the frame's index in its stream.
+   * Returns the recorded delays for the frame being sent, or null if the trace does not list that frame. Must be called
+   * for every frame.
    */
   delaysOf(stream: number, number: number, nowUs: number, isCut: boolean): readonly number[] | null {
     const planned = this.#streams.get(stream);

@@ -13,7 +13,7 @@ const fractionAbove = (samples: readonly number[], us: number): number =>
 
 afterEach(() => vi.restoreAllMocks());
 
-describe('logarithms and exponentials computed by arithmetic', () => {
+describe('logarithms and exponentials computed without Math.log and Math.exp', () => {
   const word = fc.integer({ min: 0, max: 0xffffffff });
 
   it('the logarithm and the exponential have a relative error below 1e-8', () => {

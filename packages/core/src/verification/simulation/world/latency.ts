@@ -8,7 +8,7 @@ import { AssertionError, assert, defined, unreachable } from '../../../base/asse
 /** A distribution of latencies. */
 export type Latency =
   | { readonly type: 'uniform'; readonly minUs: number; readonly maxUs: number }
-  /** `minUs` plus an exponentially distributed time, like a queue. */
+  /** `minUs` plus an exponentially distributed time, which models queueing delay. */
   | { readonly type: 'exponential'; readonly minUs: number; readonly meanUs: number }
   /**
    * A Pareto distribution, which has the heavy tail of disks and shared networks. `alphaThousandths` 1,510 means an
@@ -57,7 +57,7 @@ const ROUND_TRIP_MS: readonly (readonly number[])[] = [
   [114, 175, 177, 202, 326, 311, 1],
 ];
 
-/** The longest time that any frame takes, which limits heavy tails. */
+/** A cap on the latency of any frame, which truncates heavy tails. */
 const MAX_LATENCY_US = 600_000_000;
 const TWO_TO_32 = 0x100000000;
 const LN_2 = 0.6931471805599453;

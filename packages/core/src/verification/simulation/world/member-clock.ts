@@ -11,6 +11,7 @@ const MILLION = 1_000_000;
  * offset, which may jump forward and back.
  */
 export class MemberClock extends Archivable {
+  /** The simulation time of the last drift change. `#anchorLocalUs` is what this clock read at that time. */
   #anchorUs = 0;
   #anchorLocalUs = 0;
   #driftPpm = 0;

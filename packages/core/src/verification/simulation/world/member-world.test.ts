@@ -42,7 +42,7 @@ describe("a member's wake-up", () => {
   it.each([
     [100_000, 909_091],
     [-100_000, 1_111_112],
-  ])('a wake-up follows the member’s clock: at %i ppm, a second takes %i µs of virtual time', (driftPpm, atUs) => {
+  ])('follows the member’s clock: at %i ppm, a second takes %i µs of virtual time', (driftPpm, atUs) => {
     const harness = new Harness();
     harness.world.setDrift(driftPpm);
     harness.world.clock.wakeAt(1_000_000);
@@ -50,7 +50,7 @@ describe("a member's wake-up", () => {
     expect(harness.wokenAtUs).toEqual([atUs]);
   });
 
-  it('a wake-up fires once, as soon as the clock reaches its time, even if the drift changes', () => {
+  it('fires once, as soon as the clock reaches the requested time, even if the drift changes', () => {
     const changes = fc.array(fc.record({ afterUs: fc.nat(300_000), driftPpm: ppm }), { maxLength: 5 });
     fc.assert(
       fc.property(changes, fc.integer({ min: 1, max: 1_000_000 }), (driftChanges, wakeAtUs) => {
@@ -79,7 +79,7 @@ describe("a member's wake-up", () => {
     );
   });
 
-  it('a wake-up can be replaced by a later request, or cancelled', () => {
+  it('can be replaced by a later request, or cancelled', () => {
     const harness = new Harness();
     harness.world.clock.wakeAt(100);
     harness.world.clock.wakeAt(500);
@@ -91,7 +91,7 @@ describe("a member's wake-up", () => {
     expect(harness.wokenAtUs).toEqual([500]);
   });
 
-  it('a crash cancels the pending wake-up', () => {
+  it('is cancelled by a crash', () => {
     const harness = new Harness();
     harness.world.clock.wakeAt(100);
     harness.world.crash();
@@ -103,7 +103,7 @@ describe("a member's wake-up", () => {
 describe("a member's disk", () => {
   const tokens = (harness: Harness): number[] => harness.completed.map(({ token }) => token);
 
-  it('a slow disk takes longer, and still completes operations in order', () => {
+  it('takes longer when slowed down, and still completes operations in order', () => {
     const harness = new Harness();
     harness.world.setDiskSlowness(100);
     for (const token of [1, 2, 3]) harness.world.disk.submit(token, { type: 'list' });

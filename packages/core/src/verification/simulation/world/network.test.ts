@@ -108,7 +108,7 @@ describe('a frame in flight', () => {
     { what: 'is lost', atUs: [], counts: { lost: 1, duplicated: 0 } },
     { what: 'arrives later', atUs: [900], counts: { lost: 0, duplicated: 0 } },
     { what: 'arrives twice', atUs: [500, 900], counts: { lost: 0, duplicated: 1 } },
-  ])('a frame $what when it is rescheduled, and other frames are unaffected', ({ atUs, counts }) => {
+  ])('$what when rescheduled accordingly, without affecting other frames', ({ atUs, counts }) => {
     const wire = new TestNetwork();
     for (const to of [2, 3]) wire.network.send(0, 1, to, new Uint8Array([0]));
     const chosen = wire.network.inFlight.find(({ event }) => event.member === 2);
@@ -140,8 +140,8 @@ describe('a damaged frame', () => {
   });
 });
 
-describe('a late frame', () => {
-  it('a latency spike makes a frame arrive after frames that were sent later', () => {
+describe('a latency spike', () => {
+  it('makes a frame arrive after frames that were sent later', () => {
     const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
     wire.sendFrames(300);
@@ -153,7 +153,7 @@ describe('a late frame', () => {
 });
 
 describe('a replay of network faults', () => {
-  it.each([1, 2, 3])('reproduces every arrival to the microsecond under normal conditions (seed %i)', (seed) => {
+  it.each([1, 2, 3])('reproduces every arrival to the microsecond, without reapplying the conditions (seed %i)', (seed) => {
     const baseLatency: Latency = { type: 'uniform', minUs: 100, maxUs: 600 };
     const recorded = new TestNetwork(baseLatency, seed);
     const overrides: FrameOverride[] = [];
@@ -190,7 +190,7 @@ describe('a replay of network faults', () => {
   });
 });
 
-describe('a network loaded from a save', () => {
+describe('a network restored from saved state', () => {
   it('behaves like the original, with its conditions, blocked links and pending frames', () => {
     const wire = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     // The bandwidth is so low that frames are still queued when the network is saved.

@@ -1,7 +1,7 @@
 /**
  * A network that loses, delays, reorders, duplicates and corrupts frames. Links can be cut in one direction. What
- * happens to a frame depends only on the seed, the link, the frame's kind and its index within that kind. Changes to
- * unrelated code therefore do not affect it (zoo rule D1).
+ * happens to a frame depends only on the seed, the link, the frame's kind and its index within that kind, and so is
+ * unaffected by changes to unrelated code (rule D1 in zoo/README.md).
  */
 import { assert } from '../../../base/assert.ts';
 import { scaled } from '../../../base/random.ts';
@@ -30,8 +30,8 @@ export interface NetworkConditions {
   readonly lossPerMillion: number;
   readonly duplicatePerMillion: number;
   /**
-   * Probability that a bit of a frame flips. If the checksum detects it, the frame is dropped; otherwise it is
-   * delivered.
+   * Probability that a bit of a frame flips. The frame is dropped if the checksum detects the flip, and delivered
+   * otherwise.
    */
   readonly corruptPerMillion: number;
   /** Probability that a frame takes `spikeUs` longer, so that it arrives after many frames that were sent later. */
@@ -55,7 +55,7 @@ export const NORMAL_NETWORK: NetworkConditions = {
   bytesPerSecond: 0,
 };
 
-/** What a test decides about a frame; `hold` keeps it until the test releases it. */
+/** A test's decision about a frame. `hold` keeps the frame back until the test calls `releaseHeld`. */
 export type FrameVerdict = 'deliver' | 'drop' | 'hold';
 export type FrameFilter = (from: number, to: number, frame: Uint8Array) => FrameVerdict;
 
@@ -66,7 +66,7 @@ export interface NetworkObserver {
   onCopy(atUs: number): void;
   /** Called if a filter holds the frame that was sent last. */
   onHeld?(): void;
-  /** Called when a held frame is released. Calls of `onCopy` for it follow. */
+  /** Called when a held frame is released, before `onCopy` is called for that frame. */
   onReleased?(frame: Uint8Array): void;
 }
 
@@ -138,6 +138,7 @@ export class SimulatedNetwork extends Archivable {
     return { sent: this.#sent, lost: this.#lost, duplicated: this.#duplicated, damaged: this.#damaged };
   }
 
+  /** Sets the network conditions, such as latency and loss. */
   setWeather(conditions: NetworkConditions): void {
     if (conditions.latency !== null) checkLatency(conditions.latency);
     this.#conditions = conditions;

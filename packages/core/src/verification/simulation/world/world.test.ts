@@ -112,7 +112,7 @@ describe("a member's simulated world", () => {
     expect(world.files.contents('log')?.slice(0, 3)).toEqual(utf8('abc'));
   });
 
-  it('wakes the member once, at the time of its latest request', () => {
+  it('wakes the member once, at the most recently requested time', () => {
     const { world, queue, advanceTo } = makeMember();
     world.clock.wakeAt(500);
     world.clock.wakeAt(200);
