@@ -1,4 +1,4 @@
-/** Maelstrom's messages: one JSON object with a type, and errors with a code. */
+/** Maelstrom's message bodies and error codes. */
 
 /** A message without its sender and receiver. */
 export interface Body {

@@ -171,7 +171,7 @@ interface TimerOptions {
   readonly isLimit?: boolean;
 }
 
-/** Timers whose numeric ID the program has requested, until it clears them. */
+/** The timers whose numeric ID the program has requested. An entry is removed when its timer is cleared. */
 interface TimerRegistry {
   lastId: number;
   readonly timers: Map<number, Timeout>;
@@ -194,7 +194,7 @@ class Timer {
       throw invalidTypeError('callback', 'of type function', options.callback);
     this.#host = host;
     this.#options = options;
-    // Timers are reported at the source line that set them (`host.here()`). Immediates are not reported.
+    // Timers are reported at the source line that set them. Immediates are not reported.
     this.#reportAction = options.afterUs === TICK_US ? null : host.here();
     this.refresh();
   }

@@ -206,7 +206,7 @@ function createObserverClass(clock: Clock, timeline: Timeline) {
   };
 }
 
-/** Samples with a timer, as Node does, so a paused member reports its pause. */
+/** Samples the event-loop delay with a timer, as Node does, so pausing the member shows up as a delay. */
 function createDelayMonitor(clock: Clock, resolutionMs = 10): object {
   const histogram = real.createHistogram();
   let timer: unknown = null;

@@ -47,7 +47,7 @@ export interface HostFile extends HostOptions, LoadOptions {
  * globals, so it must take time, random numbers, sockets and files from `host` and `load`.
  */
 export interface HostService extends HostOptions {
-  /** Notes for the campaign summary about kinds of bugs that cannot be found with this host. */
+  /** The kinds of bugs that cannot be found with this host. The summary of a search lists them. */
   readonly blindSpots?: readonly string[];
   /** Called once by `program` with the host's member number, before any run. It may perform real I/O. */
   readonly prepare?: (member: number) => Promise<void>;
@@ -175,8 +175,8 @@ async function loadRole(
 
 function start<State>(simulatorHost: Host, role: Role, names: HostNames, options: ProgramOptions<State>): Program {
   const { member } = simulatorHost;
-  // The simulator fires timers inside a microtask. Defer them, so that as in Node a callback's `nextTick` runs before
-  // its promises.
+  // The simulator fires timers inside a microtask. Defer them with `nextTick`, so that, as in Node, the `nextTick`
+  // callbacks that a timer schedules run before its promise callbacks.
   const host: Host = {
     ...simulatorHost,
     setTimer: (afterUs, callback) => simulatorHost.setTimer(afterUs, () => nextTick(callback)),

@@ -171,7 +171,7 @@ describe('a program runs as in Node:', () => {
       ['program.ts true', 'é "__dirname", import.meta.url, require.main, import(x)'],
     ],
     [
-      'CommonJS knows its directory without declaring it',
+      'CommonJS modules get __filename and __dirname',
       `
         const { basename } = require('node:path');
         console.log(basename(__filename), __filename.startsWith(__dirname), typeof { __dirname }.__dirname);

@@ -75,7 +75,7 @@ export function createZlibModule(pool: ThreadPool): Exports {
   return Object.fromEntries(entries);
 }
 
-/** Creates a web stream class. `engines` maps each format to Node's function that creates its zlib stream. */
+/** Creates a web stream class. `factories` maps each format to the Node function that creates its zlib stream. */
 function createWebStreamClass(pool: ThreadPool, engines: Readonly<Record<string, () => unknown>>) {
   return class {
     readonly readable: unknown;

@@ -103,7 +103,7 @@ describe('asynchronous members', () => {
   });
 
   test.each(['run', 'record', 'timeline', 'explore'] as const)(
-    'the synchronous method %s rejects such members, and its error names the alternative',
+    'the synchronous method %s rejects asynchronous members, and names the alternative',
     (method) => {
       const arguments_ = { run: { seeds: 1 }, record: 1, timeline: 1, explore: {} };
       const call = (): unknown => (correctShop[method] as (argument: unknown) => unknown)(arguments_[method]);

@@ -97,11 +97,11 @@ const GRACE_PERIOD_MS = 120_000;
 export function simulate(body: () => unknown, options?: SimulateBodyOptions): TestFunction;
 /**
  * Returns a test function that runs a scenario: `test('no seat is sold twice', simulate({ scenario }))`. It fails with
- * a `PolderError` whose code is `RuleBroken` (with the story, the seed and a command that reproduces it),
- * `NothingShown` or `OutOfTime`.
+ * a `PolderError` whose code is `RuleBroken` (with the seed, the steps that led to the violation, and a command that
+ * reproduces it), `NothingShown` (insufficient coverage) or `OutOfTime`.
  *
  * If the environment variable `POLDER_SEED` is set, only that seed runs. An attached debugger then stops before the
- * last step of the story, or before the step at the millisecond in `POLDER_STOP`.
+ * last reported step, or before the step at the time in `POLDER_STOP` (in milliseconds).
  */
 export function simulate<Types extends ProtocolTypes>(options: SimulateOptions<Types>): TestFunction;
 export function simulate(first: object, second: SimulateBodyOptions = {}): TestFunction {

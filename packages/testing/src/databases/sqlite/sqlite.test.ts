@@ -24,7 +24,7 @@ function createBankProgram(header: string, pragmas: string): string {
     }, 60);`;
 }
 
-/** Crashes the member at each successive step within a call, and restarts it each time. */
+/** Crashes and restarts the member repeatedly, each time at the next disk operation within a call. */
 function crashAtEveryStep(isPowerLoss: boolean, steps: number): FaultSource {
   const plan: FaultSource['plan'] = () =>
     Array.from({ length: 24 }, (_, i) => [

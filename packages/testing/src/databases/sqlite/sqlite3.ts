@@ -333,7 +333,7 @@ class StatementBase {
     this.#isDone = false;
   }
 
-  /** `args` are the parameters, and may end with a callback. */
+  /** `args` holds the SQL parameters, optionally followed by a callback. */
   #call<T>(
     args: readonly unknown[],
     work: (compiled: Compiled, connection: Connection) => T,

@@ -1,6 +1,6 @@
 /**
- * Runs small programs in the real Node and in the simulator, and expects both to print the same. All programs of a test
- * file share one simulated program and a few processes, so that hundreds take seconds.
+ * Runs small programs in real Node and in the simulator, and expects the same output from both. The programs of a test
+ * file share one simulator setup and a few real processes, so hundreds of programs run in seconds.
  */
 import { execFile } from 'node:child_process';
 import { mkdir, realpath, writeFile } from 'node:fs/promises';

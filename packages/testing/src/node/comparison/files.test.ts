@@ -110,7 +110,7 @@ compare(
       await file.write('e');
       await file.close();
       log(text('a'));`,
-    'reads with a position do not move the descriptor': `
+    'reads with a position do not move the file offset': `
       put('a');
       const [fd, b] = [fs.openSync('a'), Buffer.alloc(4, '.')];
       log(fs.readSync(fd, b, 0, 2, 3), fs.readSync(fd, b, 2, 2, null), String(b), fs.readSync(fd, b, { position: 5n }), fs.readSync(fd, b, 0, 1, 99));
@@ -168,7 +168,7 @@ compare(
       fs.appendFileSync(fd, 'x');
       fs.closeSync(fd);
       log(text('e/a'), fs.existsSync('d'));`,
-    'two appenders do not overwrite each other, two writers do': `
+    'two descriptors overwrite each other in write mode, but not in append mode': `
       for (const flag of ['a', 'w']) {
         const fds = [fs.openSync(flag, flag), fs.openSync(flag, flag)];
         fs.writeSync(fds[0], 'long');
@@ -181,7 +181,7 @@ compare(
       fs.linkSync('a', 'b');
       fs.appendFileSync('b', '!');
       log(text('a'), fs.statSync('a').nlink, fs.statSync('a').ino === fs.statSync('b').ino);`,
-    'one of several exclusive creators wins': `
+    'only one of several concurrent exclusive creates succeeds': `
       const all = await Promise.allSettled([1, 2, 3].map(() => fsp.writeFile('lock', '', { flag: 'wx' })));
       log(all.map(({ reason }) => reason?.code ?? 'won').sort());`,
     'stat reports type, size and permissions': `

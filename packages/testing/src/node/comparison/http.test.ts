@@ -64,7 +64,7 @@ compare(
           log(response instanceof Response, response.constructor.name, response.url === url + '/', response.ok);
         }
       });`,
-    'a server sends the same raw response': `
+    'a server sends the same raw response as in Node': `
       await withServer(hello, async (url) => log(stripDate(await sendRaw(url, 'GET / HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n\\r\\n'))));`,
     'the automatic Date header is not listed by getHeaderNames': `
       await withServer((_, response) => response.setHeader('a', '1').end(response.getHeaderNames() + ' ' + response.sendDate), async (url) => {
@@ -74,7 +74,7 @@ compare(
     'a program can set or omit the Date header': `
       const handler = ({ url }, response) => (url === '/' ? response.writeHead(200, ['Date', 'mine']) : Object.assign(response, { sendDate: false })).end();
       await withServer(handler, async (url) => log((await fetch(url)).headers.get('date'), (await fetch(url + '/none')).headers.get('date')));`,
-    'a client sends the same raw request': `
+    'a client sends the same raw request as in Node': `
       const server = net.createServer((socket) => socket.once('data', (head) => (log(String(head).replace(/:\\d+/, '')), socket.destroy())));
       await withServer(server, (url) => waitForError(http.request(url + '/a?b', { method: 'PUT', auth: 'a:b', headers: { X: '1' } }).end('body')));`,
     'pipelined requests are answered in order': `
@@ -195,7 +195,7 @@ compare(
         }
       });`,
 
-    'fetch sends the same headers': `
+    'fetch sends the same headers as in Node': `
       await withServer(({ rawHeaders }, response) => response.end(rawHeaders.join(' ').replace(/:\\d+/, '')), async (url) => {
         for (const init of [{}, { method: 'POST' }, { method: 'PUT', body: 'é', headers: { 'X-Mine': '1', Accept: 'a/b' } }]) {
           log(await (await fetch(url, init)).text());
@@ -212,7 +212,7 @@ compare(
         log(ok, status, statusText, type, redirected, response.clone().url.replace(url, ''), response.headers.getSetCookie());
         log(await response.json(), response.bodyUsed, response instanceof Response);
       });`,
-    'fetch has no body after HEAD and 204': `
+    'fetch returns a null body for HEAD requests and 204 responses': `
       await withServer(({ url }, response) => response.writeHead(url === '/' ? 200 : 204).end(), async (url) => {
         log((await fetch(url, { method: 'HEAD' })).body, (await fetch(url + '/empty')).body);
       });`,
@@ -305,7 +305,7 @@ compare(
         const [{ code, reason, wasClean }] = await once(socket, 'close');
         log(code, reason, wasClean, socket.readyState);
       });`,
-    'a WebSocket joins fragments, answers pings, and notices a lost server': `
+    'a WebSocket joins fragments, answers pings, and detects a dropped connection': `
       const server = createWebSocketServer((socket) => {
         socket.write(Buffer.from([1, 1, 97, 128, 1, 98, 137, 1, 112]));
         socket.once('data', (frame) => (log(frame[0], String(unmask(frame))), socket.destroy()));

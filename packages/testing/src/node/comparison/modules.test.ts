@@ -169,7 +169,7 @@ compare({
       Object.assign(Module, { _load, _resolveFilename }).prototype.require = original;`,
     'lib/a.js': 'module.exports = 1;',
   },
-  'a replaced global has its new value in modules that have loaded': {
+  'modules that are already loaded see a replaced global': {
     'main.mjs': `import { call } from './a.mjs'; const real = fetch;
       globalThis.fetch = () => 'replaced';
       console.log(call(), fetch());

@@ -42,7 +42,7 @@ compare(
        setTimeout(() => (process.exitCode = 3), 5);
        process.once('beforeExit', () => process.send('before exit'));`,
     ),
-    'a child shares files and ports with its parent, and its port closes with it': parentAndChild(
+    'a child shares files and ports with its parent, and its port closes when it exits': parentAndChild(
       `writeFileSync('shared', 'from the parent');
        const child = fork(other);
        const [port] = await once(child, 'message');
@@ -52,7 +52,7 @@ compare(
       `const server = net.createServer((socket) => socket.end(readFileSync('shared')));
        server.listen(0, '127.0.0.1', () => process.send(server.address().port));`,
     ),
-    'a child handles a signal, but not SIGKILL': parentAndChild(
+    'a child can catch SIGINT, but not SIGKILL': parentAndChild(
       `const child = fork(other);
        log((await once(child, 'message'))[0] === process.pid, process.kill(child.pid, 0));
        process.kill(child.pid, 'SIGINT');

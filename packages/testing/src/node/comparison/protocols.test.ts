@@ -55,7 +55,7 @@ compare(
       log(dns.NOTFOUND, dns.promises.NODATA, typeof dns.ADDRCONFIG);`,
     'the system has a loopback interface': `log(os.networkInterfaces().lo.find(({ family }) => family === 'IPv4'));`,
 
-    'a datagram arrives with its sender': `
+    'a datagram arrives with the address of its sender': `
       const [sender, receiver] = [await bindUdp(), await bindUdp()];
       sender.send('hello', receiver.address().port, host, (...sent) => log(...sent));
       const [message, from] = await once(receiver, 'message');

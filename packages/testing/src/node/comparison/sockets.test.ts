@@ -147,9 +147,9 @@ compare(
       log(client.bytesWritten);
       await waitForClose(client.end('b'));
       server.close();`,
-    'a write before a refused connection gets an error': `
+    'a pending write fails if the connection is refused': `
       net.connect(await freePort(), '127.0.0.1').on('error', () => {}).write('x', (error) => log(error instanceof Error));`,
-    'a refused connection has the fields of a system error': `
+    'the error for a refused connection has the fields of a system error': `
       const port = await freePort();
       const client = net.connect(port, '127.0.0.1');
       const error = await waitForError(client);
@@ -305,7 +305,7 @@ compare(
       for (const name of ['connect', 'data', 'close']) client.on(name, () => log(name, storage.getStore()));
       await waitForClose(client);
       server.close();`,
-    'addresses are recognized and blocked': `
+    'isIP and BlockList classify addresses': `
       const list = new net.BlockList();
       list.addSubnet('10.0.0.0', 8);
       log(net.isIP('::1'), net.isIPv4('1.2.3'), list.check('10.1.2.3'), list.check('11.0.0.1'));`,

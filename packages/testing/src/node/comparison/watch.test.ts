@@ -11,7 +11,7 @@ const prelude = `
 describe.runIf(process.platform === 'linux')('file watching and globbing on Linux', () => {
   compare(
     {
-      'watch reports the entries of a directory': `
+      'watch reports changes to the entries of a directory': `
         const watcher = fs.watch('.', console.log);
         await runInSequence(
           () => fs.writeFileSync('a', '1'), () => { fs.appendFileSync('a', '2'); fs.appendFileSync('a', '3'); }, () => fs.chmodSync('a', 0o600),

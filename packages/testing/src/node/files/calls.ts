@@ -52,7 +52,7 @@ function* runRead<T>(operation: () => T): Steps<T> {
   return operation();
 }
 
-/** Yields after a change, so that a crash can strike before the program sees the result. */
+/** Yields before and after a change, so that a crash can also occur before the program sees the result. */
 function* runMutation<T>(operation: () => T): Steps<T> {
   yield;
   const result = operation();
@@ -121,7 +121,7 @@ function parseTarget(file: unknown): Target {
   return typeof file === 'number' && file === (file | 0) ? parseFd(file) : parsePath(file);
 }
 
-/** Opens a path for the duration of `use`. A descriptor stays open. */
+/** Opens a path for the duration of `use`. If the target is already a descriptor, it is left open. */
 function* withOpenFile<T>(
   kernel: Kernel,
   target: Target,

@@ -111,7 +111,7 @@ describe('a power loss', () => {
   });
 });
 
-it('keeps all that was written if only the process dies', async () => {
+it('keeps all writes after a process crash without a power loss', async () => {
   expect(await collectOutcomes(`fs.writeFileSync('a', 'new');`, `text('a')`, KILL)).toEqual(['new']);
 });
 

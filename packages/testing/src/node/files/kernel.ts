@@ -37,8 +37,9 @@ interface OpenFile {
 }
 
 /**
- * The file system calls of one process, as Linux performs them for root. Each call takes effect immediately. Written
- * bytes survive a power loss once their file is synced. Changes to directories survive once any directory is synced.
+ * The file system calls of one process, as Linux performs them for the root user. Each call takes effect immediately.
+ * Written bytes survive a power loss once their file is synced. Changes to directories survive once any directory is
+ * synced.
  */
 export class Kernel {
   /** Reports file operations to the tracer. It must be set before each call on the program's behalf. */

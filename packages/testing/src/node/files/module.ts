@@ -1,4 +1,4 @@
-/** `node:fs`: the synchronous calls, those with callbacks, and streams. */
+/** `node:fs`: the synchronous API, the callback API and streams. */
 import * as real from 'node:fs';
 import { promisify } from 'node:util';
 import { invalidTypeError, nodeError } from '../errors.ts';

@@ -10,8 +10,8 @@ export interface ProgramFile {
 }
 
 /**
- * A program's read-only view of the real disk: some folders, and the directories that lead to them. Each result is
- * cached, so all seeds see the same files.
+ * A program's read-only view of the real disk: the given root directories with their contents, and their ancestors.
+ * Each result is cached, so all seeds see the same files.
  */
 export class ProgramFiles {
   /** The working directory in which the program starts. */

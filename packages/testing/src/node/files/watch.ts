@@ -72,7 +72,8 @@ class FSWatcher extends Watcher {
     const onChange: ChangeListener = (change, changedPath) => {
       const type = change === 'modify' ? 'change' : 'rename';
       if (changedPath === path) {
-        // inotify follows the inode: it reports the lost link, the deletion, and the end of the watch.
+        // inotify follows the inode, so a removal causes events for the link count, the deletion and the end of the
+        // watch.
         const types = change === 'remove' ? [...(isDirectory ? [] : ['change']), type, type] : [type];
         if (change !== 'modify') unsubscribe();
         this.#enqueue(types, posix.basename(path));
@@ -119,7 +120,7 @@ class StatWatcher extends Watcher {
     const missingFileStats = createStats(null, bigint);
     const first = readStats();
     let previous = first ?? missingFileStats;
-    // The first poll reports a file that does not exist.
+    // If the file does not exist, the first poll emits a change event.
     let version = first === null ? null : fingerprint(first);
     const poll = (): void => {
       this.schedule(1_000 * Math.max(1, Math.trunc(interval)), poll);

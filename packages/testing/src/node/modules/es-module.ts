@@ -44,7 +44,10 @@ export class EsModule implements Importable {
   #generator!: ModuleGenerator;
   #read!: (index: number) => unknown;
   #write!: (index: number, value: unknown) => void;
-  /** The indexes of unbound imports. The names of a CommonJS module behind `export *` are unknown until it has run. */
+  /**
+   * The indexes of unbound imports. A name that `export *` re-exports from a CommonJS module can be bound only after
+   * that module has run.
+   */
   #unbound: readonly number[];
   #namespace: object | undefined;
   #promise: Promise<void> | undefined;
@@ -198,7 +201,9 @@ export class SyntheticModule implements Importable {
   #loaded: { readonly exports: unknown } | undefined;
   #namespace: object | undefined;
 
-  /** If `honoursEsModule` is set, the default export follows TypeScript's `esModuleInterop` instead of Node's rule. */
+  /**
+   * If `usesEsModuleInterop` is set, the default export follows TypeScript's `esModuleInterop` instead of Node's rule.
+   */
   constructor(load: () => unknown, honoursEsModule: boolean) {
     this.#load = load;
     this.#honoursEsModule = honoursEsModule;

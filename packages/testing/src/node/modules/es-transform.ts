@@ -70,7 +70,6 @@ class ModuleTransform {
   /** The local name or the re-export, by exported name. */
   readonly #exports = new Map<string, Reference | string>();
   readonly #starExports: string[] = [];
-  /** The index of each exported local variable. */
   readonly #locals = new Map<string, number>();
   #hasTopLevelAwait = false;
 
@@ -164,7 +163,7 @@ class ModuleTransform {
       return;
     }
     this.#exports.set('default', DEFAULT_LOCAL);
-    // A property gives an anonymous function or class the name "default".
+    // Defining an anonymous function or class as a property named `default` gives it that name.
     const [before, after] = ANONYMOUS.test(declaration.type) ? ['{default:', '}.default'] : ['', ''];
     this.#edits.push(overwrite(this.#code, statement.start, declaration.start, `;let ${DEFAULT_LOCAL}=${before}`));
     this.#edits.push(insert(declaration.end, after));

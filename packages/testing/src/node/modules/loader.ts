@@ -89,7 +89,7 @@ export class Loader {
 
   /** Implements `import(specifier)` for the file `from`. */
   async import(from: string, specifier: unknown): Promise<object> {
-    // As in Node, the module is evaluated only after the caller has continued.
+    // As in Node, the module is evaluated only after the caller's synchronous code has finished.
     await Promise.resolve();
     const module = this.#getImportable(from, String(specifier));
     // An asynchronous generator reaches its first `yield` only after a microtask.
@@ -190,7 +190,7 @@ export class Loader {
   #call({ bind }: CompiledFile, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
     const load = (specifier: unknown): Promise<object> => this.import(file, specifier);
     const { globals } = this.system;
-    // Replaces `Function` so that generated code can use `import()`; see `DynamicImports`. Callers may use `new`.
+    // Replaces `Function` so that generated code can use `import()`; see `DynamicImportScanner`. Callers may use `new`.
     load.Function = function (...args: string[]): unknown {
       const compile = globals[GLOBALS.indexOf('Function')] as FunctionConstructor;
       return Reflect.apply(compile, null, [

@@ -128,7 +128,9 @@ export class Connection {
     this.#scheduleProbe(afterUs);
   }
 
-  /** Half-closes the connection with a FIN. Call it when all writes are done; they are still delivered. */
+  /**
+   * Half-closes the connection with a FIN. Call it after all writes have completed. Data in flight is still delivered.
+   */
   end(): void {
     if (this.#finSent || this.#isClosed) return;
     this.#finSent = true;
@@ -210,7 +212,7 @@ export class Connection {
     this.events?.onEnd();
   }
 
-  /** Coalesces buffered writes, as a kernel does. This exposes programs that treat each chunk as one message. */
+  /** Coalesces received segments, as a kernel does. This exposes programs that treat each chunk as one message. */
   #takeChunk(): Buffer {
     let length = 0;
     const count = this.#unread.findIndex((part) => (length += part.length) > CHUNK_BYTES);

@@ -17,7 +17,7 @@ export interface Handle {
    * code.
    */
   release(): void;
-  /** Frees native resources. Called after the member's last event, whereas `release` may be called mid-event. */
+  /** Called after the member's last event, whereas `closeResource` may be called mid-event. */
   free?(): void;
 }
 

@@ -49,7 +49,7 @@ export function createFetch(context: Context): typeof fetch {
     rejectOptions('`fetch`', init ?? {}, UNSUPPORTED);
     // `Request` validates the arguments. It does not get the signal, which only the connection needs.
     const { signal = input instanceof Request ? input.signal : null, ...rest } = init ?? {};
-    // Keep a string body away from `Request`, which would turn it into a stream.
+    // Do not pass a string body to `Request`, which would turn it into a stream.
     const text = typeof rest.body === 'string' && METHODS_WITH_BODY.includes(rest.method ?? '') ? rest.body : null;
     const request = new Request(input, text === null || input instanceof Request ? rest : { ...rest, body: null });
     if (text !== null && !request.headers.has('content-type'))

@@ -36,7 +36,7 @@ export function getMemberAddress(member: number): string {
   return `10.0.0.${member}`;
 }
 
-/** One end of a connection. A Unix socket has its path as the address, and `NO_PORT`. */
+/** One end of a connection. For a Unix socket, the address is its path and the port is `NO_PORT`. */
 export interface Endpoint {
   readonly address: string;
   readonly port: number;

@@ -135,7 +135,7 @@ describe('HTTP', () => {
     server.listen(80);
   `;
 
-  it('works with fetch and with node:http, and dates responses by the virtual clock', async () => {
+  it('works with fetch and with node:http, and sets the Date header from the virtual clock', async () => {
     const { lines } = await runProgram(`${server}
       const response = await fetch('http://localhost/path', { method: 'PUT', body: 'a'.repeat(3) });
       console.log(response.status, response.ok, response.headers.get('x-method'), await response.text(), response.url);

@@ -132,7 +132,7 @@ function accept(server: Server, context: Context, connection: Connection): void 
 
 /**
  * Creates a subclass of one of Node's server classes. Like the original, it supports calls without `new` and
- * `Server.call(this)`. `prepare` initializes each new server from the constructor's arguments.
+ * `Server.call(this)`. `initialize` sets up each new server from the constructor's arguments.
  */
 export function createServerClass<ServerType extends net.Server>(
   RealServer: new () => ServerType,

@@ -98,8 +98,8 @@ export class Socket extends Duplex {
     if (keepAlive === true) this.setKeepAlive(true, keepAliveInitialDelay);
     const onread: Partial<OnRead> | undefined = Reflect.get(options, 'onread');
     if (onread?.buffer !== undefined && typeof onread.callback === 'function') this.#readInto(onread as OnRead);
-    // This must follow `super`, because an already aborted signal destroys the socket synchronously, which uses its
-    // fields.
+    // Attach the signal only after `super`: an already aborted signal destroys the socket synchronously, and `_destroy`
+    // needs the socket's fields to be initialized.
     const signal: AbortSignal | undefined = Reflect.get(options, 'signal');
     if (signal) addAbortSignal(signal, this);
   }
@@ -403,7 +403,6 @@ export class Socket extends Duplex {
     return this;
   }
 
-  /** Restarts the idle timer. */
   #touch(): void {
     this.#lastActivityUs = this.#context.host.nowUs();
     if (this.#cancelIdle === null && this.timeout && !this.destroyed) this.#startIdleTimer();

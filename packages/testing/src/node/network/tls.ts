@@ -61,7 +61,7 @@ export class TLSSocket extends Socket {
   readonly #options: TlsOptions;
   #handshakeBytes = Buffer.alloc(0);
 
-  /** `inner` is an optional socket whose connection this one takes over. */
+  /** If `plainSocket` is given, the TLS socket takes over its connection. */
   constructor(context: Context, inner: unknown, options: TlsOptions = {}) {
     checkOptions(options);
     if (inner && !(inner instanceof Socket))

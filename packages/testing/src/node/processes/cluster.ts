@@ -83,6 +83,7 @@ class Primary extends EventEmitter {
     const primaryProcess = this.#process;
     const { exec, args, ...options } = this.settings as Settings;
     const id = ++this.#lastId;
+    // Emits the event on both the worker and the cluster.
     const emitOnBoth = (event: string, ...rest: readonly unknown[]): void => {
       worker.emit(event, ...rest);
       this.emit(event, worker, ...rest);
@@ -125,7 +126,7 @@ class Primary extends EventEmitter {
   };
 }
 
-/** A callback that a worker sends to its primary, which runs it with the primary's `Worker` object. */
+/** A callback that a worker sends to its primary. The primary calls it with the `Worker` object for that worker. */
 type PrimaryCallback = (worker: Worker, emitOnBoth: (event: string, ...rest: readonly unknown[]) => void) => void;
 
 /** Turns a new process into a worker, and returns its `cluster.worker`. */

@@ -142,7 +142,7 @@ export class ChildProcess extends EventEmitter {
   readonly #child: RunningProcess;
   #isReferenced = true;
 
-  /** `prepare` is called with the new process before its program runs. */
+  /** `beforeRun` is called with the new process before its program runs. */
   constructor(
     parent: RunningProcess,
     file: string | URL,

@@ -80,7 +80,7 @@ describe('in a rolling restart', () => {
     });
   });
 
-  it('a program without a handler is ended by the signal', async () => {
+  it('a program without a handler is terminated by the signal', async () => {
     expect(await runRollingRestart('')).toEqual({ exits: false, loses: true });
   });
 

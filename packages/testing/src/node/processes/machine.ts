@@ -128,7 +128,7 @@ export class Machine {
     for (const handle of this.releasedHandles.splice(0)) handle.free?.();
   }
 
-  /** Ends all processes. It may be called in the middle of an event. */
+  /** May be called in the middle of an event. */
   releaseAll(): void {
     for (const runningProcess of [...this.processes]) runningProcess.release();
   }
@@ -213,7 +213,7 @@ export class RunningProcess {
       ppid: launch.owner?.launchOptions.parent?.pid ?? parent?.pid ?? 0,
       exit: (exitCode?: number | string): never => {
         this.exit(exitCode);
-        // Abort the caller. If it catches this error, its further actions have no effect.
+        // Throw to unwind the caller. If the caller catches this error, its further actions have no effect.
         throw new Error('The process has exited.');
       },
       kill: (target: number, signal?: string | number) => this.#kill(target, signal),
@@ -361,7 +361,7 @@ export class RunningProcess {
         if (this.hasEnded) throw new Error('The process has ended.');
         return host.disk();
       },
-      // Marks a crash point inside a synchronous call (see `Host.step`).
+      // Marks a point inside a synchronous call at which the member may crash.
       step: (onCrash) => {
         if (!this.hasEnded) host.step(onCrash, () => this.machine.releaseAll());
       },

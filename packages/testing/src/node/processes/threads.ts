@@ -49,8 +49,8 @@ function createEnds(): [ChannelEnd, ChannelEnd] {
 function packMessage(value: unknown, transferList: readonly unknown[] = []): PackedMessage {
   const ports = transferList.filter((each) => each instanceof MessagePort);
   const transfer = transferList.filter((each) => !(each instanceof MessagePort)) as ArrayBuffer[];
-  // Replace each port with a placeholder object. Cloning the placeholder list along with the value identifies their
-  // copies.
+  // Replace each port with a placeholder object. The list of placeholders is cloned together with the value, so that
+  // the cloned placeholders can be found in the cloned value.
   const placeholders = ports.map(() => ({}));
   const [copy, copiedPlaceholders] = structuredClone([replaceDeep(value, ports, placeholders), placeholders] as const, {
     transfer,

@@ -140,7 +140,7 @@ function createFunctionConstructor(real: FunctionConstructor, scope: () => Expor
   });
 }
 
-/** Permanently replaces built-in functions with wrappers that dispatch on the running process. Idempotent. */
+/** Permanently replaces built-in functions with wrappers that dispatch on the running process. Call it once. */
 export function interceptBuiltins(): void {
   const { defineProperty, defineProperties } = Object;
   const replace = (

@@ -111,7 +111,7 @@ it.each([
     "require('diagnostics_channel').subscribe('a', () => {})",
     "require('diagnostics_channel').channel('a').hasSubscribers",
   ],
-])('%s stays in its process, even if it runs long after startup', async (change, probe) => {
+])('%s affects only its own process, even if it runs long after startup', async (change, probe) => {
   expect(await observeChange(change, probe, { isLate: true })).toEqual({
     own: true,
     other: false,
@@ -124,7 +124,7 @@ it.each([
   ['Array.prototype.at = () => 77', '[].at(0) === 77'],
   ['delete String.prototype.big', "!('big' in String.prototype)"],
   ["Function('undeclared = 77')()", "typeof undeclared === 'number'"],
-])('%s at startup stays in its process', async (change, probe) => {
+])('%s at startup affects only its own process', async (change, probe) => {
   expect(await observeChange(change, probe)).toEqual({ own: true, other: false, next: false, nextRun: false });
 });
 

@@ -28,7 +28,7 @@ const { defineProperty, deleteProperty, getOwnPropertyDescriptor } = Reflect;
 /** The slots of properties, by their object and key. */
 const propertySlots = new Map<object, Map<PropertyKey, Slot>>();
 /**
- * The slots that were created for programs' changes. They are dropped when the last realm ends, so no run influences
+ * The slots of properties that programs have changed. They are dropped when the last realm ends, so no run influences
  * the next.
  */
 const discoveredSlots = new Map<Slot, readonly [object, PropertyKey]>();
@@ -95,8 +95,8 @@ export class Realm implements Handle {
   }
 
   /**
-   * Makes a new property of the process's `globalThis` visible as a bare name. `isForeign` means that the real process
-   * has a global of the same name.
+   * Makes a new property of the process's `globalThis` visible as a bare name. `shadowsRealGlobal` means that the real
+   * process has added a global of the same name.
    */
   declareGlobal(processGlobals: Record<string, unknown>, name: string, isForeign: boolean): void {
     const isBuiltIn = !isForeign && name in globalThis && !propertySlots.get(globalThis)?.has(name);

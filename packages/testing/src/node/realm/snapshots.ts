@@ -31,7 +31,7 @@ export function isWatched(object: unknown): boolean {
   return typeof object === 'function' && types.isProxy(object) && snapshots.has(object.prototype);
 }
 
-/** Watches an object and its prototype chain. For a class, it also watches the chain of its instances. */
+/** Watches an object and its prototype chain. For a class, it also watches the prototype chain of its instances. */
 export function watch(object: unknown): void {
   if (Object(object) !== object || snapshots.has(object as object) || isFrozen(object)) return;
   watchedObjects.add(new WeakRef(object as object));

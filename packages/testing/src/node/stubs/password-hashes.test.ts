@@ -9,7 +9,7 @@ const prelude = `import bcrypt from ${JSON.stringify(resolve('bcrypt'))}; import
 
 compare(
   {
-    'bcrypt accepts the right password only, up to 72 bytes': `
+    'bcrypt accepts only the right password, and ignores bytes beyond the 72nd': `
       const [hash, long] = [await bcrypt.hash('secret', 4), bcrypt.hashSync('a'.repeat(72) + 'b', 4)];
       console.log(/^\\$2b\\$04\\$[./A-Za-z0-9]{53}$/.test(hash), hash === await bcrypt.hash('secret', 4), bcrypt.getRounds(hash), bcrypt.hashSync('secret', hash) === hash);
       await show(...['secret', 'Secret', '', Buffer.from('secret')].map((given) => () => bcrypt.compare(given, hash)));
@@ -21,7 +21,7 @@ compare(
       const hash = await bcrypt.hash('secret', '$2b$04$abcdefghijklmnopqrstuu');
       const other = await argon2.hash('secret', { salt: Buffer.alloc(16), memoryCost: 1024, secret: Buffer.from('pepper') });
       console.log(hash, await bcrypt.compare('secret', hash), await bcrypt.compare('wrong', hash), other, await argon2.verify(other, 'secret'));`,
-    'argon2 accepts the right password and secret only': `
+    'argon2 accepts only the right password and secret': `
       const options = { memoryCost: 1024, secret: Buffer.from('pepper'), type: argon2.argon2i };
       const hash = await argon2.hash('secret', options);
       console.log(hash.length, hash.slice(0, 29), hash === await argon2.hash('secret', options), argon2.needsRehash(hash));

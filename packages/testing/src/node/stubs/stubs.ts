@@ -20,7 +20,7 @@ function createNockStub(): unknown {
     );
   };
   const noop = (): void => {};
-  // These are no-ops, because hooks that a simulated test shares with ordinary tests may call them.
+  // These methods are no-ops, because setup and teardown hooks that are shared with ordinary tests may call them.
   return Object.assign(nock, {
     activate: noop,
     cleanAll: noop,
