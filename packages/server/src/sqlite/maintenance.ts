@@ -134,7 +134,7 @@ export class Maintenance {
     }
   }
 
-  /** Stops the background work. The member's `closed` signal must already be aborted. */
+  /** Stops the background work. The member's `closeSignal` must already be aborted. */
   async close(): Promise<void> {
     clearInterval(this.#timer);
     await this.#subprocess.close();

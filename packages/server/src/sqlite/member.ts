@@ -18,7 +18,6 @@ const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'Unknown', 'CorruptSt
 
 export class SqliteMember {
   readonly host: Hosted['host'];
-  /** The member's public API. */
   readonly replicated: Hosted['member'];
   readonly wake: () => void;
   readonly #closeController = new AbortController();
@@ -76,14 +75,14 @@ export class SqliteMember {
   }
 
   /**
-   * Calls `use` once this member has applied everything that was committed before the call. It waits for a leader until
-   * the timeout.
+   * Calls `use` once this member has applied everything that was committed before the call. If there is no leader,
+   * retries until the timeout.
    */
   async whenCurrent<Value>(use: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {
     const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
     for (let attemptOptions = options; ; attemptOptions = { ...options, timeoutMs: deadlineMs - performance.now() }) {
       try {
-        // The host calls this in its own tick, where an exception would stop the member.
+        // The host runs the callback in its own tick, where an exception would stop the member.
         const { value: outcome } = await this.host.whenCurrent(
           () => captureResult(() => use(this.publish())),
           attemptOptions,

@@ -106,7 +106,7 @@ it('a backup of a damaged database fails and writes no file', async () => {
   expect(existsSync(backup)).toBe(false);
 });
 
-it('a single member does not start with a changed file, and names the remedy', async () => {
+it('a single member fails to start if its file was edited, and the error suggests restoreSqlite', async () => {
   const dataDirectory = temporaryDirectory();
   const db = await startSingleMember(dataDirectory);
   await db.migrate(SCHEMA);

@@ -15,7 +15,7 @@ function book(sql: Sql, customer: string): number {
 }
 
 describe('a cluster', () => {
-  it('a cluster serializes the transactions of all members, and ends with identical files', async () => {
+  it('serializes the transactions of all members, which end up with identical files', async () => {
     const all = await new SqliteCluster().startAll();
     const bookTransactions = all.map((db) => db.transaction('book', book));
     await Promise.all(all.map((db) => db.migrate(SEATS)));
@@ -79,7 +79,7 @@ describe('a cluster', () => {
 });
 
 describe('during a deployment', () => {
-  it("each member's calls run its own version of a function, whichever member leads", async () => {
+  it("each member's calls run its own version of a function, whichever member is the leader", async () => {
     const [leader, upgraded, other] = await new SqliteCluster().startAll();
     await leader.migrate('create table paid (cents)');
     const inCents = (sql: Sql, cents: number) => void sql.prepare('insert into paid values (?)').run(cents);

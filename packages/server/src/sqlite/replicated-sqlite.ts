@@ -342,7 +342,7 @@ export async function replicatedSqlite(
   options: SqliteOptions,
   environment: MemberEnvironment = {},
 ): Promise<ReplicatedSqlite> {
-  // Batches that are applied during the start belong to earlier incarnations.
+  // The listener does nothing at first, because batches that are applied during startup belong to earlier incarnations.
   const listener: MachineListener = { onBatch: () => undefined, onDamage: () => undefined };
   const fixedOptions = { stateName: STATE_NAME, version: PAGES_VERSION, codecs: { command: BYTES } };
   const machineOptions = {

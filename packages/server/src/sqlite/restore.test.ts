@@ -78,7 +78,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   expect([existsSync(existingDirectory), readdirSync(existingDirectory)]).toEqual([true, []]);
 });
 
-it('a backup does not overwrite a concurrent backup, and is not written beside a foreign WAL', async () => {
+it("a backup does not overwrite a concurrent backup, and fails next to another database's WAL", async () => {
   const [db, file] = [await startSingleMember(), join(temporaryDirectory(), 'backup.sqlite')];
   await db.migrate(NOTES);
   const outcomes = await Promise.allSettled([db.backup(file), db.backup(file)]);

@@ -16,7 +16,7 @@ import type { MemberAddresses } from '../base/member-addresses.ts';
 const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
 const FAST_TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
 const NO_CRASH_POINT = 'nowhere';
-/** Crash points of a single member, each with the number of times to pass it before crashing. */
+/** Crash points of a single member, each with the number of hits to skip before crashing. */
 const SINGLE_MEMBER_CRASH_POINTS: readonly [string, number][] = [
   ['checkpoint', 1],
   ['checkpoint done', 2],

@@ -25,7 +25,7 @@ async function putMegabytes(store: TestStore, count: number): Promise<void> {
   await store.checkpoint();
 }
 
-test('defragmenting shrinks the file, repeatedly, while an open snapshot keeps its data (T12)', async () => {
+test('each defragmentation shrinks the file, and an open snapshot keeps its data (T12)', async () => {
   const { path, store } = await openFilledStore();
   const { machine } = store.store;
   for (let round = 0; round < 2; round++) {
@@ -66,7 +66,7 @@ test('defragmenting keeps every change that is committed meanwhile (T12)', async
   await Promise.all([reopened.close(), model.close()]);
 });
 
-test('does not give a damaged value a valid checksum (T12)', async () => {
+test('defragmenting does not give a corrupt value a valid checksum (T12)', async () => {
   const { path, store } = await openFilledStore();
   store.apply({ type: 'put', key: utf8('balance'), value: utf8('amount=1000') });
   await store.checkpoint();
@@ -96,7 +96,7 @@ test('defragmenting leaves no temporary copy after an abort, a close or a crash 
   await reopened.close();
 });
 
-test.each([3, 8, 14])('loses no transaction when its process is killed (T12)', async (count) => {
+test.each([3, 8, 14])('defragmenting loses no transaction if the process is killed (T12)', async (count) => {
   const path = join(temporaryDirectory(), 'store-0-0');
   const child = spawn(process.execPath, ['--experimental-strip-types', PROGRAM, path, 'write'], { timeout: 100_000 });
   const closed = once(child, 'close');

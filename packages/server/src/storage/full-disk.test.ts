@@ -13,7 +13,7 @@ beforeEach(() => {
   disk = temporaryDirectory();
 });
 
-it('a member with a full disk rejects puts, serves reads and deletions, and has all acknowledged data when there is space again (T8)', async ({
+it('a member with a full disk rejects puts, serves reads and deletes, and loses no data (T8)', async ({
   skip,
 }) => {
   const unshareArgs = ['--user', '--map-root-user', '--mount', 'sh', '-c'];

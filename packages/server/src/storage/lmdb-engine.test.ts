@@ -183,7 +183,7 @@ describe('a store in LMDB', () => {
     await subject.close();
   });
 
-  it('changes nothing if the changes of a transaction cannot be read completely (T2)', async () => {
+  it("changes nothing if iterating over a transaction's changes throws (T2)", async () => {
     const subject = await TestEngine.open();
     function* changes(): Generator<Change> {
       for (let i = 0; i < MANY_CHANGES; i++) yield { key: utf8(`key ${i}`), bytes: utf8('value'), existed: false };

@@ -65,6 +65,7 @@ export class LmdbEngine implements Engine {
   #file: LmdbFile;
   /** Files that a defragmentation has replaced, and that older views still read. */
   #retiredFiles: LmdbFile[] = [];
+  /** The reusable buffer into which the next transaction's values are encoded. */
   memory = new ByteWriter(TRANSACTION_BUFFER_BYTES);
   #view: ReadView;
   /** Older read transactions that snapshots may still use. */
@@ -178,7 +179,7 @@ export class LmdbEngine implements Engine {
 
   /**
    * Truncates the file after a failed transaction. LMDB would keep the added space for its next transaction, but the
-   * log needs it now. Nothing else writes to the file, and nothing reads beyond its last page.
+   * log needs that space now. Nothing else writes to the file, and nothing reads beyond its last page.
    */
   async #truncateUnused(): Promise<void> {
     // If this fails, LMDB uses the space later.
@@ -327,7 +328,7 @@ export class LmdbEngine implements Engine {
     this.#backgroundWork = Promise.allSettled([verification.then(() => view.release()).then(() => file.close())]);
   }
 
-  /** Queues the operations of a transaction one by one. */
+  /** Queues one operation per step. */
   *#operations(transaction: NewTransaction): Generator<void> {
     const write: WriteEntry = (name, key, bytes) => {
       const table = this.#file.table(name);

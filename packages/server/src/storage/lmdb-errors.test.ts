@@ -10,7 +10,7 @@ it('an incomplete write on a full disk counts as "disk full", even if space was 
   expect(await translateCommitError(path, incompleteWriteError, false)).toMatchObject({ code: 'EIO' });
 });
 
-it('an aborted transaction is damage, unless the disk was full (T8 T10)', async () => {
+it('an aborted transaction is reported as corruption, unless the disk was full (T8 T10)', async () => {
   const aborted = Object.assign(new Error('MDB_BAD_TXN'), { code: -30_782 });
   const path = join(tmpdir(), 'store-0-0');
   expect(await translateCommitError(path, aborted, true)).toMatchObject({ code: 'ENOSPC' });

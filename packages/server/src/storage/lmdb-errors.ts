@@ -23,7 +23,6 @@ const MDB_MAP_FULL = -30_792;
  * failed one in a transaction. A write transaction reports only its last error, so this code can also mask a full disk.
  */
 const MDB_BAD_TXN = -30_782;
-/** The errors by which LMDB reports damage. */
 const MDB_CORRUPTION_CODES: readonly number[] = Object.values({
   MDB_PAGE_NOTFOUND: -30_797,
   MDB_CORRUPTED: -30_796,

@@ -27,7 +27,8 @@ const MAX_DEPTH = 32;
 const MAX_KEY_BYTES = 4_026;
 const MAX_MAP_BYTES = 2 ** 44;
 /**
- * Maximum distance by which the file may end before its last page. Free pages at the end may never have been written.
+ * The file may be this much shorter than its last page number implies, because free pages at the end may never have
+ * been written.
  */
 const MAX_UNWRITTEN_BYTES = 2 ** 32;
 const HAS_KNOWN_LAYOUT = endianness() === 'LE' && process.arch.includes('64');
@@ -96,8 +97,8 @@ class PageVerifier {
   }
 
   /**
-   * A file is foreign only if neither meta page has the magic number and the file does not start with zeros, as a wiped
-   * file would.
+   * Rejects a file that is not LMDB's. A damaged store passes if either meta page is still recognizable, or if it
+   * starts with zeros, as a wiped file would.
    */
   #checkIsLmdb(first: Buffer): void {
     if (hasMagic(first) || first.subarray(0, META.magic).every((byte) => byte === 0)) return;
@@ -253,7 +254,7 @@ class PageVerifier {
     return ((this.#usedPages[page >>> 3] as number) & (1 << (page & 7))) !== 0;
   }
 
-  /** Reads a meta page. Bytes after the end of the file are zeros. */
+  /** Bytes beyond the end of the file read as zeros. */
   #readPadded(position: number): Buffer {
     const bytes = Buffer.alloc(META.bytes);
     readSync(this.#fd, bytes, 0, bytes.length, position);

@@ -160,7 +160,7 @@ describe('the key-value machine over LMDB', () => {
     await reopened.storage.close();
   });
 
-  it('uses no space for an abandoned snapshot of a peer (T5 T8)', async () => {
+  it("deletes the files of a peer's snapshot whose installation was abandoned (T5 T8)", async () => {
     const peer = new KvStateMachine();
     for (let index = 1; index <= 20; index++) peer.apply(put(index));
     const subject = await TestMachine.open();

@@ -10,12 +10,11 @@ import { removeCopy } from './store-copy.ts';
 import { DAMAGED_STORE, isStoreName } from './store-name.ts';
 
 export interface LmdbStorageOptions {
-  /**
-   * The caller must have locked the directory, because two processes with one store would corrupt each other's state.
-   */
+  /** The data directory. The caller must have locked it, because two processes that share a store would corrupt it. */
   readonly directory: string;
   /** Owner of the directory. */
   readonly owner: string;
+  /** Called with the token and result of each operation. */
   readonly deliver: (token: number, result: DiskResult) => void;
   /** Called with the duration of each durable commit. */
   readonly onCommitted?: (seconds: number) => void;
@@ -73,6 +72,7 @@ export class LmdbStorage implements MemberStorage {
     });
   }
 
+  /** Removes all stores except `name`, in the background. */
   keepOnly(name: string): void {
     this.#queueTail = this.#queueTail.then(async () => {
       const { directory } = this.#options;

@@ -99,8 +99,8 @@ export class LmdbTree implements Tree {
   }
 
   /**
-   * Returns the key that is `keys` positions after `from`, or null. LMDB skips a key in about 0.03 µs, unless there are
-   * long keys.
+   * Returns the key that is `count` positions after `from`, or null. LMDB skips a key in about 0.03 µs, unless there
+   * are long keys.
    */
   skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null {
     let next: Uint8Array | null = null;

@@ -2,7 +2,7 @@
  * Writes LMDB transactions whose operations are queued in steps, so that a large transaction does not delay requests.
  *
  * LMDB starts a thread a moment after the first operation. The thread executes whatever is queued, and commits as soon as
- * nothing is left. So this class starts the thread only when everything is queued:
+ * nothing is left. This class therefore delays the thread until everything is queued:
  *
  *   queue some operations ── yield ── queue some more ── … ── start the thread ── durable
  */
@@ -36,7 +36,7 @@ export class LmdbWriter {
   /** Resolves when all operations of the current transaction are queued. */
   #allQueued: Promise<void> = Promise.resolve();
 
-  /** `table` is the name of any table in the file. */
+  /** `anyTableName` must name an existing table. It is needed only to make a transaction fail. */
   constructor(root: RootDatabase<Uint8Array, Uint8Array>, table: string) {
     this.#root = root;
     this.#table = table;

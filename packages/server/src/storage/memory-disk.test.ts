@@ -38,7 +38,7 @@ async function runOperations(disk: MemoryDisk | FileDisk, operations: readonly D
 }
 
 describe('MemoryDisk', () => {
-  it('gives the same results as files for any operations', async () => {
+  it('gives the same results as FileDisk for any sequence of operations', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(operation, { maxLength: 25 }), async (operations) => {
         const directory = temporaryDirectory();

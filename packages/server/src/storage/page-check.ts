@@ -86,7 +86,10 @@ export class PageCheck {
     return this.#writeMarker('checking');
   }
 
-  /** If the background check was interrupted, removes the marker, so that the next start reruns the check. */
+  /**
+   * Records a clean close. If the background check was interrupted, removes the marker instead, so that the next start
+   * reruns the check.
+   */
   async onClosed(sizeBytes: number): Promise<void> {
     if (this.#isPending) await this.#writeMarker(null);
     else if (sizeBytes > this.#smallBytes) await this.#writeMarker('closed');

@@ -4,8 +4,8 @@ import { stateReplacedError } from './lmdb-errors.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 
 /**
- * A read transaction that several trees share. It ends when the last tree is closed, so that LMDB can reuse the pages
- * that it pins.
+ * A read transaction that several trees share. It ends when the last tree is closed, so that LMDB can reuse the pinned
+ * pages.
  */
 export class ReadView {
   /** The store's path, for errors. */

@@ -22,9 +22,9 @@ export interface SpaceMonitorOptions {
   readonly isAlarmed?: () => boolean;
   /** Returns whether the member is replacing its damaged store. Default: never. */
   readonly isRepairing?: () => boolean;
-  /** Called once per repair if the disk runs out of space during it. */
+  /** Called at most once per repair, if the disk runs out of space. */
   readonly onRepairShort?: () => void;
-  /** Called when the disk is nearly full, and when it has space again. */
+  /** Called with true when the disk becomes nearly full, and with false when it has space again. */
   readonly onDisk?: (isShort: boolean) => void;
   /**
    * Called with the reason when writes are rejected for a cause other than the disk, and with null when they are
@@ -92,7 +92,7 @@ export class SpaceMonitor {
     return this.#options.quotaBytes;
   }
 
-  /** Returns whether the request may be proposed, and counts it if so. */
+  /** Returns whether the request may be proposed. If so, counts its size against the free space. */
   admits(request: KvRequest): boolean {
     const bytes = requestGrowthBytes(request);
     if (bytes > 0 && (this.isFull || this.#mayFillDisk(bytes))) {

@@ -27,7 +27,7 @@ function flipBitInEachMatch(path: string, text: string, offset: number, bit = 1)
   writeFileSync(path, bytes);
 }
 
-test('flipped bits, zeroed pages and truncation give the right data or CorruptStore, and kill no process (T10)', () => {
+test('bit flips, zeroed pages and truncation yield correct data or CorruptStore, never a crash (T10)', () => {
   const fixture = join(import.meta.dirname, 'store-damage.test-support.ts');
   const args = ['--experimental-strip-types', fixture, temporaryDirectory(), '0', '150'];
   const { stdout, stderr, status } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 110_000 });
@@ -61,7 +61,7 @@ test('a flipped bit in the prefix that several long keys share is reported as co
   await store.close();
 });
 
-test('an intact store passes the check of its pages after any number of transactions (T10)', async () => {
+test('an intact store passes the page check after any number of transactions (T10)', async () => {
   const path = join(temporaryDirectory(), 'store-0-0');
   for (let seed = 0; seed < 12; seed++) {
     const store = await TestStore.open(path);

@@ -51,7 +51,8 @@ export class TreeWriter {
       const storedCount = view.file.table(table).get(key, view.options);
       const count = (storedCount === undefined ? 0 : decodeCount(storedCount)) + delta;
       if (!(count >= 0)) throw corruptStore(view.path, 'the link of a long key has a wrong count');
-      // A count that is too low would remove the link while keys below it still exist.
+      // Verify the count before removing the link, because a corrupt, too-low count would orphan the keys below the
+      // link.
       if (count === 0 && storedCount !== undefined)
         verifyLink(view, this.#tables[1], hashChildLevel(level, piece), storedCount);
       this.#write(table, key, count === 0 ? null : encodeCount(count));

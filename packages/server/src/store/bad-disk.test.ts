@@ -82,7 +82,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     expect(readdirSync(join(directory, leader.name))).toContain('damaged-store');
   });
 
-  it('a leader that finds damage while sending a snapshot does not propagate it', async () => {
+  it('a leader that finds corruption while sending a snapshot does not spread the corruption', async () => {
     const { members, followers, starts: startedMembers } = await start();
     const damage = new PolderError('CorruptStore', 'A checksum has failed.');
     const read = (): never => {
@@ -151,7 +151,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
 });
 
 it.each(['raft', 'paxos'] as const)(
-  'a store that is rebuilt from a whole log is counted as repaired (%s)',
+  'a store that is rebuilt by replaying the full log is counted as repaired (%s)',
   async (consensus) => {
     const dataDirectory = temporaryDirectory();
     const options = { consensus, dataDirectory, name: 'm1', members: await loopbackMembers(1), timing: FAST_TIMING };

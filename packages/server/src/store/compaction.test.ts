@@ -73,7 +73,7 @@ describe('a compaction', () => {
   });
 });
 
-it('a physical compaction has an unknown outcome if the leader is lost after it is applied', async () => {
+it('a physical compaction that was applied has an unknown outcome if the leader is then lost', async () => {
   const host = {
     options: { cluster: 'polder' },
     machine: { revision: () => NEWEST_REVISION, compactRevision: () => 0, versions: { isCompacting: true } },

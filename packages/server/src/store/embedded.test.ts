@@ -69,7 +69,7 @@ describe('a single member', () => {
     await expect(member.put('', 'no key')).rejects.toMatchObject({ code: 'EmptyKey', outcome: 'notApplied' });
   });
 
-  it('returns copies, so changing them affects nothing', async () => {
+  it('returns copies of keys and values, so mutating them does not affect the store', async () => {
     const member = await startTestMember({});
     const events = member.watch('key', { previous: true });
     await member.put('key', 'old');
@@ -94,7 +94,7 @@ describe('a single member', () => {
     expect(await member.delete({ from: 'a' })).toMatchObject({ deleted: 2 });
   });
 
-  it('rejects a request that could not be decoded from the log, which would stop all members', async () => {
+  it('rejects a request whose log entry would be undecodable and would stop all members', async () => {
     const member = await startTestMember({});
     const requests = [
       { success: [{ type: 'range', key: 'key', sortOrder: 'descending' }] },
@@ -157,7 +157,7 @@ describe('members in one process', () => {
     expect(await leader.stopped).toBeNull();
   });
 
-  it('an abort or timeout in flight has an unknown outcome, and an earlier abort is not applied (R23)', async () => {
+  it('a write cancelled in flight has an unknown outcome; one aborted earlier is not applied (R23)', async () => {
     const { network, leader, followers } = await startCluster();
     for (const { name } of followers) network.cut(name);
     const controller = new AbortController();
@@ -223,7 +223,7 @@ describe('a session', () => {
     expect(text((await leader.get('orders'))?.value ?? new Uint8Array(0))).toBe('2');
   });
 
-  it('retries a write whose response was lost until a response arrives (R21)', async () => {
+  it('a write whose response was lost can be retried, and takes effect once (R21)', async () => {
     const { network, leader, followers } = await startCluster();
     const [one, two] = followers;
     const session = await leader.session();
@@ -268,7 +268,7 @@ describe('a session', () => {
     expect(await leader.get('key')).toBeNull();
   });
 
-  it('a holder with an outdated token is rejected', async () => {
+  it('a write with an outdated session token is rejected', async () => {
     const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('key', '1');

@@ -66,7 +66,7 @@ it('a cluster is read-only until its last member is upgraded, then converts and 
   expect(await queryColumn(await cluster.start('b'), SELECT_NOTES)).toEqual(['apple', 'berry', 'cherry', 'date']);
 });
 
-it('a member that misses the conversion and fetches a copy keeps its old file', async () => {
+it('a member that misses the conversion and installs a snapshot keeps its legacy file', async () => {
   const cluster = new SqliteCluster(SHORT_LOG, unpack('diverged'));
   const [a, c] = await Promise.all([cluster.start('a'), cluster.start('c')]);
   await queryColumn(a, SELECT_NOTES);

@@ -37,7 +37,7 @@ export interface TableDifference {
 
 export interface Comparison {
   readonly tableCount: number;
-  /** The differences, or null if the converted database has already changed. */
+  /** The differences, or null if the converted database was modified before it could be compared. */
   readonly differences: readonly TableDifference[] | null;
 }
 

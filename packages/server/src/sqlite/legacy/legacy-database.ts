@@ -31,14 +31,14 @@ const MIGRATE = 1;
 
 export class LegacyDatabase {
   readonly path: string;
-  /** The driver's record, as passed to the last `commit` before this startup. */
+  /** The replication driver's opaque metadata, as passed to the last `commit` before this startup. */
   readonly record: Uint8Array | null = null;
   readonly #database: DatabaseSync;
   readonly #reader: Reader;
   /** Closing these descriptors would drop SQLite's locks, so they stay open as long as the database. */
   readonly #files: DatabaseFiles;
   readonly #setClock: ReturnType<typeof replaceClock>;
-  /** The dedup table of calls. It is maintained because members that still run version 0 expect it in a snapshot. */
+  /** Kept up to date only because members that still run version 0 expect this table in a snapshot. */
   readonly #calls = new SessionTable();
   /** The index of the last log entry that changed the data. */
   #lastChangeIndex = 0;

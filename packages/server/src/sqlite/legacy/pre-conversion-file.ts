@@ -11,7 +11,10 @@ export function preConversionPath(legacyPath: string): string {
   return join(dirname(dirname(legacyPath)), 'before-conversion.db');
 }
 
-/** Durably moves the closed database out of its store directory, or deletes it if `discards` is set. */
+/**
+ * Durably moves the closed database out of its store directory. With the `discards` option, deletes the database
+ * instead.
+ */
 export function moveOutOfStore(legacyPath: string, { discards = false } = {}): void {
   const targetPath = preConversionPath(legacyPath);
   // The WAL remains if another connection has the database open.

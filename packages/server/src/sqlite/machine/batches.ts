@@ -16,6 +16,7 @@ export interface AppliedBatch extends BatchEnd {
 interface UnfinishedBatch {
   readonly batchId: number;
   readonly pageNumbers: number[];
+  /** Fragments of the encoded outcomes, one per part. */
   readonly outcomes: Uint8Array[];
   spoolBytes: number;
 }
@@ -31,7 +32,7 @@ export class Batches {
   #unfinishedBatch: UnfinishedBatch | null = null;
   #sequence: number;
   #checksum: number;
-  /** The dedup table: the calls that have an outcome. */
+  /** Records which calls already have an outcome. */
   readonly calls: SessionTable;
 
   /** Throws `CorruptStore` if the replica's checksum differs from the stored one. */
@@ -55,7 +56,7 @@ export class Batches {
     return this.#sequence;
   }
 
-  /** Whether the log is still replaying batches that the file already has. */
+  /** Whether log replay is still at batches that the database file already contains. */
   get isReplaying(): boolean {
     return this.#sequence < this.#fileSequence;
   }
@@ -66,7 +67,7 @@ export class Batches {
     return { sequence: this.#sequence, checksum: this.#checksum, calls: this.calls, spool };
   }
 
-  /** Stages the parts of the batch that was unfinished at the last stop. */
+  /** Stages the parts of the batch that was unfinished when the member last stopped. */
   async recover({ batchId, bytes }: NonNullable<StoredState['spool']>): Promise<void> {
     const batch = { batchId, pageNumbers: [], outcomes: [], spoolBytes: bytes };
     for await (const command of recoverSpool(join(this.#directory, spoolName(batchId)), bytes)) {

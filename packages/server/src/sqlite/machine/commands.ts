@@ -14,7 +14,7 @@ export const BEGIN_COMMAND = Uint8Array.of(BEGIN);
 
 export interface Outcome {
   readonly id: CallId;
-  /** Whether the transaction failed, so that `value` describes its error. */
+  /** Whether the transaction failed. If so, `value` is the encoded error. */
   readonly threw: boolean;
   readonly value: Uint8Array;
 }
@@ -28,6 +28,7 @@ export interface Part {
   readonly sequence: number;
   /** Random, because several batches may compete for one sequence number. */
   readonly batchId: number;
+  /** The position of this part within its batch, starting at 0. */
   readonly index: number;
   /** Checksum of the database on which the batch is based. */
   readonly checksumBefore: number;

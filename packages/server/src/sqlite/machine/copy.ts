@@ -1,6 +1,6 @@
 /**
- * The stream in which a member's files are sent to another member. The first byte of each chunk identifies the chunk's
- * file.
+ * The snapshot stream, which carries a member's files to another member. The first byte of each chunk identifies the
+ * file that the chunk belongs to.
  */
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -84,7 +84,7 @@ async function restore(chunks: Iterable<Uint8Array>, directory = temporaryDirect
   return directory;
 }
 
-it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, even after a crash', async (pageSize) => {
+it.each([512, 4096, 65_536])('SQLite can read the published pages at page size %i, even after a crash', async (pageSize) => {
   const STEP = fc.constantFrom(...Object.values(CHANGES), 'discard', 'crash');
   const property = fc.asyncProperty(fc.array(STEP, { maxLength: 8 }), async (steps) => {
     const [file, dataDirectory] = [join(temporaryDirectory(), 'first.db'), temporaryDirectory()];
@@ -109,7 +109,7 @@ it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, even
   await fc.assert(property, { numRuns: 3 });
 });
 
-it('a checkpoint empties the WAL, but waits for a copy in progress, which stays consistent', async () => {
+it('a checkpoint empties the WAL, but is deferred while a snapshot is being streamed', async () => {
   const machine = await loadMachine();
   const largeInsert = `${TABLE}; insert into texts (text) values (zeroblob(2e7))`;
   await write(machine, largeInsert);
@@ -152,7 +152,7 @@ it('a replay skips the batches that the file already has (B3)', async () => {
   expect(dump(restarted.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many, CHANGES.delete, CHANGES.few));
 });
 
-it('a large batch is invisible until its last part, and its earlier parts survive a restart or copy (B4)', async () => {
+it('a large batch is invisible until complete; its parts survive a restart or snapshot (B4)', async () => {
   const machine = await loadMachine();
   await write(machine, CHANGES.few);
   const parts = await makeBatch(machine, CHANGES.many);
@@ -178,7 +178,7 @@ it('a batch based on different pages is reported as corruption (B2)', async () =
   expect(other.damage?.code).toBe('CorruptStore');
 });
 
-it('commits and copies are durable when sync and restore resolve', async () => {
+it('a commit is durable once sync() resolves, and a snapshot once restore() resolves', async () => {
   const [directory, copyDirectory] = [temporaryDirectory(), temporaryDirectory()];
   const machine = await loadMachine(directory);
   await write(machine, CHANGES.few);

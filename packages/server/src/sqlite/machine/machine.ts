@@ -40,7 +40,7 @@ interface Components {
   readonly batches: Batches;
 }
 
-/** Applying a command returns whether the command took effect. */
+/** The SQLite state machine. `apply` returns whether the command took effect. */
 export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, null> {
   readonly #listener: MachineListener;
   #directory = '';
@@ -51,18 +51,20 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
    */
   legacy: LegacyDatabase | null = null;
   #usesPages = false;
+  /** The replication driver's opaque metadata, as passed to the last `commit` before this startup. */
   #record: Uint8Array | null = null;
   /** The encoded state of the last commit. */
   #committedState: Uint8Array | null = null;
   #durableSequence = 0;
   #isClosed = false;
+  /** The first corruption error, or null while the database is intact. */
   damage: PolderError | null = null;
   /**
    * The id of the batch that this member created. The member's shadow (the private copy on which transactions run)
    * already has the pages of that batch.
    */
   ownBatchId = 0;
-  /** Whether entries must wait, because the converted database is about to be compared with `legacy`. */
+  /** Whether applying log entries is paused, because the converted database is about to be compared with `legacy`. */
   isPaused = false;
 
   constructor(listener: MachineListener) {
@@ -234,6 +236,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     return null;
   }
 
+  /** Streams a snapshot of the last commit. */
   *copy(): Generator<Uint8Array> {
     // Use the old format, which members of version 0 understand.
     if (this.legacy !== null && !this.#usesPages) return yield* this.legacy.copy();
@@ -243,7 +246,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     try {
       if (spool !== null) spoolFile = openSync(join(this.#directory, spoolName(spool.batchId)), 'r');
       legacy?.retain();
-      yield makeChunk(CHUNK_TYPE.state, defined(this.#committedState ?? undefined, 'a copy follows a commit'));
+      yield makeChunk(CHUNK_TYPE.state, defined(this.#committedState ?? undefined, 'commit() has run'));
       for (const slice of snapshot.slices()) yield makeChunk(CHUNK_TYPE.replica, slice);
       for (let offset = 0; spoolFile !== null && offset < (spool?.bytes ?? 0); offset += SPOOL_CHUNK_BYTES) {
         const length = Math.min(SPOOL_CHUNK_BYTES, (spool?.bytes ?? 0) - offset);

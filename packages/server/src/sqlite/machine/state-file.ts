@@ -14,12 +14,14 @@ export interface StoredState {
   /** The opaque record that was passed to `DiskStateMachine.commit`, which includes the applied log position. */
   readonly record: Uint8Array;
   /**
-   * Whether the log has reached its first page-based command. Until then, the legacy database holds the newest record.
+   * Whether the log has reached its first page-based command. Until then, the latest `record` is in the legacy
+   * database.
    */
   readonly usesPages: boolean;
   readonly sequence: number;
   /** Checksum of the database after the batch with that sequence number. */
   readonly checksum: number;
+  /** The dedup table: the calls that already have an outcome. */
   readonly calls: SessionTable;
   /** The unfinished batch, whose first parts are in a spool file. */
   readonly spool: { readonly batchId: number; readonly bytes: number } | null;
@@ -45,7 +47,7 @@ export async function writeState(directory: string, state: Uint8Array): Promise<
   await syncDirectory(directory);
 }
 
-/** Returns the bytes of `encodeState`, or null if there is no file. Throws `CorruptStore`. */
+/** Returns the encoded state, or null if there is no file. Throws `CorruptStore`. */
 export async function readState(directory: string): Promise<Uint8Array | null> {
   const path = join(directory, STATE_FILE);
   const bytes = await readFile(path).catch((error: NodeJS.ErrnoException) => {

@@ -93,7 +93,7 @@ it.each([
   expect(await queryColumn(db, TABLES)).toEqual(['next']);
 });
 
-it('a long migration blocks no read, reports progress, and is cancelled without effect', async () => {
+it('a long migration does not block reads, reports progress, and leaves no changes if aborted', async () => {
   const [leader, follower] = await new SqliteCluster().startAll();
   const [abort, reports] = [new AbortController(), [] as MigrationProgress[]];
   const migration = follower.migrate(

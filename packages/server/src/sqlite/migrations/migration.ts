@@ -12,13 +12,14 @@ export type ExecuteStatement = (
 
 export type Migration =
   | { readonly name: string; readonly sql: string }
-  /** `run` may await anything except this database's writes, and may be called again after a leader change. */
+  /** `run` may await anything except a write to this database, and may be called again after a leader change. */
   | { readonly name: string; readonly run: (execute: ExecuteStatement) => Promise<void> };
 
 export interface MigrationProgress {
   readonly name: string;
   /**
-   * `waiting` for a leader or another member's migration, `running` the statements, or `replicating` the changed pages.
+   * The migration is `waiting` (for a leader or for another member's migration), `running` its statements, or
+   * `replicating` the changed pages.
    */
   readonly stage: 'waiting' | 'running' | 'replicating';
   /** Size of the pages that were written or sent so far. */
@@ -39,7 +40,7 @@ export interface MigrateOptions extends CallOptions {
 export interface PlannedMigration extends MigrationRecord {
   /** The names under which the migration may be recorded. */
   readonly aliases: readonly string[];
-  /** The migration to run, or null if it is only recorded. */
+  /** The migration to run, or null if it is recorded without being run. */
   readonly source: Migration | null;
 }
 

@@ -32,6 +32,7 @@ export interface Rewrite {
   readonly isDone: (machine: SqliteMachine) => boolean;
   /** True only for the conversion, the one rewrite that may run on an unconverted database. */
   readonly isConversion?: boolean;
+  /** The migrations to record as applied, in the same batch. */
   readonly records: readonly MigrationRecord[];
   /** Makes the changes. It must run the `beginMigration` job, and may run other jobs after it. */
   readonly applyChanges: (run: RunJob, machine: SqliteMachine) => Promise<void>;
@@ -41,7 +42,7 @@ export interface RewriterOptions extends CallOptions {
   readonly onProgress?: ((progress: MigrationProgress) => void) | undefined;
 }
 
-/** Performs rewrites one after another, within one timeout. */
+/** Performs rewrites one after another, under a single overall timeout. */
 export class Rewriter {
   readonly #member: SqliteMember;
   readonly #lock: WriteLock;
@@ -66,7 +67,7 @@ export class Rewriter {
     ];
   }
 
-  /** Calls `use` with a new rewriter. Settles only after the child process has exited. */
+  /** Calls `callback` with a new rewriter. Settles only after the child process has exited. */
   static async use(
     member: SqliteMember,
     lock: WriteLock,
@@ -82,7 +83,7 @@ export class Rewriter {
     }
   }
 
-  /** The signal already enforces the overall timeout, so individual steps have none. */
+  /** The options for each step. They have no timeout, because the signal already enforces the overall timeout. */
   get #callOptions(): { readonly signal: AbortSignal; readonly timeoutMs: number } {
     return { signal: this.#signal, timeoutMs: Number.POSITIVE_INFINITY };
   }
@@ -200,7 +201,7 @@ function fileSize(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }
 
-/** A migration's function may await anything, so on abort it is abandoned rather than awaited. */
+/** Waits for `work`, but abandons it on abort, because a migration's function may never settle. */
 async function untilAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
   const { promise, reject } = Promise.withResolvers<never>();
   const onAbort = (): void => reject(signal.reason);

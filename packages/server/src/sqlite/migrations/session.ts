@@ -107,7 +107,7 @@ function findViolations(database: DatabaseSync): Violation[] {
     try {
       return findViolationsIn(database, String(name));
     } catch (error) {
-      // A foreign key that refers to no unique index makes the whole check fail. SQLite rejects all writes to such a
+      // A foreign key that lacks a unique parent index makes the whole check fail. SQLite rejects all writes to such a
       // table anyway.
       if ((error as { errcode?: number }).errcode === 1) return [];
       throw error;

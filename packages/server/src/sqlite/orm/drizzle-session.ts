@@ -1,4 +1,4 @@
-/** Drizzle's driver classes over an `Executor`. Results and errors have the shapes of Drizzle's better-sqlite3 driver. */
+/** Drizzle's driver classes on top of an `Executor`. Results and errors match those of Drizzle's better-sqlite3 driver. */
 import { entityKind, fillPlaceholders, type Logger, type Query, type RelationalSchemaConfig } from 'drizzle-orm';
 import type { ExtractTablesWithRelations } from 'drizzle-orm/relations';
 import {

@@ -177,7 +177,7 @@ it('runs a batch as one transaction, with a result for each query', async () => 
 describe('transactions', () => {
   const readNames = async (orm: Orm) => (await orm.select().from(users).orderBy(users.id)).map(({ name }) => name);
 
-  it('isolates concurrent read-modify-write transactions at all members', async () => {
+  it('isolates concurrent read-modify-write transactions started on different members', async () => {
     const orms = await startWithTables();
     await orms[0].insert(posts).values({ score: 0 });
     const increments = orms.map((orm) =>
@@ -191,7 +191,7 @@ describe('transactions', () => {
     expect(scores.sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, index) => index + 1));
   });
 
-  it('rolls back only a failed nested transaction, but everything if the outer function fails', async () => {
+  it('a failed nested transaction rolls back only itself; a failed outer one rolls back everything', async () => {
     const [a, b] = await startWithTables();
     const add = a.namedTransaction('add', async (tx, prefix: string, shouldRollBack: boolean) => {
       await tx.transaction(async (outer) => {
@@ -225,7 +225,7 @@ describe('transactions', () => {
     expect((await readNames(a)).toSorted()).toEqual(['0 1a', '0 1b', '0 plain', '1 0a', '1 0b', '1 plain']);
   });
 
-  it('keeps the error of a statement that rolls back the whole transaction from within a nested one', async () => {
+  it('reports the original error if a nested statement rolls back the whole transaction', async () => {
     const [a] = await startWithTables();
     const add = a.namedTransaction('add', (tx) =>
       tx.transaction(
@@ -235,7 +235,7 @@ describe('transactions', () => {
     await expect(add()).rejects.toMatchObject({ errcode: 2067 });
   });
 
-  it('a transaction fails without effect if it awaits a non-query, or uses the outer instance', async () => {
+  it('a transaction is rolled back if it awaits anything but a query, or uses the outer instance', async () => {
     const [a] = await startWithTables();
     const mistakes = {
       wait: () => setImmediate(),
@@ -368,7 +368,7 @@ describe('migrate', () => {
   });
 });
 
-it('logs queries, and rejects an unawaited database and the `cache` option', async () => {
+it('logs queries, and rejects the `cache` option and a promise passed as the database', async () => {
   const [db] = await startMembers((each) => each);
   const logged: unknown[] = [];
   const orm = drizzle(db, { logger: { logQuery: (...query) => logged.push(query) } });
@@ -382,7 +382,7 @@ it('logs queries, and rejects an unawaited database and the `cache` option', asy
   expect(() => drizzle(db, { cache: {} } as never)).toThrow(/cache/);
 });
 
-it("a named transaction uses its caller's column definitions, whichever member leads", async () => {
+it("a named transaction uses its caller's column definitions, whichever member is the leader", async () => {
   const [first, second] = await startMembers((db) => db);
   await first.migrate('create table events (at integer, source text)');
   const define = (db: typeof first, mode: 'timestamp' | 'timestamp_ms') => {

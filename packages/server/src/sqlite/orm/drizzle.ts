@@ -138,7 +138,7 @@ export async function migrate<Tables extends Schema>(
   const table = quoteName(migrationsTable);
   const selfRecordingMigrations = migrations.map(({ name, sql }, index) => {
     const hash = createHash('sha256').update(sql).digest('hex');
-    // The record comes first, because the file may end inside a comment.
+    // This SQL goes before the migration's own, because the migration file may end inside a comment.
     const record = `create table if not exists ${table} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric); insert into ${table} (hash, created_at) values ('${hash}', ${journal[index]?.when});`;
     return { name, sql: `${record} ${sql}` };
   });

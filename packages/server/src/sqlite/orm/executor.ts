@@ -43,8 +43,8 @@ export async function rollBackNested(execute: Executor): Promise<void> {
 }
 
 /**
- * Creates the error that rejects an ORM's interactive transaction. `namedForm` is an example of the named transaction
- * to use instead.
+ * Creates the error that rejects an ORM's interactive transaction. `example` shows the named transaction to use
+ * instead.
  */
 export function interactiveTransactionError(namedForm: string): OperationError {
   return new OperationError(

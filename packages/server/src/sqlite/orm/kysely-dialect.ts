@@ -1,4 +1,4 @@
-/** Kysely's dialect classes over an `Executor`. Results and errors have the shapes of Kysely's own SQLite dialect. */
+/** Kysely's dialect classes on top of an `Executor`. Results and errors match those of Kysely's own SQLite dialect. */
 import { PolderError } from '@polder/core';
 import {
   type AbortableOperationOptions,

@@ -177,7 +177,7 @@ describe('transactions', () => {
     expect(await readNames(b)).toEqual(['first kept', 'first after', 'first controlled']);
   });
 
-  it('keeps the error of a statement that rolls back the whole transaction from within a nested one', async () => {
+  it('reports the original error if a nested statement rolls back the whole transaction', async () => {
     const [a] = await startWithTables();
     const duplicateRows = [{ fullName: 'ann' }, { fullName: 'ann' }];
     const run = a.namedTransaction('run', (tx) =>
@@ -186,7 +186,7 @@ describe('transactions', () => {
     await expect(run()).rejects.toMatchObject({ errcode: 2067 });
   });
 
-  it('a transaction fails without effect if it awaits a non-query, or uses the outer instance', async () => {
+  it('a transaction is rolled back if it awaits anything but a query, or uses the outer instance', async () => {
     const [a] = await startWithTables();
     const run = a.namedTransaction('run', async (tx, shouldWait: boolean) => {
       await add(tx, 'inner');
@@ -225,7 +225,7 @@ describe('transactions', () => {
 });
 
 describe('migrate', () => {
-  /** Each migration waits for something other than the database, and adds a user with its name. */
+  /** Each migration waits for something other than the database, and adds a user named after the migration. */
   function createProvider(...names: string[]): MigrationProvider {
     const createMigration = (name: string): Migration => ({
       async up(orm: Orm) {
@@ -279,7 +279,7 @@ describe('migrate', () => {
     expect(await migratePlain(backupFile, createProvider('a', 'b', 'c', 'd'))).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  it("stops Kysely's own migrator before its first migration, and names the replacement", async () => {
+  it("rejects Kysely's own migrator before any migration runs, and suggests migrate() instead", async () => {
     const [db] = await startWithTables();
     const { error } = await new Migrator({ db, provider: createProvider('a') }).migrateToLatest();
     expect(error).toMatchObject({ code: 'MigrationRefused', message: expect.stringContaining('migrate(orm') });

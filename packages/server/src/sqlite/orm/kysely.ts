@@ -82,7 +82,7 @@ export async function migrate<Tables>(
   const migrations = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
   const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, 'name', options));
   const pending = migrations
-    // `db.migrate` must find the baseline in the list.
+    // Keep the baseline even if it was applied, because `db.migrate` must find it in the list.
     .filter(([name]) => !applied.has(name) || name === options.baseline)
     .map(
       ([name, migration]): Migration => ({

@@ -23,7 +23,7 @@ export async function startMembers<Client>(
   return (await Promise.all(starting)).map(connect) as Triple<Client>;
 }
 
-/** Returns the result of a query, or the fields by which programs tell SQLite's errors apart. */
+/** Returns the result of a query or, if it fails, the fields that identify the SQLite error. */
 export async function captureOutcome(query: () => PromiseLike<unknown>): Promise<unknown> {
   try {
     return { result: await query() };

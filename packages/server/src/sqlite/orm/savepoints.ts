@@ -16,7 +16,10 @@ class NestingLevel {
     this.parent = parent;
   }
 
-  /** Statements do not wait for each other, so that code written for synchronous drivers keeps working. */
+  /**
+   * Runs a statement, immediately if the queue is empty. Such statements do not wait for each other, so that code
+   * written for synchronous drivers keeps working.
+   */
   runStatement<Value>(statement: () => Promise<Value>): Promise<Value> {
     return this.#pendingCount === 0 ? statement() : this.enqueue(statement);
   }

@@ -9,7 +9,7 @@ export const SALTS_BYTES = 8;
 /** Offsets in the header of the write-ahead log (WAL). */
 export const WAL_PAGE_SIZE_OFFSET = 8;
 export const WAL_SALTS_OFFSET = 16;
-/** Offsets in the header of a frame, after its page number. Only a commit frame has a page count. */
+/** Offsets in the header of a frame, which starts with the page number. Only a commit frame has a page count. */
 export const FRAME_PAGE_COUNT_OFFSET = 4;
 export const FRAME_SALTS_OFFSET = 8;
 export const WAL_VERSION = 3_007_000;
@@ -20,7 +20,7 @@ const LOCK_BYTE_OFFSET = 2 ** 30;
 
 export type WalChecksum = readonly [number, number];
 
-/** SQLite never uses the page that holds its lock bytes, and Windows forbids writing it. */
+/** Returns the number of the lock-byte page. SQLite never uses this page, and Windows forbids writing to it. */
 export function lockPageNumber(pageSize: number): number {
   return LOCK_BYTE_OFFSET / pageSize + 1;
 }
@@ -84,7 +84,7 @@ export interface WalTail {
 
 export type NumberedPage = readonly [pageNumber: number, page: Uint8Array];
 
-/** Encodes the frames that follow `tail`. The last one is a commit frame unless `pageCount` is 0. */
+/** Encodes the frames that follow `tail`. The last frame is a commit frame unless `pageCount` is 0. */
 export function encodeFrames(
   pages: readonly NumberedPage[],
   pageCount: number,

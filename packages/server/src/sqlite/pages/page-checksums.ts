@@ -35,7 +35,8 @@ export class PageChecksums {
   }
 
   /**
-   * Returns what `total` would be after `update`. `changed` must include all new pages, and no page beyond `pageCount`.
+   * Returns what `total` would be after `update`. `newChecksums` must cover all added pages, and no page beyond
+   * `pageCount`.
    */
   totalAfter(changed: ReadonlyMap<number, number>, pageCount: number): number {
     let total = this.#total;

@@ -146,7 +146,7 @@ export class PublishedFile {
     const salts = randomBytes(SALTS_BYTES);
     const { bytes, checksum } = encodeWalHeader(this.pageSize, salts);
     writeAt(this.#files.wal, bytes, 0);
-    // Without this, recovery after a power loss could replay a prefix of the previous WAL over newer pages.
+    // Without this fsync, recovery after a power loss could replay a prefix of the previous WAL over newer pages.
     fsyncSync(this.#files.wal);
     this.#tail = { frameCount: 0, salts, checksum, isBigEndian: IS_BIG_ENDIAN };
   }

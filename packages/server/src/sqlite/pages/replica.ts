@@ -1,8 +1,8 @@
 /**
- * This member's copy of the replicated pages. It verifies each page that it reads, and keeps recent commits in memory until
- * they are published, so that a page which changes often is written once.
+ * This member's copy of the replicated pages. It verifies each page that it reads. Recent commits stay in memory until
+ * they are published (written to the WAL for SQLite's readers), so that a hot page is written only once.
  *
- *   stage … (spill) … stage ──► commit ──► publish ──► sync
+ * Life cycle: stage … (spill) … stage ──► commit ──► publish ──► sync
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
@@ -19,7 +19,7 @@ const CHECKPOINT_WAL_BYTES = 16 * 1024 * 1024;
 const LOCK_TIMEOUT_MS = 30_000;
 const LOCK_RETRY_MS = 100;
 
-/** A consistent view of the pages. No checkpoint runs before `close`. */
+/** A consistent view of the pages. Checkpoints are deferred until it is closed. */
 export interface ReplicaSnapshot {
   slices(): Iterable<Buffer>;
   close(): void;
@@ -86,7 +86,7 @@ export class Replica {
     return this.#unpublishedPages.get(pageNumber) ?? this.#readVerified(this.#file.read, this.checksums, pageNumber, 1);
   }
 
-  /** Publishes pending commits, and returns the slice of pages that starts at `first`. Throws `CorruptStore`. */
+  /** Publishes pending commits, and returns the slice of pages that starts at `firstPage`. Throws `CorruptStore`. */
   readSlice(first: number): NumberedPage[] {
     this.publish();
     const count = Math.max(0, Math.min(this.pagesPerSlice, this.pageCount - first + 1));

@@ -1,6 +1,5 @@
 /**
- * Follows the commits that SQLite appends to the WAL of the shadow, the private copy of the database on which
- * transactions run.
+ * Tails the WAL of the shadow (the private copy of the database on which transactions run), to find SQLite's commits.
  */
 import { closeSync, openSync } from 'node:fs';
 import { readAt } from './file-io.ts';
@@ -17,16 +16,16 @@ export class ShadowWal {
   readonly #file: number;
   readonly #pageSize: number;
   readonly #frameHeader = Buffer.alloc(FRAME_HEADER_BYTES);
-  /** The newest commit frame that `follow` has seen. */
+  /** The frame number of the newest commit that `readNewCommits` has seen. */
   #frameCount = 0;
   #salts: Buffer = Buffer.alloc(SALTS_BYTES);
-  /** The newest frame of each page that the database file lacks. */
+  /** The newest frame of each page that has not been checkpointed into the database file. */
   readonly frames = new Map<number, number>();
   /** Size of the database after the newest commit. */
   pageCount: number;
   /**
-   * Whether the newest commit is followed by frames of a rolled-back transaction. Each call to `follow` must skip those
-   * frames.
+   * Whether the newest commit is followed by frames of a rolled-back transaction. Each call to `readNewCommits` must
+   * skip those frames.
    */
   hasDeadFrames = false;
 
@@ -42,7 +41,7 @@ export class ShadowWal {
 
   /**
    * Reads the commits since the last call. `onPage` is called for each of their frames, before the frame is added to
-   * `frames`.
+   * `frameByPage`.
    */
   follow(onPage: (pageNumber: number) => void): void {
     const salts = readAt(this.#file, Buffer.alloc(SALTS_BYTES), WAL_SALTS_OFFSET);

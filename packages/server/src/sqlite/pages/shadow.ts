@@ -36,7 +36,7 @@ export class Shadow {
   /** Pages that the connection has committed since `acceptChanges`. */
   readonly #changedPages = new Set<number>();
   #isLent = false;
-  /** False if pages that are not marked as stale may differ from the replica. */
+  /** Whether all pages that are not marked as stale are known to match the replica. */
   #isVerified = false;
   /** The file's modification time after this process last wrote it. */
   #modifiedNs = 0n;
@@ -216,7 +216,7 @@ export class Shadow {
     return { pageNumbers, pageCount, read };
   }
 
-  /** Called once the replica has the connection's changes, too. */
+  /** Must be called once the connection's changes have been applied to the replica. */
   acceptChanges(): void {
     this.#changedPages.clear();
     if (this.#connection === null) return;
@@ -253,7 +253,7 @@ export class Shadow {
     this.#isLent = true;
   }
 
-  /** Compares the whole file with the replica. The borrower must have closed it. */
+  /** Compares the whole file with the replica. The borrower must have closed the file. */
   async findBorrowerChanges(): Promise<PageChanges> {
     this.#assertOpen();
     const { pageSize, pagesPerSlice } = this.#replica;

@@ -14,7 +14,7 @@ const ENTRIES_PER_BLOCK = 4096;
 const PREAMBLE_ENTRIES = PREAMBLE_BYTES / 4;
 const HASH_SLOTS = 8192;
 const HASH_MULTIPLIER = 383;
-/** Positions in the header, in words of 32 bits. */
+/** The positions of the header's fields, in 32-bit words. */
 const WORD = { version: 0, commitCount: 2, frameCount: 4, pageCount: 5, frameChecksum: 6, salts: 8, checksum: 10 };
 const [IS_INITIALIZED_OFFSET, IS_BIG_ENDIAN_OFFSET, PAGE_SIZE_OFFSET] = [12, 13, 14];
 

@@ -1,4 +1,4 @@
-/** Lends a connection to user functions while they run, and enforces the rules of their context. */
+/** Gives user functions access to a connection while they run, and enforces which statements they may execute. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { asError } from '../../base/errors.ts';
@@ -51,7 +51,7 @@ export class Connection {
   }
 }
 
-/** One function call's use of a connection. */
+/** Gives one invocation of a user function access to a connection, until `end` is called. */
 export class Scope {
   readonly #connection: Connection;
   /**

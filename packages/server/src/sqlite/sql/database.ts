@@ -23,7 +23,7 @@ export function openDatabase(path: string, options: DatabaseSyncOptions = {}): D
 export function openShadowDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
   const database = openDatabase(path, options);
   try {
-    // The orphaned child process of a killed member may briefly still lock the file.
+    // The orphaned child process of a killed member may still hold a lock on the file for a moment.
     database.exec('pragma busy_timeout = 1000; pragma locking_mode = exclusive; pragma synchronous = off');
     return database;
   } catch (error) {

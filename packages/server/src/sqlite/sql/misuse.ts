@@ -23,8 +23,8 @@ export function nestedCallError(): OperationError {
 }
 
 /**
- * Creates the error. If it causes an unhandled rejection before the next event loop iteration, only a warning is
- * emitted.
+ * Creates an error that does not crash the process: if it causes an unhandled rejection before the next event loop
+ * iteration, only a warning is emitted.
  */
 function createMisuseError(code: string, message: string): OperationError {
   const error = new OperationError(code, 'notApplied', message);

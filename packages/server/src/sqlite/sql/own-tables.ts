@@ -2,7 +2,10 @@
 import { createHash } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
 
-/** The tables are WITHOUT ROWID, so that writing them does not change `last_insert_rowid()`. */
+/**
+ * The tables are WITHOUT ROWID, so that writing to them does not change `last_insert_rowid()`. The column `negated`
+ * holds `-sequence`, as a check against corruption.
+ */
 const SCHEMA = `
   create table polder_state (id integer primary key, sequence integer not null, negated integer not null) without rowid;
   insert into polder_state values (1, 0, 0);

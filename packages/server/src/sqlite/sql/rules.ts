@@ -9,8 +9,9 @@ import { leadingWords, tokenize } from './tokens.ts';
 export type SqlContext = 'read' | 'transaction' | 'migration';
 
 /**
- * `data` statements may be cached. `schema` changes the schema, `setting` changes the connection, and `pragma` is any other
- * pragma. `foreignKeys` sets `pragma foreign_keys`.
+ * A `data` statement reads or writes rows, and may be cached. A `schema` statement changes the schema. The other kinds
+ * are pragmas: `foreignKeys` sets `pragma foreign_keys`, `setting` changes any other setting of the connection, and
+ * `pragma` covers the rest.
  */
 export type StatementKind = 'data' | 'schema' | 'setting' | 'pragma' | 'foreignKeys';
 
@@ -23,7 +24,7 @@ const STORAGE_PRAGMAS =
   wordSet(`auto_vacuum checkpoint_fullfsync data_store_directory default_cache_size encoding fullfsync
   hard_heap_limit journal_mode journal_size_limit locking_mode max_page_count mmap_size page_size schema_version
   soft_heap_limit synchronous temp_store temp_store_directory wal_autocheckpoint writable_schema`);
-/** Pragmas whose argument only says what to report. */
+/** Pragmas that are read-only even with an argument. */
 const REPORTING_PRAGMAS = wordSet(`foreign_key_check foreign_key_list index_info index_list index_xinfo integrity_check
   quick_check table_info table_list table_xinfo`);
 /** Pragmas whose effect is stored in the database, or ends with the transaction. */
@@ -70,7 +71,6 @@ export function checkStatement(text: string, context: SqlContext): StatementKind
   return 'schema';
 }
 
-/** Whether the statement is a pragma that a read may run. */
 export function isReportingPragma(text: string): boolean {
   const head = leadingWords(text, 5);
   return head[0] === 'pragma' && parsePragma(head).isReporting;

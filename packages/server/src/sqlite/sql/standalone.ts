@@ -20,7 +20,7 @@ export function checkStandalone(text: string): void {
   }
 }
 
-/** Checks the only statement of a call. Throws `StatementRefused` if its effect would not outlast the call. */
+/** Throws `StatementRefused` if the effect of a single-statement call would not outlast the call. */
 export function checkLastingEffect(text: string): void {
   const [verb, modifier = ''] = leadingWords(text, 2);
   const isTemporary = verb === 'create' && ['temp', 'temporary'].includes(modifier);

@@ -22,7 +22,7 @@ function openDatabase(): DatabaseSync {
   return database;
 }
 
-it('statements end where SQLite ends them', () => {
+it('splits statements at the same boundaries as SQLite', () => {
   const database = openDatabase();
   const property = fc.property(fc.array(fc.tuple(FILLER, fc.constantFrom(...STATEMENTS), FILLER)), (parts) => {
     const statements = splitStatements(parts.map((part) => part.join('')).join(';'));

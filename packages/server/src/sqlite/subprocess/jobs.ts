@@ -58,7 +58,7 @@ export const JOBS = {
    */
   adopt: ({ path }: { path: string }): string[] =>
     withDatabase(path, false, (database) => {
-      // Rows that violate a CHECK constraint are not corruption: `pragma ignore_check_constraints` lets them in.
+      // Rows that violate a CHECK constraint are not corruption: `pragma ignore_check_constraints` allows such rows.
       database.exec('pragma ignore_check_constraints = on');
       const problems = database
         .prepare('pragma integrity_check(5)')

@@ -36,8 +36,8 @@ export class Subprocess {
   #isClosed = false;
 
   /**
-   * The process starts with the first job, and is killed after `idleMs` without a job. If `idleMs` is null, the process
-   * keeps running and keeps its state.
+   * The process starts with the first job, and is killed after `idleTimeoutMs` without a job. If the timeout is null,
+   * the process keeps running and keeps its state.
    */
   constructor(idleMs: number | null = null) {
     this.#idleMs = idleMs;

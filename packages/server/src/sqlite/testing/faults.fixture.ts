@@ -25,13 +25,13 @@ export type FromMember =
   | { readonly type: 'acknowledged'; readonly id: string; readonly attachmentBytes: number }
   | { readonly type: 'audit'; readonly audit: Audit };
 
-/** `stop` ends the transfers, and is answered by `idle`. */
+/** `stop` ends the transfers, after which the member responds with `idle`. */
 export type ToMember = 'start' | 'stop' | 'audit';
 
 const CALLERS = 4;
 const ACCOUNTS = 20;
 const ATTACHMENTS = 6;
-/** Larger than what fits in one log entry. */
+/** An attachment of this size does not fit in one log entry. */
 const MIN_ATTACHMENT_BYTES = 1_100_000;
 const MAX_BACKOFF_MS = 20_000;
 const LONG_TIMEOUT = { timeoutMs: 120_000 };

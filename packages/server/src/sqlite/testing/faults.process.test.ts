@@ -53,7 +53,7 @@ function recordOutput(chunk: Buffer): void {
   output = (output + chunk.toString()).slice(-MAX_OUTPUT_CHARS);
 }
 
-/** One incarnation of a member. It is spawned ahead of time, because loading takes longer than most faults. */
+/** One incarnation of a member. It is spawned ahead of time, because its startup takes longer than most faults last. */
 class MemberProcess {
   readonly child: ChildProcess;
   readonly #received = new Map<FromMember['type'], FromMember>();
@@ -82,7 +82,8 @@ class MemberProcess {
   }
 
   /**
-   * Resolves once the port and files are free. The member's children share its stderr, so `close` also waits for them.
+   * Resolves once the port and files are free. The `close` event also waits for the member's child processes, because
+   * they share its stderr.
    */
   async kill(): Promise<void> {
     this.#isKilled = true;

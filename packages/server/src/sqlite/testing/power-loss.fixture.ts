@@ -110,7 +110,7 @@ function listEntries(directory: string): string[] {
   });
 }
 
-/** Damages the files of a member whose process has exited, and adds the amounts to `losses`. */
+/** Damages the files of a member whose process has exited, and adds the numbers of lost bytes to `losses`. */
 export function losePower(dataDirectory: string, random: SeededRandom, losses: Losses): void {
   const syncRecords = readJournal(dataDirectory);
   const entries = syncRecords.get(getFileId(fs.statSync(dataDirectory)))?.entries ?? [];
@@ -177,7 +177,7 @@ function durableWalBytes(path: string, syncRecord: SyncRecord | undefined): numb
   return Math.max(checkpointedBytes, syncRecord.bytes);
 }
 
-/** Returns the number of bytes lost. */
+/** Truncates some or all of the unsynced end of a file. Returns the number of bytes lost. */
 function loseTail(path: string, durableBytes: number, random: SeededRandom): number {
   const { size } = fs.statSync(path);
   if (size <= durableBytes) return 0;

@@ -26,9 +26,7 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 
 export interface PendingTransactionsOptions {
   readonly member: number;
-  /**
-   * Resolves with this member's incarnation number, which increases with each restart. It is retried after an error.
-   */
+  /** Resolves with this member's incarnation number, which increases with each restart. Called again if it rejects. */
   readonly boot: () => Promise<number>;
   readonly send: (call: Call) => void;
   /** Whether a call has an outcome, as far as this member knows. */
@@ -120,7 +118,7 @@ export class PendingTransactions {
     }
   }
 
-  /** Returns the call if this incarnation still waits for it. */
+  /** Returns the call if this incarnation is still waiting for its outcome. */
   find({ member, boot, sequence }: CallId): Call | null {
     return member === this.#options.member && boot === this.#incarnation
       ? (this.#pendingCalls.get(sequence)?.call ?? null)

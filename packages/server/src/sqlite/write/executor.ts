@@ -40,7 +40,6 @@ export class BatchExecutor {
   readonly #endedTemporaryTables = new Set<string>();
   #runner: TransactionRunner | null = null;
   #isRunning = false;
-  /** Number of failures since this member's last successful batch. */
   #failures = 0;
 
   constructor(member: SqliteMember, lock: WriteLock) {
@@ -48,7 +47,7 @@ export class BatchExecutor {
     this.#lock = lock;
   }
 
-  /** Queues a call. A retry of a queued call only refreshes it. */
+  /** Queues a call. A retry of a queued call only postpones its expiry. */
   add(call: Call, run: TransactionFunction): void {
     const [key, receivedMs] = [callKey(call.id), performance.now()];
     const queued = this.#queuedCalls.get(key);
@@ -147,7 +146,7 @@ export class BatchExecutor {
       return (await shadow.catchUp()) > 0 ? null : failSingleCall(last);
     }
     const changedBytes = shadow.changes().pageNumbers.length * replica.pageSize;
-    // A transaction this large exhausts the batch's time budget, so it must be the last one.
+    // A transaction this large exhausts the batch's time budget, so it must be the last in the batch.
     if (changedBytes > MAX_CHANGED_BYTES) return failSingleCall(tooLargeOutcome(last.id, changedBytes));
     if (changedBytes > 0) runner.storeSequence(base + 1);
     return { machine, base, changes: shadow.changes(), outcomes };

@@ -14,7 +14,9 @@ import { sqliteVersion } from '../sql/database.ts';
 
 /** Target size of a part. It leaves room for one more page's patch within the maximum command size. */
 const PART_BYTES = 768 * 1024;
-/** Bounds the time to apply one part, however small its patches are. */
+/**
+ * Maximum total size of the pages that one part patches. It bounds the time to apply a part with many small patches.
+ */
 const PART_PAGE_BYTES = 4 * 1024 * 1024;
 const PARTS_IN_FLIGHT = 4;
 
@@ -29,7 +31,7 @@ export interface Batch {
 export interface ProposeOptions {
   /** Cancels the batch. It has no effect once the last part is proposed. */
   readonly signal: AbortSignal;
-  /** Called before each part, with the size of the pages so far. */
+  /** Called before each part, with the total size of the pages encoded so far. */
   readonly onPart?: (pageBytes: number) => void;
   /** Called when the batch can no longer be cancelled. */
   readonly onLastPart?: () => void;

@@ -35,8 +35,8 @@ export class TransactionRunner {
   hasStorageError = false;
 
   /**
-   * `endedTemporaryTables` holds the names of temporary tables that have been dropped with their transaction. All
-   * runners of a member share it, and use it to explain "no such table" errors.
+   * `droppedTempTables` holds the names of temporary tables that were dropped when their transaction ended. All runners
+   * of a member share this set, and use it to explain "no such table" errors.
    */
   constructor(database: DatabaseSync, endedTemporaryTables: Set<string>) {
     createOwnTables(database);

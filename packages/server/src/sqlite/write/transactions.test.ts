@@ -41,8 +41,8 @@ describe('a transaction that fails changes nothing, and does not affect the rest
   });
 
   it.each<[string, (sql: Sql) => unknown, object]>([
-    ['a unique index', (sql) => add(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
-    ['a deferred foreign key', runSql('insert into replies values (99)'), { errcode: 787 }],
+    ['a unique index violation', (sql) => add(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
+    ['a deferred foreign key violation', runSql('insert into replies values (99)'), { errcode: 787 }],
     ['a rollback by a trigger, which the function catches', catchRollback, { message: 'spam', errcode: 1811 }],
     [
       "an ORM's error",
@@ -52,7 +52,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
     ['an error without a string form', throwValue(Object.create(null)), { code: 'TransactionFailed' }],
     ['a result that cannot be sent', () => () => 1, { code: 'TransactionFailed' }],
     ['a result above the limit', () => new Uint8Array(65 * 2 ** 20), { code: 'ResultTooLarge' }],
-    ['a timer', () => sleep(0), { code: 'NotSynchronous' }],
+    ['awaiting a timer', () => sleep(0), { code: 'NotSynchronous' }],
     ['a promise that never settles', () => new Promise(() => undefined), { code: 'NotSynchronous' }],
     ['COMMIT', runSql('/* now */ commit'), rejectionMatching(/db\.transaction/)],
     ['ATTACH', runSql("attach ':memory:' as other"), rejectionMatching(/ATTACH/)],
@@ -127,7 +127,7 @@ it('a statement throws after its transaction has ended, even inside the next tra
   expect(await readTexts()).toHaveLength(1);
 });
 
-it('a forgotten await is a warning, while another unhandled rejection still ends the process', () => {
+it('a forgotten await only emits a warning, but other unhandled rejections still end the process', () => {
   const run = (lateCode: string) => {
     const program = `const { replicatedSqlite } = await import(${JSON.stringify(new URL('../index.ts', import.meta.url))});
       const db = await replicatedSqlite({ dataDirectory: ${JSON.stringify(temporaryDirectory())} });
@@ -210,7 +210,7 @@ it('rejects a statement that would turn foreign keys off for later calls', async
   expect((await db.execute('pragma foreign_keys')).rows).toEqual([[1]]);
 });
 
-it("rejects a statement that would read the counters of another caller's write", async () => {
+it("rejects changes() and last_insert_rowid() where they could refer to another caller's write", async () => {
   const { db } = await start();
   const reply = 'insert into replies values (last_insert_rowid())';
   for (const text of ['select LAST_INSERT_ROWID()', 'select changes ( )', reply]) {

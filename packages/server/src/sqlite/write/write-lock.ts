@@ -9,7 +9,7 @@ import type { LockFrame } from './frames.ts';
 /** A lock request expires unless its member renews it within this time. */
 const EXPIRY_MS = 5_000;
 
-/** The leader's side. */
+/** The leader's side of the lock. */
 export class LockGrantor {
   readonly #send: (to: number, frame: LockFrame) => void;
   /** The requests by member, in FIFO order. The first one holds the lock. */
@@ -86,7 +86,10 @@ export class WriteLock {
     }
   }
 
-  /** Runs shadow work that produces no batch. Does nothing if the lock is held or awaited locally. */
+  /**
+   * Runs work on the shadow that produces no batch, and so needs only the local mutex. Does nothing if this member
+   * holds or is waiting for the lock.
+   */
   async holdLocally(work: () => Promise<void>): Promise<void> {
     if (this.#waiters.length > 0 || this.#localWork !== null) return;
     const running = work().finally(() => {

@@ -1,7 +1,4 @@
-/**
- * Routes this member's calls of transaction functions to the member that executes them, and passes the write lock
- * between members.
- */
+/** Routes this member's transaction calls to the member that executes them, and handles the write lock's messages. */
 import { createHash, randomUUID } from 'node:crypto';
 import { type Network, PolderError } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
@@ -22,7 +19,10 @@ import { LockGrantor, WriteLock } from './write-lock.ts';
 export const STATEMENTS_TRANSACTION_ID = 'statements';
 const DEFINITION_ID_LENGTH = 16;
 
-/** Returns the function's source text. A bound function has none, so it gets a version that no other member has. */
+/**
+ * Returns the function's source text. A bound function has no source text, so it gets a random version that no other
+ * member has.
+ */
 export function defaultVersion(run: (...args: never[]) => unknown): string {
   const source = Function.prototype.toString.call(run);
   return source.endsWith('{ [native code] }') ? randomUUID() : source;

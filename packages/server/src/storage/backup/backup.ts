@@ -43,8 +43,8 @@ export class Backup {
   }
 
   /**
-   * Returns the next chunk, or an empty array after the last one or after `close`. Rejects with `StateReplaced` if the
-   * store was replaced.
+   * Returns the next chunk, or an empty array once the backup is complete or closed. Rejects with `StateReplaced` if
+   * the store was replaced.
    */
   async read(): Promise<Uint8Array> {
     await yieldToEventLoop();

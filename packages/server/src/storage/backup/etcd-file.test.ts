@@ -31,7 +31,7 @@ async function exportToEtcd(...requests: readonly KvRequest[]): Promise<string> 
   return path;
 }
 
-/** Returns the leaves below a page in order, read as bbolt does. */
+/** Returns the key-value pairs of the subtree at `page`, in order. It parses pages the way bbolt does. */
 function readLeaves(file: Buffer, page: number): [Buffer, Buffer][] {
   const start = page * PAGE_BYTES;
   const items = Array.from({ length: file.readUInt16LE(start + 10) }, (_, i) => start + 16 + 16 * i);

@@ -23,6 +23,7 @@ const TOMBSTONE = 0x74;
 
 /** Position of a version in the temporary file. */
 interface VersionLocation {
+  /** `main` and `sub` are the two parts of an etcd revision. */
   readonly main: number;
   readonly sub: number;
   readonly offset: number;

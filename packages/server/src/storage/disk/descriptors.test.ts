@@ -51,7 +51,7 @@ test('the least recently used files are closed, but never one with unsynced writ
   expect(await run({ type: 'size', file: 'file-0' })).toEqual({ type: 'size', sizeBytes: 2 });
 });
 
-test('a failed sync of the directory stays failed, although a retry would succeed', async () => {
+test('after a directory sync fails, later ones fail too, even if the file system would succeed', async () => {
   const failures: Error[] = [];
   const { run } = await openDisk((_, file, mode) => {
     if (mode !== 'directory') return;

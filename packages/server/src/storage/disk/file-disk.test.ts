@@ -141,7 +141,7 @@ class WatchedFileSystem implements FileSystem {
           this.onFull();
           throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
         }
-        // Write at most 3 bytes at a time, which the system may do.
+        // Write at most 3 bytes at a time, to simulate short writes.
         const written = await file.write(bytes, offset, Math.min(length, name === 'log' ? 3 : length));
         this.events.push(`written ${name}`);
         return written;
@@ -219,7 +219,7 @@ test('an append to an open file and its sync start synchronously', async () => {
     disk.submit(2, { type: 'sync', file: 'log' });
     if (text === ' world') expect(fileSystem.events).toEqual(['written now log', 'sync begins log']);
     await done;
-    await new Promise(setImmediate); // A member's next driver iteration never starts sooner.
+    await new Promise(setImmediate); // A real driver also waits at least this long between ticks.
   }
   expect(readFileSync(join(disk.directory, 'log'), 'utf8')).toBe('hello world');
 });
@@ -336,7 +336,7 @@ test('the directory of another member or cluster is rejected and not changed', a
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptIdentity' });
 });
 
-test('a read-only directory is rejected with advice', async () => {
+test('a read-only directory is rejected, and the error says how to fix it', async () => {
   const path = join(root, 'data');
   await openDisk(path);
   await disks.pop()?.close();
@@ -420,7 +420,7 @@ test.runIf(process.platform === 'linux')('at most one of many contenders acquire
   expect(readdirSync(root)).toEqual([]);
 });
 
-test('a second process is rejected while the first one holds the directory, and accepted after it dies', async () => {
+test('a second process cannot lock the directory until the first process dies', async () => {
   const path = join(root, 'data');
   const { child, line } = await spawnLockHolder(path);
   expect(line).toMatch(/^held \d+/);

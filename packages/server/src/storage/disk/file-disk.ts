@@ -1,6 +1,6 @@
 /**
- * The disk of a member: a directory of files, including the write-ahead log. Each operation has a token, with which its
- * result is delivered later. Operations on the same file keep their order.
+ * A member's disk: a directory of files, including the write-ahead log. Each operation is submitted with a token, which
+ * later identifies its result. Operations on the same file run in order.
  */
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -35,7 +35,8 @@ export interface FileDiskOptions extends Owner {
 interface Handle {
   readonly file: OpenFile;
   /**
-   * Whether bytes were written since the last sync. The kernel reports a failed writeback only through this descriptor.
+   * Whether bytes were written since the last sync. A dirty descriptor must stay open, because the kernel reports a
+   * failed writeback only through that descriptor.
    */
   isDirty: boolean;
 }
@@ -55,6 +56,7 @@ type Append = Extract<DiskOperation, { type: 'append' }>;
 type Failure = Extract<DiskResult, { type: 'error' }>;
 
 export class FileDisk implements Disk {
+  /** The disk keeps no reference to appended bytes after the append completes, so the caller may reuse them. */
   readonly releasesBytes = true;
   readonly directory: string;
   identity: Identity;
@@ -62,17 +64,14 @@ export class FileDisk implements Disk {
   readonly #lock: DirectoryLock;
   readonly #directoryFile: OpenFile;
   readonly #handles = new Map<string, Handle>();
-  /** The last operation on each file. The promise resolves when it is done, and never rejects. */
+  /** For each file, a promise that resolves when its last queued operation is done. It never rejects. */
   readonly #tails = new Map<string, Promise<void>>();
   /**
    * The last operation on each file, if it is an append that was submitted in this tick. A sync can be coalesced with
    * it.
    */
   readonly #coalescableAppends = new Map<string, CoalescableAppend>();
-  /**
-   * Files whose write or sync failed. Their content is unknown, so they are not written again (R24 in the zoo, the
-   * catalog of known bugs).
-   */
+  /** Files whose write or sync failed. Their content is unknown, so they are not written again (bug R24 in the zoo). */
   readonly #failedFiles = new Map<string, Failure>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
   readonly #closeController = new AbortController();
@@ -142,7 +141,7 @@ export class FileDisk implements Disk {
     const previousWrite = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
     const isWritten = previousWrite
       .then(async () => {
-        // If another directory has taken this path, the write would overwrite its identity.
+        // If another directory has taken this path, the write would overwrite that directory's identity.
         if (!(await this.#watch.isInPlace())) return false;
         await writeIdentity(this.directory, identity, this.#fileSystem);
         return true;
@@ -168,7 +167,7 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Sets the receiver of results. It is never called from within `submit`. Call this once, before the first operation.
+   * Sets the result callback, which is never called from within `submit`. Must be set once, before the first operation.
    */
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
     assert(this.#deliver === null, 'completions have one receiver');

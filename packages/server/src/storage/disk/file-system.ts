@@ -52,7 +52,7 @@ const FLAGS = {
   locked: O_RDWR | O_CREAT | O_NONBLOCK | O_EXLOCK,
 } as const;
 
-/** Up to this size, the kernel copies the bytes to its cache faster than they could be passed to another thread. */
+/** Up to this size, a blocking write to the page cache is faster than handing the write to the thread pool. */
 const MAX_SYNC_WRITE_BYTES = 64 * 1024;
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Records which member and cluster a data directory belongs to. The file is written durably before anything else, so
- * that a member that has lost its data is never mistaken for the original (R26 in the zoo, the catalog of known bugs).
+ * that a member that has lost its data is never mistaken for its former self (bug R26 in the zoo).
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -17,6 +17,7 @@ export const REPLACE_ADVICE =
   'If it is lost, start the member once with "polder serve --replace": it then rejoins its cluster as a new member. ' +
   'With an embedded state machine or database, use membership.remove and membership.add instead.';
 
+/** The content of the identity file. The field names are part of the on-disk format. */
 export interface Identity {
   readonly cluster: string;
   /** Name of the member. */
@@ -34,8 +35,8 @@ export interface Identity {
   /** Name of the last disaster recovery that this member has performed. */
   readonly recovered?: string;
   /**
-   * Whether the directory was created to replace a lost directory. Until the member has an id (`number`), it does
-   * nothing but request an id from the cluster.
+   * Whether the directory was created to replace a lost directory. Such a member does nothing but request a member id
+   * from the cluster, until it gets one.
    */
   readonly replaces?: boolean;
   /**
@@ -44,7 +45,7 @@ export interface Identity {
    */
   readonly unusable?: string;
   /**
-   * The directory id that the replacement's identity will use. The member announced this id in its replacement request
+   * The directory id that this member's replacement will use. The member announced this id in its replacement request
    * before it stopped.
    */
   readonly successor?: number;
@@ -81,12 +82,11 @@ export function isLogSegment(name: string): boolean {
 }
 
 /**
- * Rejects a directory that has lost log segments. Peers would still accept the member, although it has forgotten its
- * votes.
+ * Rejects a directory that has lost log segments. Otherwise peers would accept a member that has forgotten its votes.
  */
 async function checkLogSegments(path: string, storedIdentity: Identity, fileSystem: FileSystem): Promise<Identity> {
   const { lostSegment, ...identity } = storedIdentity;
-  // A member without an id (`number`) has not joined a cluster yet, so it may have no log.
+  // A member without an id has not joined a cluster yet, so its log need not exist.
   if (identity.number === undefined && lostSegment === undefined) return storedIdentity;
   const segments = (await fileSystem.readdir(path)).filter(isLogSegment);
   if (segments.length === 0 || (lostSegment !== undefined && !segments.includes(lostSegment))) {
@@ -162,8 +162,8 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
 }
 
 /**
- * Checksums the identity, because a flipped bit would otherwise look like another member's directory. The member id
- * (`number`) has a separate checksum, because earlier releases add it to the file without updating the checksums.
+ * Checksums the identity, because a flipped bit would otherwise make the directory look like another member's. The
+ * member id has a separate checksum, because earlier releases add the id without updating the checksums.
  */
 function computeChecksums({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
   const parts = [[cluster, member, directory, consensus], ...(number === undefined ? [] : [number])];

@@ -57,7 +57,7 @@ test('the identity is never written into a directory that has replaced the origi
   expect(readdirSync(path)).toEqual([]);
 });
 
-test('a directory opens again only when the segment that vanished is back', async () => {
+test('a directory that lost a segment cannot be reopened until the segment is restored', async () => {
   const { path, disk, run, lost: lossError } = await openWithLog();
   await run({ type: 'remove', file: 'log-1.wal' });
   await run(append('log-3.wal'));
@@ -85,7 +85,7 @@ test.each([
   ['"member":"a"', '"member":"c"'],
   ['"number":1', '"number":3'],
   ['"cluster":"test"', '"cluster":"tesu"'],
-])('an identity with a bit flip from %s to %s counts as damaged, not foreign', async (intact, flipped) => {
+])("an identity with a bit flip from %s to %s is reported as corrupt, not as another member's", async (intact, flipped) => {
   const { path, disk } = await openWithLog();
   disk.recordMemberId(1);
   await disk.close();

@@ -1,10 +1,11 @@
 /**
- * Quarantines a member's files in a folder of its data directory, and gives the directory a new identity that asks to
- * replace the old one. The data directory itself stays, because it may be a mount point.
+ * Quarantines a member's files in a subfolder of its data directory, and gives the directory a new identity that is
+ * marked as a replacement. The data directory itself stays, because it may be a mount point.
  *
- *   create the unfinished folder ──► move the files ──► write the new identity ──► rename the folder
+ * Steps: create `replaced.part` ──► move the files ──► write the new identity ──► rename to `replaced-N`
  *
- * A crash leaves the unfinished folder, and the next start repeats the steps. The new identity is used only at the end.
+ * A crash leaves `replaced.part` behind, and the next start repeats the steps. The new identity is not used until the
+ * last step is done.
  */
 import { lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -53,10 +54,7 @@ export async function quarantineFiles(directory: string, owner: Owner, fileSyste
   }
 }
 
-/**
- * Deletes all folders but the largest. Size matters more than age, because recent folders may be nearly empty while an
- * older folder has the data.
- */
+/** Size matters more than age, because recent folders may be nearly empty while an older folder has the data. */
 async function keepLargest(folders: readonly string[]): Promise<void> {
   const sizedFolders = await Promise.all(folders.map(async (path) => ({ path, bytes: await folderSize(path) })));
   for (const { path } of sizedFolders.toSorted((a, b) => b.bytes - a.bytes).slice(1)) {

@@ -1,7 +1,7 @@
 /**
  * A directory lock that also works between containers, which have separate PID and network namespaces but may share a
  * volume. The holder listens on a socket in the directory, `lock-N.sock`. A successful connection proves that the
- * holder is alive; the kernel closes the socket with its process, even after a crash.
+ * holder is alive; the kernel closes the socket when the holder exits or crashes.
  */
 import { randomUUID } from 'node:crypto';
 import { chmod, type FileHandle, link, open, readdir, unlink } from 'node:fs/promises';
@@ -98,8 +98,8 @@ class Candidate {
         socket.destroy();
         resolve(true);
       });
-      // Any other error, such as a full accept backlog, means that the holder is alive. ENOENT means that the holder
-      // has just released the lock.
+      // ECONNREFUSED means that the holder is dead, and ENOENT that it has just released the lock. Any other error,
+      // such as a full accept backlog, means that the holder is alive.
       socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'ECONNREFUSED' && code !== 'ENOENT'));
     });
   }

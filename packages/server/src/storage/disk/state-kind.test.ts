@@ -77,7 +77,7 @@ describe('a data directory', () => {
   });
 });
 
-it('a member with a state machine instead of a store is rejected by the others, which continue', async () => {
+it('a member that runs a state machine is rejected by its store peers, which keep working', async () => {
   const network = new LocalNetwork();
   const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
   const timing = { electionTimeoutUs: 100_000, heartbeatUs: 10_000 };

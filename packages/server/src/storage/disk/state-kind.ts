@@ -13,7 +13,7 @@ export type StateKind = 'store' | 'machine' | `machine ${string}`;
 
 const MACHINE = 'machine';
 const SNAPSHOT_FILE = /^snapshot-[0-9]{16}$/;
-/** Size of the header that core's snapshot-file writes, and total size of its framing around the state. */
+/** The sizes of a snapshot file's header, and of the header plus trailer (see snapshot-file in core). */
 const SNAPSHOT_HEADER_BYTES = 28;
 const SNAPSHOT_FRAME_BYTES = 32;
 const LENGTH_BYTES = 8;

@@ -20,8 +20,8 @@ export function firstStoreName(term: number): string {
 }
 
 /**
- * Records the store in the log. This must be the last step of a restore: until then, the directory looks like that of
- * an empty member.
+ * This must be the last step of a restore: until the log names the store, the directory looks like that of an empty
+ * member.
  */
 export async function recordInLog(
   disk: FileDisk,
@@ -58,7 +58,7 @@ function throwIfFailed({ failure }: Log): void {
   if (failure !== null) throw failure;
 }
 
-/** Collects results of disk operations by token. */
+/** Turns the token-based results of disk operations into promises. */
 export class Completions {
   #nextToken = 1;
   #receive: ((token: number, result: DiskResult) => void) | null = null;
@@ -83,7 +83,7 @@ export class Completions {
     });
   }
 
-  /** Calls `begin`, and passes results to `receive` until `isDone`. */
+  /** Calls `begin`, and passes each result to `onResult` until `isDone` returns true. */
   async runUntil(
     receive: (token: number, result: DiskResult) => void,
     isDone: () => boolean,

@@ -74,7 +74,7 @@ export class Choices extends SeededRandom {
     return this.#enabled.has(feature);
   }
 
-  /** Decides whether to use a feature here, and if so appends it to `used`. */
+  /** Decides whether to use a feature here, and if so appends it to `usedFeatures`. */
   maybeUse(feature: Feature, probability: number, used: Feature[]): boolean {
     const isUsed = this.chance(probability) && this.isEnabled(feature);
     if (isUsed) used.push(feature);

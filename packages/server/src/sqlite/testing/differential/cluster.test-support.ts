@@ -31,6 +31,7 @@ export class Member {
   readonly db: ReplicatedSqlite;
   /** Starts the next round, and returns the calls that took effect in the current round, in commit order. */
   readonly closeRound: (round: number) => Promise<number[]>;
+  /** `common` has the same version on all members. `own` has a different version on each member. */
   readonly #transactions: Record<'common' | 'own', (script: Script, ticket: Ticket | null) => Promise<unknown>>;
 
   constructor(db: ReplicatedSqlite) {
@@ -118,7 +119,7 @@ export class Cluster {
     return members[index % members.length] as Member;
   }
 
-  /** Returns the member that a fault will hit. Call `inject` next. */
+  /** Returns the member that a fault will hit. Call `injectFault` next. */
   async prepare({ type, target }: Fault): Promise<Member> {
     if (type === 'memberStop' || type === 'partition') await this.heal();
     const leader = await this.#waitForLeader();
@@ -131,7 +132,7 @@ export class Cluster {
       await Promise.all(this.availableMembers.map((member) => member.db.snapshot(CALL_OPTIONS)));
     } else if (type === 'leaderTransfer') {
       const leader = await this.#waitForLeader();
-      // An election may intervene, which also changes the leader.
+      // Ignore a failed transfer: an election may intervene, which also changes the leader.
       await leader.db.transferLeadership(leader.db === db ? undefined : db.name).catch(() => undefined);
     } else if (type === 'partition') {
       this.#faultyMember = db.name;

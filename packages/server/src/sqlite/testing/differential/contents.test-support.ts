@@ -3,11 +3,11 @@ import type { Sql } from '../../index.ts';
 import { canonicalize } from './script.test-support.ts';
 import { NOISE_COLUMN } from './special-objects.test-support.ts';
 
-/** The table in which concurrent calls record their order. Only the cluster has it. */
+/** The table in which concurrent calls record their order. It exists in the cluster, but not in the oracle. */
 export const JOURNAL = 'journal';
 
 export interface Contents {
-  /** One line for each row and schema object that must equal plain SQLite's. */
+  /** One line per row and per schema object. These lines must match those of plain SQLite. */
   readonly logical: readonly string[];
   /**
    * Lines that must be equal among replicas only: random values, and the shadow tables of virtual tables, whose layout
@@ -38,7 +38,7 @@ export function readContents(sql: Sql): Contents {
 }
 
 function selectAll(table: string, hasRowid: boolean): string {
-  // The rowids of SQLite's own tables depend on earlier scenarios of the same cluster.
+  // Omit the rowids of SQLite's own tables, because they depend on the cluster's earlier scenarios.
   if (table.startsWith('sqlite_')) return `select * from ${table} order by 1, 2`;
   return hasRowid ? `select rowid as "(rowid)", * from ${table} order by rowid` : `select * from ${table}`;
 }

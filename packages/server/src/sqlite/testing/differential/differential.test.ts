@@ -2,7 +2,7 @@
  * Runs generated scenarios on a cluster and on plain SQLite, and compares results, errors and contents.
  *
  * - POLDER_SEEDS=2000 sets the number of seeds.
- * - POLDER_SEED=7 sets the first seed. Without POLDER_SEEDS only that one runs, and a failure prints all of its steps.
+ * - POLDER_SEED=7 sets the first seed. Without POLDER_SEEDS only that seed runs, and a failure prints all of its steps.
  * - POLDER_WITHOUT=trigger,memberStop disables features, to narrow a failure down.
  */
 import { execFileSync } from 'node:child_process';
@@ -19,13 +19,13 @@ const { POLDER_SEED, POLDER_SEEDS, POLDER_WITHOUT } = process.env;
 const FIRST_SEED = Number(POLDER_SEED ?? 1);
 const SEEDS = Number(POLDER_SEEDS ?? (POLDER_SEED === undefined ? 40 : 1));
 const DISABLED = POLDER_WITHOUT?.split(',') ?? [];
-/** Starting a cluster takes longer than a scenario. Each scenario begins by dropping the tables of the previous one. */
+/**
+ * Seeds share a cluster, because starting a cluster takes longer than running a scenario. Each scenario first drops the
+ * previous scenario's tables.
+ */
 const SEEDS_PER_CLUSTER = 50;
 const MAX_FAILURES = 20;
-/**
- * Whether the run must cover every feature. Fewer than 200 seeds may miss a rare feature, but the default 40 seeds are
- * known to cover them all.
- */
+/** Fewer than 200 seeds may miss a rare feature, but the default 40 seeds are known to cover them all. */
 const IS_REPRESENTATIVE = DISABLED.length === 0 && (SEEDS >= 200 || (FIRST_SEED === 1 && SEEDS >= 40));
 /** Extended result codes, from https://www.sqlite.org/rescode.html. */
 const ERRCODES = {
@@ -50,7 +50,7 @@ afterAll(() => {
   vi.unstubAllEnvs();
 });
 
-/** Runs seeds on one cluster until one fails. Returns the next seed, and the report of the failure. */
+/** Runs seeds on one cluster until a seed fails. Returns the next seed to run, and the failure report, if any. */
 async function runOnOneCluster(first: number, end: number, coverage: Coverage): Promise<[number, string[]]> {
   const cluster = new Cluster();
   try {

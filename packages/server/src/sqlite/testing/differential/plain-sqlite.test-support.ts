@@ -88,7 +88,7 @@ export class PlainSqlite {
     };
   }
 
-  /** Returns the error of SQLite, an empty object if the migration breaks a foreign key, or null if it succeeds. */
+  /** Returns SQLite's error, an empty object if the migration breaks a foreign key, or null if it succeeds. */
   migrate(statements: readonly string[]): Partial<Failure> | null {
     const violations = (): string[] =>
       this.#prepare('pragma foreign_key_check', { readBigInts: true }).all().map(canonicalize);

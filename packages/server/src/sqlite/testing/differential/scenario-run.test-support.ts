@@ -107,7 +107,7 @@ export class ScenarioRun {
     const cluster = this.#cluster;
     const round = cluster.round++;
     const request = async (call: Call, index: number, victim: Member | null): Promise<Response> => {
-      // A partitioned member would respond only after the step.
+      // Avoid a partitioned member, which would respond only after the step.
       const member = cluster.member(call.member, fault?.type === 'partition' ? victim : null);
       const outcome = await captureOutcome(member.call(call, [round, index]));
       const isInterrupted = member === victim && 'error' in outcome && INTERRUPTED_CODES.includes(outcome.error.code);

@@ -8,7 +8,7 @@ export interface Call {
   /** The database method to call. `execute` and `query` take a single statement. */
   readonly api: 'transaction' | 'batch' | 'execute' | 'query';
   readonly script: Script;
-  /** Selects one of the members that are available. */
+  /** An index into the available members. */
   readonly member: number;
   /**
    * With `mixedVersions`, each member has a different version of the transaction, so followers execute their own calls.
@@ -26,6 +26,7 @@ export interface Fault {
 
 export interface MigrationStep {
   readonly type: 'migration';
+  /** How the migration is passed: as a plain string, as `{ name, sql }`, or as `{ name, run }`. */
   readonly form: 'text' | 'sql' | 'function';
   readonly statements: readonly string[];
   /** The members that request the migration concurrently. */
@@ -50,6 +51,7 @@ export type Step =
   | { readonly type: 'compare' };
 
 export interface Scenario {
+  /** The DDL statements that create the schema. */
   readonly definitions: readonly string[];
   readonly definedBy: 'transaction' | 'migration';
   readonly steps: readonly Step[];
@@ -142,7 +144,7 @@ class ScenarioGenerator {
       : 'run';
   }
 
-  /** Returns statements that belong together. */
+  /** Returns a short sequence of related statements, such as a savepoint with its writes. */
   #generateFragment(): GeneratedStatement[] {
     const choices = this.#choices;
     const features: Feature[] = [];

@@ -24,8 +24,8 @@ export interface ScriptStatement extends GeneratedStatement {
 export interface Script {
   readonly statements: readonly ScriptStatement[];
   /**
-   * `throw`: the function throws after its statements. `await`: it waits for the event loop, and then reruns the
-   * statements. `leak`: it returns, and a callback reruns the statements later.
+   * What the function does after its statements. `throw`: it throws. `await`: it waits for the event loop, and then
+   * reruns the statements. `leak`: it returns, and a callback reruns the statements later.
    */
   readonly ending: 'return' | 'throw' | 'await' | 'leak';
   /** Whether the function awaits a microtask before each statement. */
@@ -47,7 +47,7 @@ export function runScript(sql: Sql, { statements, ending }: Script): unknown[] {
   const runAll = (): unknown[] => statements.map((statement) => runStatement(sql, statement));
   const results = runAll();
   if (ending === 'throw') throw new Error('The function changed its mind.');
-  // The late statements must throw. If one has an effect instead, the contents differ from those of plain SQLite.
+  // The late statements must throw. If any takes effect instead, the comparison with plain SQLite catches it.
   if (ending === 'leak') void captureOutcome(nextIteration().then(runAll));
   return results;
 }

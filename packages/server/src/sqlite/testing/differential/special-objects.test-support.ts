@@ -10,7 +10,7 @@ export const NOISE_COLUMN = 'noise';
 
 interface Template {
   readonly definitions: readonly string[];
-  /** Each call returns new candidates, of which one is used. */
+  /** Each call returns new candidate statements, from which the caller picks one. */
   readonly writes: () => readonly string[];
   readonly reads: () => readonly string[];
 }
