@@ -69,7 +69,7 @@ class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number => (START_FIRST.test(moduleId) ? 0 : 1);
     return (await super.sort(files)).toSorted(
-      // A worker without isolation serves one project, so the projects stay together.
+      // Reorder only within a project: a non-isolated worker serves a single project, so its files must stay together.
       (a, b) => (a.project === b.project ? rank(a) - rank(b) : 0),
     );
   }
@@ -78,8 +78,9 @@ class SlowestFirst extends BaseSequencer {
 const alwaysExcluded = ['**/node_modules/**', '**/dist/**'];
 
 /**
- * Node's own loader runs the tests, because Vite's turns every use of an import into a getter call, which slows simulations down.
- * Vite still compiles them on Node 22, which lacks `using`, and in Bun and Deno, which lack Node's module hooks.
+ * Whether Vite compiles the tests. It must on Node 22, which lacks `using`, and in Bun and Deno, which lack Node's
+ * module hooks. Elsewhere Node's own loader is used, because Vite turns every use of an import into a getter call,
+ * which slows down simulations.
  */
 const usesVite = Number.parseInt(process.versions.node, 10) < 24 || 'Bun' in globalThis || 'Deno' in globalThis;
 const sourcesForVite = {
@@ -115,7 +116,7 @@ function project(name: string, include: string[], options: Project['test']): Pro
  */
 const TWO_PER_CORE = Math.min(2 * availableParallelism(), 12);
 
-// Without isolation, a worker runs file after file, and loads what they import once.
+// With `isolate: false`, a worker is reused across test files, and loads each imported module only once.
 /**
  * The first phase is CPU-bound and uses every core. Vitest's default leaves one core idle, which is half of a two-core
  * machine.

@@ -37,8 +37,8 @@ export function pack(folder: string, repository: Repository | null): string[] {
 }
 
 /**
- * Adds the `repository` field and absolute README links to a package's copy. `directory` is the package's path in the
- * repository.
+ * Adds the `repository` field and absolute README links to the package in `stagingDir`. `directory` is the package's
+ * path in the repository.
  */
 export function addRepositoryLinks(copy: string, directory: string, repository: Repository): void {
   const editFile = (name: string, transform: (text: string) => string) =>

@@ -1,6 +1,6 @@
 /**
- * Builds repository URLs for artifacts published elsewhere. The URL is not hard-coded: it comes from the environment of
- * GitHub Actions.
+ * Builds links to the repository for artifacts that are published outside it. The repository's URL is not hard-coded:
+ * it comes from the environment variables of GitHub Actions.
  */
 import { posix } from 'node:path';
 

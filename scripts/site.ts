@@ -12,8 +12,8 @@ import { chromiumPath, launch } from '../test/browser/chromium/chromium.ts';
 const ROOT = dirname(import.meta.dirname);
 const LAB_DIST = join(ROOT, 'packages/lab/dist');
 /**
- * Sizes the stage so that, with title and margins, the image has the 1200 × 630 pixels of a link preview. Views with
- * charts need a larger stage.
+ * Sizes the lab's drawing area (`.stage`) so that the image, with its title and margins, is 1200 × 630 pixels, the size
+ * of a link preview. Views with charts need a larger area.
  */
 const STAGE_CSS = `.stage { width: 1136px !important; height: 476px !important }
   .stage:has(.curves) { width: 1390px !important; height: 610px !important }`;

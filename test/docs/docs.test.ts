@@ -97,7 +97,7 @@ test('docs/TESTING.md lists the projects of vitest.config.ts', () => {
   expect(listed.toSorted()).toEqual(projects.toSorted());
 });
 
-test('docs/BENCHMARKS.md lists the parts of bench/run.ts', () => {
+test('docs/BENCHMARKS.md lists the benchmarks in bench/run.ts', () => {
   const [, parts = ''] = /const BENCHMARKS[^[]*\[([\s\S]*?)^\]\);/m.exec(readRepoFile('bench/run.ts')) ?? [];
   const partNames = [...parts.matchAll(/^ {2}\[\s*'([\w-]+)',/gm)].map(([, name = '']) => name);
   const [, table = ''] = readRepoFile('docs/BENCHMARKS.md').split('| part | measures |');

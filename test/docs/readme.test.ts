@@ -1,4 +1,7 @@
-/** Follows the README as a new user does: every command and sample in order, as typed. Needs Linux, iproute2 and npm's registry. */
+/**
+ * Follows the README as a new user would: runs every command and sample verbatim, in order. Needs Linux, iproute2 and
+ * access to the npm registry.
+ */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -102,7 +105,7 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     expect(builtAt()).toBe(firstBuildMs);
   });
 
-  test('works in a project that installs the git URL', { timeout: TIMEOUT_MS }, async () => {
+  test('works in a project that installs Polder from its git URL', { timeout: TIMEOUT_MS }, async () => {
     expect(gitInstallIndex).toBeGreaterThan(0);
     terminal.directory = join(scratch, 'elsewhere', 'project');
     mkdirSync(terminal.directory, { recursive: true });

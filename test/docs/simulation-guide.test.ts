@@ -102,7 +102,7 @@ describe('the Node service', () => {
     expect(readRepoFile('docs/SCENARIOS.md')).toContain(`\`\`\`json\n${script}\n\`\`\``);
   });
 
-  test('fails both tests of the guide, which say how to reproduce the run', async () => {
+  test("fails both of the guide's tests, whose output says how to reproduce the run", async () => {
     const printed = await runGuideTests('broken');
     expect(printed).toContain('# pass 0\n# fail 2\n');
     expect(printed).toContain('POLDER_SEED=1 ');
@@ -117,7 +117,7 @@ describe('the Node service', () => {
 test.each([
   ['Members with promises', /^ {4}await node\.save.*\n.*\n/m],
   ['Write a protocol', /^ {2}state: [^]*?^ {2}},\n/m],
-])('the sample of "%s" issues a duplicate ticket until it is fixed', async (heading, buggyCode) => {
+])('the sample under "%s" issues a duplicate ticket until it is fixed', async (heading, buggyCode) => {
   const [program = '', excerpt = '', repair = ''] = extractBlocks(heading);
   const trace = await expectFinding(await loadScenario(heading, { 'broken.js': program }), excerpt);
   await expectRepaired(await loadScenario(heading, { 'repaired.js': program.replace(buggyCode, repair) }), trace, 50);

@@ -31,7 +31,7 @@ const EXEMPT_CODES = {
     'SnapshotFailed',
     'StateDiverged',
   ],
-  // Members reject such data earlier, with `InvalidRegisters`.
+  // Members never report this code: they reject invalid initial data earlier, with `InvalidRegisters`.
   coreOnly: ['InvalidInitialData'],
   // Callers get only the message, not the code.
   neverShown: ['DuplicateWatch', 'EmptyRange', 'InvalidLinks', 'Refused'],

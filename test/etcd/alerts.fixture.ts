@@ -18,8 +18,8 @@ const MEMBER_LIST = MEMBER_IDS.map((n) => `m${n}=${n}@127.0.0.1:${2380 + 10 * n}
 const getClientUrl = (n: number): string => `http://127.0.0.1:${2379 + 10 * n}`;
 
 /**
- * Our own rules for alerts that later etcd versions ship. `leaderChanges` is included because the rule of etcd 3.4
- * fires only above three changes per second.
+ * Our own versions of alert rules that ship only with etcd releases after 3.4. `leaderChanges` is included because the
+ * 3.4 rule fires only above three changes per second.
  */
 const LATER_ALERTS = {
   quotaLow: 'etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.95',
@@ -90,7 +90,7 @@ function writePrometheusConfig(): void {
   writeFileSync(join(scratch, 'prometheus.json'), JSON.stringify(config));
 }
 
-/** Returns the queries of a dashboard, for the cluster that is scraped. */
+/** Returns a dashboard's queries, with `$cluster` replaced by the name of the scrape job. */
 function collectQueries(node: unknown): string[] {
   if (typeof node !== 'object' || node === null) return [];
   const ownQueries = 'expr' in node && typeof node.expr === 'string' ? [node.expr.replaceAll('$cluster', 'etcd')] : [];
@@ -127,7 +127,7 @@ async function isReady(url: string): Promise<boolean> {
   return (await fetch(url).catch(() => null))?.ok === true;
 }
 
-// Load the healthy cluster for long enough that Prometheus can compute rates.
+// Write to the healthy cluster for long enough that Prometheus can compute rates.
 for (let i = 0; i < 200; i++) {
   await put((i % 3) + 1, `key ${i}`, 100);
   await sleep(50);

@@ -5,7 +5,10 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Flags whose default Polder shares, or that have no meaning without etcd's files. docs/ETCD.md lists them. */
+/**
+ * Flags that are dropped, because Polder behaves as etcd does by default or because they concern only etcd's own files.
+ * docs/ETCD.md lists them.
+ */
 const IGNORED_FLAGS = new Set([
   '--enable-v2',
   '--experimental-initial-corrupt-check',

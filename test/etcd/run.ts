@@ -1,6 +1,6 @@
 /**
- * Runs etcd's own end-to-end tests against Polder and prints the result of each. Exit code 1 means that a test failed
- * which test/etcd/results.ts does not list:
+ * Runs etcd's own end-to-end tests against Polder and prints the result of each. Exit code 1 means that there was a failure
+ * that test/etcd/results.ts does not list:
  *
  *     node test/etcd/run.ts [REGULAR EXPRESSION]
  *

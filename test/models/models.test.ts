@@ -35,7 +35,7 @@ describe('two-phase commit', () => {
   test.each([
     [3, 288],
     [5, 8_832],
-  ])('%i resource managers have %i states, and never disagree (E8)', (managers, states) => {
+  ])('the model with %i resource managers has %i states, and the managers never disagree (E8)', (managers, states) => {
     for (const exact of [false, true]) {
       const result = explore(twoPhaseCommit({ managers }), { exact });
       expect(result).toMatchObject({ states, complete: true, violation: null, unreached: [] });
@@ -54,7 +54,7 @@ describe('two-phase commit', () => {
     expect(result).toMatchObject({ states: 508, complete: true, violation: null, unreached: [] });
   });
 
-  test('a commit before everyone has prepared is found with and without symmetry, after five actions (E9)', () => {
+  test('a premature commit is found after five actions, with and without symmetry reduction (E9)', () => {
     for (const symmetry of [undefined, sortByAllFields, sortByStateOnly]) {
       const { violation } = explore(twoPhaseCommit({ managers: 3, commitsEarly: true, ...(symmetry && { symmetry }) }));
       expect(violation?.property).toBe('consistent');

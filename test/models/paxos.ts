@@ -26,9 +26,13 @@ type PaxosMessage =
 interface PaxosServer {
   readonly ballot: Ballot;
   readonly proposal: Proposal | null;
-  /** Sorted by server, so that equal states have equal encodings. */
+  /**
+   * The promises (responses to `prepare`) received so far. Sorted by server, so that equal states have equal encodings.
+   */
   readonly prepares: readonly { readonly server: number; readonly accepted: AcceptedProposal | null }[];
+  /** The servers that have accepted this server's proposal. */
   readonly accepts: readonly number[];
+  /** The last proposal that this server accepted as an acceptor. */
   readonly accepted: AcceptedProposal | null;
   readonly decided: boolean;
 }

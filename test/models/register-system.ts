@@ -23,6 +23,7 @@ export interface Envelope<Internal> {
 
 export interface ServerStep<Server, Internal> {
   readonly server: Server;
+  /** The messages that the server sends in this step. */
   readonly sends: readonly { readonly to: number; readonly message: RegisterMessage<Internal> }[];
 }
 
@@ -38,6 +39,7 @@ export interface RegisterProtocol<Server, Internal> {
 }
 
 interface Call {
+  /** The value to write, or null for a read. */
   readonly value: string | null;
   /** How many calls each client had completed when this one began. */
   readonly after: readonly number[];
@@ -136,7 +138,8 @@ function deliverToServer<Server, Internal>(
 }
 
 /**
- * Delivers a message to a client. After its write, a client reads at the next server. After its read, it has finished.
+ * Delivers a message to a client. Once its write completes, the client reads from the next server. Once its read
+ * completes, the client is done.
  */
 function deliverToClient<Server, Internal>(
   state: RegisterState<Server>,

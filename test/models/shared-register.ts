@@ -21,6 +21,7 @@ type Phase =
       readonly type: 'query';
       readonly request: number;
       readonly client: number;
+      /** The value to write, or null for a read. */
       readonly write: string | null;
       readonly answers: readonly (TaggedValue & { readonly server: number })[];
     }
@@ -28,7 +29,9 @@ type Phase =
       readonly type: 'record';
       readonly request: number;
       readonly client: number;
+      /** The value that a read will return, or null for a write. */
       readonly read: string | null;
+      /** The servers that have acknowledged the `record` message. */
       readonly recorded: readonly number[];
     };
 

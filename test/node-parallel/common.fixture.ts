@@ -1,6 +1,6 @@
 /**
- * Replaces the `common` helpers of Node's test suite, as far as the selected tests use them. It runs both in real Node
- * and in the simulator.
+ * Reimplements those `common` helpers of Node's test suite that the selected tests use. This file runs both in real
+ * Node and in the simulator.
  */
 import assert from 'node:assert';
 import fs from 'node:fs';
@@ -21,8 +21,8 @@ process.on('exit', (code) => {
   if (code === 0 && unmetExpectation !== undefined) throw unmetExpectation.error;
 });
 
-// A member's process exits on an empty event loop only after SIGTERM, and is then restarted. The restarted process
-// exits with the first one's exit code.
+// In the simulator, an empty event loop ends a process only after SIGTERM, and the process is then restarted. Save the
+// exit code, so that the restarted process can exit with it.
 if (process.env['MEMBER'] !== undefined) {
   if (fs.existsSync(EXIT_CODE_FILE)) process.exit(Number(fs.readFileSync(EXIT_CODE_FILE, 'utf8')));
   fs.writeFileSync(EXIT_CODE_FILE, String(KILLED_EXIT_CODE));

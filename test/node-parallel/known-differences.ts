@@ -31,7 +31,7 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
     'net-pipe-connect-errors',
     'net-server-listen-path',
   ],
-  '`watchFile` gives a missing file the device and block size of the disk, not zeros.': ['fs-watchfile'],
+  '`watchFile` reports the device and block size of the disk for a missing file, instead of zeros.': ['fs-watchfile'],
   'The lists of active handles, requests and resources are empty. They exist so that metrics libraries start.': [
     ...['process-getactivehandles', 'process-getactiverequests', 'process-getactiveresources'],
     ...['process-getactiveresources-track-active-handles', 'process-getactiveresources-track-active-requests'],
@@ -44,7 +44,7 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
     'http-catch-uncaughtexception',
     'http-dump-req-when-res-ends',
   ],
-  'What keeps a process alive differs: a socket that waits for `lookup` or has never been read, and immediates.': [
+  'Immediates, unread sockets and sockets awaiting `lookup` differ in whether they keep a process alive.': [
     ...['http-agent-timeout-option', 'http-client-timeout-option-with-agent', 'net-connect-paused-connection'],
     ...['process-beforeexit', 'timers-immediate-unref-simple'],
   ],

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 1_800_000;
 const toFileNames = (reasons: typeof KNOWN_DIFFERENCES): string[] =>
   Object.values(reasons).flatMap((names) => names.map((name) => `test-${name}.js`));
 
-it("passes Node's own tests, rejects unsupported APIs, or differs for a known reason", { timeout: TIMEOUT_MS }, async ({
+it('each Node test passes, hits an unsupported API, or differs for a known reason', { timeout: TIMEOUT_MS }, async ({
   skip,
 }) => {
   const folder = resolve(import.meta.dirname, '../../.cache/nodejs');

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { scenario, seconds, type Trace } from '@polder/core/simulation';
 import { play, program } from '@polder/testing';
 
-/** Lets the process end when it has nothing left to do; see common.fixture.ts. */
+/** Sends SIGTERM at the start, so that the process exits once its event loop is empty; see common.fixture.ts. */
 const TRACE: Trace = {
   ...{ polder: 'trace', version: 2, scenario: '', seed: 1, members: 1, frames: [], violation: null, hashes: [] },
   troubleUs: seconds(21),

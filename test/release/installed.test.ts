@@ -32,7 +32,7 @@ async function expectScriptSucceeds({ signal, skip }: TestContext, script: strin
   expect(code, output).toBe(0);
 }
 
-test(`packed packages compile and serve in an empty project, with ${nodes.join(', ')}`, (context) =>
+test(`packed packages compile and run in an empty project, with ${nodes.join(', ')}`, (context) =>
   expectScriptSucceeds(context, 'packages.mjs', ...nodes));
 
 test('embedded members run inside Bun and Deno', (context) => expectScriptSucceeds(context, 'runtimes.mjs'));

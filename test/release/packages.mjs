@@ -27,7 +27,7 @@ export const bytes: Uint8Array = encodeKvRequest(request);
 export const order: Causality = VectorClock.empty.compare(VectorClock.empty);
 export const revision: number = new KvStateMachine().revision();
 export const verdict: Verdict = checkLinearizable(parseHistory('') satisfies HistoryEvent[]);
-// @ts-expect-error: the types are really there, not \`any\`
+// @ts-expect-error: proves that the types do not resolve to \`any\`
 export const wrong: string = new KvStateMachine().revision();
 export { core, simulation };
 `;
@@ -36,7 +36,7 @@ const serverTypes = `
 import { startMember, type Member, type MemberConfig } from '@polder/server';
 
 export const start: (config: MemberConfig) => Promise<Member> = startMember;
-export const alone: Promise<Member> = startMember();
+export const standalone: Promise<Member> = startMember();
 // @ts-expect-error: the directory must be a string
 export const wrong = startMember({ dataDirectory: 7 });
 `;
@@ -50,8 +50,8 @@ export async function greet(store: RemoteStore): Promise<string> {
   const { read } = await store.txn([key('a').isAbsent()], [put('a', 'b', { lease })], [get('a')]);
   return read[0]?.entries[0]?.text ?? '';
 }
-export const isOpen = (error: unknown): boolean => error instanceof ClientError && error.outcome === 'unknown';
-// @ts-expect-error: the types are really there, not \`any\`
+export const hasUnknownOutcome = (error: unknown): boolean => error instanceof ClientError && error.outcome === 'unknown';
+// @ts-expect-error: proves that the types do not resolve to \`any\`
 export const wrong = connect([7]);
 `;
 
@@ -84,11 +84,11 @@ import { VirtualPlatform } from '@polder/resilience/testing';
 const users = pipeline('users', timeout('5s'), fallback(() => null), retry(), breaker({ failureRate: 0.5 }), bulkhead(50));
 export const value: Promise<Response | null> = users.run((context) => fetch('http://x', { signal: context.signal }));
 export const outcome: Promise<Outcome<number | null>> = users.tryRun(() => 1, { signal: new AbortController().signal });
-export function hold() {
+export function acquireSlot() {
   using slot = users.tryAcquire();
   return slot.ok;
 }
-// @ts-expect-error: the types are really there, not \`any\`
+// @ts-expect-error: proves that the types do not resolve to \`any\`
 export const wrong: Promise<string> = users.run(() => 1);
 // @ts-expect-error: a breaker that never opens
 breaker({});
@@ -108,7 +108,7 @@ import { serve } from '@polder/testing/maelstrom';
 const found: Record<string, unknown> = { VectorClock, KvStateMachine, connect, pipeline, retry, VirtualPlatform, startMember, startReplicated, nodes, serve };
 for (const [name, value] of Object.entries(found)) if (typeof value !== 'function') throw new Error(name + ' is missing');
 const revision: number = new KvStateMachine().revision();
-// @ts-expect-error: the types are really there, not \`any\`
+// @ts-expect-error: proves that the types do not resolve to \`any\`
 const wrong: string = new KvStateMachine().revision();
 console.log('CommonJS: ok', typeof revision === typeof wrong);
 `;
@@ -210,7 +210,7 @@ if (first.hash !== second.hash) throw new Error('the same seed produced two diff
 console.log('asynchronous members run on', process.version);
 `;
 
-/** Compiled and run after the optional peers are installed; everything else must work without them. */
+/** Compiled and run after the optional peer dependencies are installed; everything else must work without them. */
 const orms = `
 import { replicatedSqlite } from '@polder/server/sqlite';
 import { drizzle } from '@polder/server/sqlite/drizzle';
@@ -222,7 +222,7 @@ await db.migrate('create table seats (id integer primary key)');
 const seats = sqliteTable('seats', { id: integer().primaryKey() });
 const add = drizzle(db).namedTransaction('add', (tx, id: number) => tx.insert(seats).values({ id }).returning());
 const added: { id: number }[] = await add(7);
-// @ts-expect-error: the types are really there, not \`any\`
+// @ts-expect-error: proves that the types do not resolve to \`any\`
 const read: { id: string }[] = await kysely<{ seats: { id: number } }>(db).selectFrom('seats').selectAll().execute();
 await db.close();
 if (JSON.stringify([added, read]) !== '[[{"id":7}],[{"id":7}]]') throw new Error('the ORM adapters returned the wrong rows');
@@ -295,7 +295,7 @@ function installNode(nodePackage) {
   return join(folder, 'node_modules', nodePackage.replace(/@[^@]*$/, ''), 'bin', 'node');
 }
 
-/** The programs store data in their working directory, so each version of Node gets its own. */
+/** Runs the test scripts with `node`. They store data in `cwd`, so each Node version needs a separate directory. */
 function runPrograms(node, cwd) {
   mkdirSync(cwd);
   symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'), 'junction');

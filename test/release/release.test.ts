@@ -26,7 +26,7 @@ const internalDependencies = (dependencies: Record<string, string> = {}) =>
 const extractLinks = (page: string) =>
   [...withoutCodeBlocks(page).matchAll(/\]\(([^)\s#]+)[^)\s]*\)/g)].map(([, link = '']) => link);
 
-test('all packages, their internal dependencies, the lock file and the changelog have one version', () => {
+test('packages, internal dependencies, the lock file and the changelog agree on the version', () => {
   const lock = JSON.parse(readRepoFile('package-lock.json')) as { packages: Record<string, Manifest> };
   const lockedVersions = ['', ...PACKAGES.map((name) => `packages/${name}`)].map(
     (folder) => lock.packages[folder]?.version,
@@ -42,7 +42,7 @@ test('all packages, their internal dependencies, the lock file and the changelog
   ]).toEqual([version]);
 });
 
-test('the deployment examples name the image of this version, and prefer a local copy', () => {
+test("the deployment examples use this version's image, and pull it only if it is missing", () => {
   for (const file of ['kubernetes', 'campaign']) {
     const manifests = parseAllDocuments(readRepoFile(`examples/deploy/${file}.yaml`)).map((document) =>
       document.toJS(),
@@ -74,7 +74,7 @@ test('every package is published, after its dependencies', () => {
   }
 });
 
-test('the address of the repository comes only from the environment', () => {
+test('the repository URL comes only from the environment', () => {
   expect(readRepository({})).toBeNull();
   const environment = { GITHUB_REPOSITORY: 'owner/name', GITHUB_SERVER_URL: 'https://git.example', GITHUB_SHA: 'abc' };
   expect(readRepository(environment)).toEqual(REPOSITORY);

@@ -1,4 +1,5 @@
-// Runs the tests of embedded members inside Bun and Deno, which npm installs into a temporary folder: node test/release/runtimes.mjs
+// Installs Bun and Deno from npm into a temporary folder, and runs the embedded-member tests in each.
+// Usage: node test/release/runtimes.mjs
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,10 +1,11 @@
 /**
  * Rules that distributed code often breaks. Test titles, comments ("zoo rule R1") and the names of injected bugs refer
- * to their ids, so the ids never change. `zoo-page.test.ts` generates the table in the zoo's README from them.
+ * to the rules by id, so the ids must never change. `zoo-page.test.ts` generates the table in the bug zoo's README from
+ * this list.
  */
 interface Family {
   readonly title: string;
-  /** The folders in which each rule needs a test that has its id in the title. */
+  /** For each rule, one of these folders must contain a test whose title includes the rule's id. */
   readonly testedIn: readonly string[];
   readonly rules: Readonly<Record<string, string>>;
 }
@@ -16,16 +17,16 @@ export const PITFALLS: readonly Family[] = [
     rules: {
       S1: 'A majority is counted over the configured members. Counting only those that can be reached lets both halves of a split accept a write.',
       S2: 'A partition blocks messages in both directions. After it heals, the two sides must exchange data and converge.',
-      S3: 'A write that did not reach enough members is unknown, not failed: deleting the key "rolls back" the previous value and misses the copies already made.',
-      S4: 'Wall clocks do not order writes: skew and ties silently drop acknowledged ones. Order comes from logical clocks that are really compared.',
+      S3: 'A write that did not reach enough members has an unknown outcome. Rolling it back by deleting the key destroys the previous value and misses the copies already made.',
+      S4: 'Wall clocks do not order writes: skew and ties silently drop acknowledged ones. Order writes by comparing logical clocks.',
       S5: 'A strong read asks a majority, counts members without the key too (absent is an answer), and writes back what it returns.',
       S6: 'No lock is held while waiting for the network: two members that write to each other would deadlock.',
       S7: 'If a write is pushed only once, one lost message loses it permanently. Replication must detect the loss and retransmit.',
-      S8: 'Votes follow from terms and logs that survive a restart, never from randomness; a candidate that reaches nobody must not race through terms.',
+      S8: 'Votes are decided by durable terms and logs, never at random; an isolated candidate must not keep increasing its term.',
       S9: 'There is at most one leader per term; a leader steps down when it sees a higher term; followers receive every entry, and the first entry is applied like the others.',
       S10: 'A vector clock keeps components of unknown members: dropping them loses causality when a member joins.',
       S11: 'Causes are found by following happens-before backwards through an index, not by sorting on wall time and scanning.',
-      S12: 'A breaker guards without serializing calls, counts only real failures, forgets old ones, and lets few probes through when half open.',
+      S12: 'A circuit breaker does not serialize calls, counts only real failures, forgets old ones, and lets few probes through when half open.',
       S13: 'A retry is abortable, has a deadline and a budget, uses jitter, and is never made after a programming error.',
       S14: 'Faults in a simulator act on the messages, disks and members themselves; recovered members run again; every run can be repeated.',
     },
@@ -47,12 +48,12 @@ export const PITFALLS: readonly Family[] = [
       R7: "An acknowledgement reports the previous index plus the number of entries, not the follower's own last index; a rejection moves no match index.",
       R8: 'A leader answers no ReadIndex before an entry of its own term has committed.',
       R9: 'A read needs a majority that still follows the leader: an isolated leader answers no linearizable read.',
-      R10: 'A lease is measured on a monotonic clock from the moment of sending, and pauses must not stretch it.',
-      R11: 'Pre-vote and check-quorum go together: with only one of them, a one-way partition can end progress.',
+      R10: 'A lease is measured on a monotonic clock from the moment of sending, and pauses must not extend it.',
+      R11: 'Pre-vote and check-quorum go together: with only one of them, a one-way partition can stall the cluster.',
       R12: 'A removed or isolated member cannot disturb the cluster with ever higher terms.',
       R13: 'A leader accepts no membership change before it has committed an entry of its own term.',
       R14: 'Joint consensus needs a majority of each configuration separately, survives losing its leader, and is undone if its entry is truncated.',
-      R15: "Growing to an even number of members must survive the leader's death right after.",
+      R15: "A cluster must survive its leader's crash right after it grows to an even number of members.",
       R16: "A leader may remove itself; a demoted voter's vote still counts while the old configuration needs it.",
       R17: 'Installing a snapshot does not race with applying; after a restart, the snapshot and the log join without a gap, membership included.',
       R18: 'A follower whose next entry was compacted needs a snapshot; this is not a log conflict. Compaction must not make each new snapshot useless.',
@@ -60,13 +61,13 @@ export const PITFALLS: readonly Family[] = [
       R20: 'A torn tail is truncated; mid-log corruption stops the member; records left by an interrupted truncation are not read twice.',
       R21: 'A timeout is not a failure: a retry does not apply twice, and no local clock decides that a session has expired.',
       R22: 'Leadership can be handed over under load, and only to a member that has the whole log.',
-      R23: 'An acknowledgement lost with its leader reaches the client as "unknown", never as "failed".',
+      R23: 'If the leader crashes before it responds, the client sees the outcome "unknown", never "failed".',
       R24: 'A failed fsync stops the member: nothing carries on as though it had worked.',
       R25: 'Under lease reads a restarted member refuses votes for a whole lease, and a transfer gives the lease up first.',
       R26: 'A member whose directory was wiped is a new member: it may not vote again under its old name.',
       R27: 'A proposal that arrives twice applies once, however late the second one is.',
       R28: 'A member applies an entry only after it is durable in its own log.',
-      R29: 'Nothing relies on store bytes that a crash may lose, and the log is compacted only below what the store holds durably.',
+      R29: 'Nothing relies on store data that a crash may lose, and the log is compacted only below what the store holds durably.',
     },
   },
   {
@@ -75,11 +76,11 @@ export const PITFALLS: readonly Family[] = [
     rules: {
       M1: 'A promise reports every accepted slot, including chosen and compacted slots.',
       M2: 'A new leader fills gaps with no-ops, or the log never moves on.',
-      M3: 'Ballots promised are durable before the promise is sent.',
+      M3: 'A promised ballot is durable before the promise is sent.',
       M4: 'The value to adopt is the one with the highest ballot in that slot, not in the message.',
       M5: 'The ballot promised and the ballot accepted are tracked separately.',
       M6: 'A member that lost its disk may not take part as though it still had its state.',
-      M7: 'Two proposers that keep outbidding each other must stop doing so.',
+      M7: 'Duelling proposers must not preempt each other indefinitely.',
       M8: 'A leader that has been replaced answers no reads.',
       M9: 'A chosen slot never changes, whatever arrives for it.',
     },
@@ -98,7 +99,7 @@ export const PITFALLS: readonly Family[] = [
       B8: 'The view-change timeout doubles, and a member joins a view change once f+1 others have started one.',
       B9: 'A client accepts a result only when f+1 members gave the same one.',
       B10: 'A primary that starves one client is replaced, however well it serves others.',
-      B11: 'Reads are ordered like writes. A shortcut that needs more replies than a faulty primary lets through would wait for ever.',
+      B11: 'Reads are ordered like writes. A read-only fast path could block forever, because a faulty primary can keep it from getting enough replies.',
     },
   },
   {
@@ -109,7 +110,7 @@ export const PITFALLS: readonly Family[] = [
       G2: 'A strong read writes back what it returns before it returns.',
       G3: 'A strong write asks a majority for tags first.',
       G4: 'If a key also gets weaker writes, write-back must confirm its tag. On seeing a higher tag, it adopts that tag and retries.',
-      G5: 'A write without an answer is unknown, and its retry keeps its tag.',
+      G5: 'An unanswered write has an unknown outcome, and a retry reuses the same tag.',
       G6: 'A member that lost state neither votes as before nor reuses its dots.',
       G7: 'An entry is sent only once it is durable. Otherwise a crash could leave a permanent gap in the sequence of its origin.',
       G8: 'A tombstone stays until every member has it.',
@@ -119,7 +120,7 @@ export const PITFALLS: readonly Family[] = [
       G12: 'A dead member blocks garbage collection, and the status says so.',
       G13: 'An old version that arrives after its tombstone was collected is not resurrected.',
       G14: 'A tag from far in the future neither blocks strong writes nor makes reads loop.',
-      G15: 'An effect is dated after its cause, however far apart the clocks of their members are.',
+      G15: 'An effect has a later timestamp than its cause, however far apart the clocks of their members are.',
       G16: 'After a membership change, the new members vote only once they hold everything that the old members acknowledged, and the old members can no longer decide.',
     },
   },
@@ -144,7 +145,7 @@ export const PITFALLS: readonly Family[] = [
       P5: 'Failures spread over hours, with successes between them, do not open a breaker that samples a window.',
       P6: "The caller's abort, a client error and the policy's own rejections are not failures.",
       P7: 'A returned value can be a failure.',
-      P8: 'A half-open breaker admits exactly the allowed number of a thousand callers, and tells the rest when to retry.',
+      P8: 'Of a thousand callers, a half-open breaker admits exactly the allowed number, and tells the rest when to retry.',
       P9: 'A probe that hangs eventually releases its permit.',
       P10: 'A cancelled or ignored probe releases its permit and decides nothing.',
       P11: 'A result from an earlier epoch changes nothing.',
@@ -168,11 +169,11 @@ export const PITFALLS: readonly Family[] = [
     rules: {
       D1: 'Using an extra random value in one place changes nothing elsewhere: each value is keyed, not taken from one stream.',
       D2: 'No state at module level leaks from one seed into the next.',
-      D3: 'No floating-point function that engines compute differently decides anything.',
+      D3: 'No decision depends on a floating-point function whose result differs between engines.',
       D4: 'Nothing depends on how many awaits something takes.',
       D5: 'A run reports what it exercised; an empty history does not count as a pass.',
       D6: 'An operation that timed out stays in the history as one that may have happened.',
-      D7: 'Faults stop at the end, so that progress can be demanded.',
+      D7: 'Faults stop at the end, so that liveness can be checked.',
     },
   },
 ];

@@ -16,7 +16,7 @@ function listRelativeImports(path: string): string[] {
   return [...specifiers].map(([, specifier = '']) => posix.join(posix.dirname(path), specifier));
 }
 
-describe('the tree', () => {
+describe('the source tree', () => {
   // The 70-line limit for functions is left to the linter's max-lines-per-function rule, which parses the code.
   test('no source file is longer than 600 lines', () => {
     expect(sources.filter((path) => readRepoFile(path).split('\n').length > 601)).toEqual([]);
@@ -45,7 +45,7 @@ describe('the tree', () => {
 });
 
 /**
- * The layers of each package, one per row, highest first. A folder may import only from lower rows. See
+ * The layers of each package, from top to bottom. A folder may import only from the layers below its own. See
  * docs/ARCHITECTURE.md.
  */
 const LAYERS = {
@@ -71,11 +71,11 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, rows) => {
       path.startsWith(source) && path.slice(source.length).includes('/') && !/\/testing\/|\.test|\.fixture/.test(path),
   );
 
-  test('each folder is assigned to a row', () => {
+  test('each belong to a layer', () => {
     expect(production.filter((path) => findRow(path) < 0)).toEqual([]);
   });
 
-  test('are listed in docs/ARCHITECTURE.md with their rows', () => {
+  test('are listed in docs/ARCHITECTURE.md with their layers', () => {
     const [, table = ''] = readRepoFile('docs/ARCHITECTURE.md').split(`\`packages/${name}/src\`, highest row first:`);
     const listed = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `(\w+)` \|/gm)];
     expect(listed.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
@@ -83,7 +83,7 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, rows) => {
     );
   });
 
-  test('import only from rows below their own', () => {
+  test('import only from layers below their own', () => {
     const upwardImports = production.flatMap((path) =>
       [...readRepoFile(path).matchAll(/^(?:import|export|\}) [^;]*?from '(\.[^']+)';$/gm)]
         .map((match) => join(dirname(path), match[1] ?? ''))
@@ -122,7 +122,7 @@ describe('the SPECs', () => {
 describe('dependencies', () => {
   const manifests = tree.filter((path) => /^(packages\/[^/]+\/|scripts\/node\/)?package\.json$/.test(path));
 
-  test('every dependency of every package has its line in docs/DEPENDENCIES.md', () => {
+  test('every dependency of every package is listed in docs/DEPENDENCIES.md', () => {
     const documentation = readRepoFile('docs/DEPENDENCIES.md');
     const missing = manifests.flatMap((path) => {
       const manifest = JSON.parse(readRepoFile(path)) as Record<string, Record<string, string> | undefined>;
@@ -143,14 +143,14 @@ describe('dependencies', () => {
     expect(inexactVersions).toEqual([]);
   });
 
-  test("the root package.json has every package's dependencies, because a git install reads only it", () => {
+  test("the root package.json lists all packages' dependencies, as a git install requires", () => {
     const read = (path: string) =>
       JSON.parse(readRepoFile(path)) as Partial<Record<'dependencies' | 'peerDependencies', Record<string, string>>>;
     const packageDependencies = manifests
       .filter((path) => path.startsWith('packages/'))
       .flatMap((path) => {
         const { dependencies = {}, peerDependencies = {} } = read(path);
-        // These peers are needed only by a single function or entry point, whose users install them anyway.
+        // Each of these peer dependencies is needed by only one function or entry point, whose users install it anyway.
         const peers = Object.keys(peerDependencies)
           .filter(
             (name) =>
@@ -224,7 +224,7 @@ describe('imports across packages', () => {
     );
   });
 
-  test('only chaos imports the member with disk and clock fault injection', () => {
+  test('only the chaos command imports the member executable that injects disk and clock faults', () => {
     const importers = commands.filter((path) =>
       listRelativeImports(path).some((target) => target.includes('/chaos/member/')),
     );

@@ -8,7 +8,10 @@ export function invalid(sentence: string): { result: 'invalid'; sentence: string
   return { result: 'invalid', sentence };
 }
 
-/** Sends a request such as `GET /path` to the client's member. Throws on a 5xx status, whose outcome is unknown. */
+/**
+ * Sends a request such as `GET /path` to the member that the client uses. Throws on a 5xx status, because the request's
+ * outcome is then unknown.
+ */
 export async function call<Body = Json>(
   { fetch }: Client,
   requestLine: string,

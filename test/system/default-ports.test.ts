@@ -31,7 +31,7 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
     return { code: await ended, output: output() };
   }
 
-  test('of several clusters that start together, one gets port 2379 and the others print a notice', async () => {
+  test('when several clusters start together, one gets port 2379 and the others print a notice', async () => {
     const outputs = (await Promise.all(['a', 'b', 'c'].map(up))).map(({ output }) => output());
     expect(outputs.filter((output) => /http:\/\/127\.0\.0\.1:2379 +127\.0\.0\.1:2380 /.test(output))).toHaveLength(1);
     expect(outputs.filter((output) => output.includes('does not use the default port 2379'))).toHaveLength(2);

@@ -1,6 +1,6 @@
 /**
- * Runs on the simulated hosts of `deploy.test.ts`. `hosts` runs the commands of docs/DEPLOY.md there; `containers`
- * starts members with the environment of examples/deploy/kubernetes.yaml.
+ * The script that `deploy.test.ts` runs on simulated hosts. In `hosts` mode it runs the commands of docs/DEPLOY.md. In
+ * `containers` mode it starts members with the environment of examples/deploy/kubernetes.yaml.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

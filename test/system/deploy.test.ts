@@ -8,7 +8,7 @@ const UNSHARE_FLAGS = ['--net', '--mount', '--pid', '--fork', '--kill-child', '-
 const canIsolate =
   spawnSync('unshare', [...UNSHARE_FLAGS, 'ip', 'link']).status === 0 && spawnSync('etcdctl', ['version']).status === 0;
 if (!canIsolate)
-  console.warn('SKIPPED: docs/DEPLOY.md is followed only on Linux, as root, with iproute2 and etcd-client');
+  console.warn('SKIPPED: docs/DEPLOY.md is tested only on Linux, as root, with iproute2 and etcd-client');
 
 function run(target: 'hosts' | 'containers'): string {
   const scratch = temporaryDirectory();
@@ -17,7 +17,7 @@ function run(target: 'hosts' | 'containers'): string {
   return execFileSync('unshare', command, { encoding: 'utf8', timeout: 600_000, killSignal: 'SIGKILL' });
 }
 
-test.runIf(canIsolate)('the commands of docs/DEPLOY.md lead to a cluster with TLS, a user and a backup', () => {
+test.runIf(canIsolate)('the commands in docs/DEPLOY.md set up a cluster with TLS, a user and a backup', () => {
   expect(run('hosts')).toMatch(/Authentication Enabled[^]*valid\n[^]*world\n[^]*all steps passed/);
 });
 

@@ -1,6 +1,7 @@
 /**
- * Runs etcd's alerts and dashboard in Prometheus against three members. Needs Linux, root, and what `.ci/install` gets:
- * iproute2, jsonnet, prometheus, and the folder `Documentation` of Debian's source package etcd.
+ * Runs etcd's alerts and dashboard in Prometheus against three members. Needs Linux, root, and the following, which
+ * `.ci/install` provides: iproute2, jsonnet, prometheus, and the `Documentation` folder of Debian's etcd source
+ * package.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

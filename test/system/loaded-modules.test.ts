@@ -24,7 +24,7 @@ class ModuleLog {
   readonly flags = ['--import', HOOK];
   readonly options = { cwd: root, env: { ...process.env, MODULE_LOG: this.#file } };
 
-  /** Returns the source files behind the loaded modules. Source maps tell which ones a chunk of a bundle contains. */
+  /** Returns the source files of the loaded modules. A bundled chunk is expanded to its sources by its source map. */
   sources(): string[] {
     const urls = new Set(readFileSync(this.#file, 'utf8').match(/^file:.*/gm));
     return [...urls]
@@ -44,7 +44,7 @@ async function sourcesLoadedBy(program: string): Promise<string[]> {
   return log.sources();
 }
 
-test('control: the module log detects the zoo when a program imports the simulator', async () => {
+test('positive control: the module log detects the bug zoo when the simulator is imported', async () => {
   const sources = await sourcesLoadedBy(`import '@polder/core/simulation';`);
   expect(sources.filter((path) => VERIFICATION_ONLY.test(path))).toContainEqual(expect.stringContaining('/zoo/'));
 });

@@ -264,7 +264,7 @@ describe('service().fetch sends what the global fetch sends', () => {
     expect(users.counters().retries).toBe(0);
   });
 
-  test('through the dispatcher of an init, of its prototype or of a Request', async () => {
+  test('using a dispatcher set on the init, on its prototype or on a Request', async () => {
     let dispatched = 0;
     const dispatcher = {
       dispatch: () => {
@@ -287,7 +287,7 @@ describe('retries after a redirect', () => {
     if (response.ok) return response;
     throw Object.assign(new Error(`HTTP ${response.status}`), { headers: response.headers });
   };
-  /** Follows redirects with a GET, and names the last request in its errors, like the `got` library. */
+  /** Follows redirects with a GET, and attaches the last request's method to its errors, like the `got` library. */
   const viaNodeHttp = (url: string, method: string): Promise<unknown> =>
     new Promise((resolve, reject) => {
       const fail = (error: Error): void => reject(Object.assign(error, { options: { method } }));

@@ -2,5 +2,5 @@
 import { test } from 'vitest';
 import { expectStory } from './stories.test-support.ts';
 
-test('the story of a timer race in an Express service names the line', () =>
+test('the failure report for a timer race in an Express service cites the faulty source line', () =>
   expectStory(['a timer race', 'rooms', 'setTimeout(', /For p\d+, member 1 is woken by its timer of 300 ms/], 10));

@@ -20,7 +20,7 @@ export async function loadScenario(service: string): Promise<AnyScenario> {
   return (module as { default: AnyScenario }).default;
 }
 
-/** Returns the story of the first failing seed, without line wrapping. */
+/** Returns the failure report of the first failing seed, without line wrapping. */
 export async function firstStory(scenario: AnyScenario, maxRuns = 300): Promise<string> {
   const [found] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null })).violations;
   if (found === undefined) throw new Error('None of the 100 seeds violates an invariant.');
@@ -31,8 +31,8 @@ export async function firstStory(scenario: AnyScenario, maxRuns = 300): Promise<
 }
 
 /**
- * Expects a sentence that matches `pattern` and cites the source line containing `code`. The story must also quote that
- * line.
+ * Expects the failure report (`story`) to have a sentence that matches `pattern` and cites the source line containing
+ * `code`. The report must also quote that line.
  */
 export function expectLine(story: string, file: string, code: string, pattern: RegExp): void {
   const lines = readFileSync(file, 'utf8').split('\n');

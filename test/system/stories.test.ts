@@ -1,5 +1,6 @@
 /**
- * Each service in test/services has one bug. A search must find it, and the story (failure report) must cite its line.
+ * Each service in test/services has one bug. A search must find the bug, and the failure report must cite the faulty
+ * source line.
  */
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,16 +29,16 @@ const BUGS: readonly Bug[] = [
   ['an endless retry', 'shipping', 'await announce(', /gets 409 `known parcel`.* The same \d+ more times/],
 ];
 
-test.each(BUGS)('the story of %s names the line', (...bug) => expectStory(bug));
+test.each(BUGS)('the failure report for %s cites the faulty source line', (...bug) => expectStory(bug));
 
-test.each(BUGS)('recording the story of %s does not change the run', async (_name, service) => {
+test.each(BUGS)('recording the failure report for %s does not change the run', async (_name, service) => {
   const serviceScenario = await loadScenario(service);
   expect(await play(serviceScenario, 2, { onBegin: (startedRun) => new StoryRecorder(startedRun) })).toEqual(
     await play(serviceScenario, 2),
   );
 });
 
-test('a story quotes a multi-line call in full', async () => {
+test('a failure report quotes a multi-line call in full', async () => {
   expect(await firstStory(await loadScenario('checkout'), 1)).toMatch(/return fetch\(.*\n.*method.*\n.*\n.*randomUUID/);
 });
 
@@ -74,7 +75,7 @@ describe('an Express service that knows nothing of the simulator', () => {
     expect((await run(await createLendingScenario(originalDirectory), { seeds: 20 })).violations).toEqual([]);
   });
 
-  test('gets a story that names the line from which an `await` was removed', async () => {
+  test('with an `await` removed, gets a failure report that cites the changed line', async () => {
     await cp(originalDirectory, modifiedDirectory, { recursive: true });
     const routes = join(modifiedDirectory, 'routes.cjs');
     await writeFile(routes, (await readFile(routes, 'utf8')).replace('await store.save(', 'store.save('));

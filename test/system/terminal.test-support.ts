@@ -38,7 +38,7 @@ export class Terminal {
   }
 
   static async open(scratch: string): Promise<Terminal> {
-    // `cat` keeps the namespace alive until its input closes, so it also ends with this process.
+    // `cat` keeps the namespace alive until its stdin closes, so the namespace cannot outlive this process.
     const network = spawn('unshare', [...NEW_NETWORK, 'sh', '-c', 'ip link set lo up && echo up && exec cat']);
     await once(network.stdout, 'data');
     return new Terminal(scratch, network);

@@ -1,6 +1,6 @@
 /**
- * Re-exports the part of core's simulator that scenarios need, so that a scenario imports only one package. Polder's
- * own protocols and the simulator's internals are left out.
+ * Re-exports the parts of the @polder/core simulator that scenarios need, so that a scenario imports only one package.
+ * Polder's own protocols and the simulator's internals are left out.
  */
 export type { Contestant } from '@polder/core/simulation';
 export {

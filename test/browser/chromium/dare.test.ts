@@ -8,7 +8,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
   const stopLeader = (page: Page) => page.getByRole('button', { name: /^Stop ., which leads/ }).click();
   const counters = (page: Page) => page.locator('.score strong').allInnerTexts();
 
-  test('loses a write only with the bug, fits a phone, and its shared link offers a new run', async () => {
+  test('loses a write only with the bug, fits on a phone, and offers a new run from a shared link', async () => {
     const page = await lab.open('', { viewport: PHONE, colorScheme: 'dark' });
     await page.getByRole('heading', { name: 'Five computers keep one number. Make them lose it.' }).waitFor();
     await page
@@ -46,7 +46,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await otherPage.close();
   });
 
-  test('offers the bug after a crash and a partition, and resumes writes after healing', async () => {
+  test('offers to inject the bug after a crash and a partition, and resumes writes after healing', async () => {
     const page = await lab.open();
     await stopLeader(page);
     await page.getByRole('button', { name: 'Bring back A' }).waitFor();

@@ -12,7 +12,7 @@ const ENTRY = new URL('./page.ts', import.meta.url);
 const path = chromiumPath();
 if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
-/** Converts `steps` to the form that `firstDivergence` compares. They cover the events after number `after`. */
+/** Converts `steps`, which cover the events after `startEvent`, to the form that `firstDivergence` compares. */
 function toStrand(after: number, steps: readonly (readonly Step[])[]): SeekableRun {
   const stepsAt = (event: number): readonly Step[] => steps[event - after - 1] ?? [];
   const hashes = [0];

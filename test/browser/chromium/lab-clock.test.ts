@@ -25,7 +25,7 @@ const OVERLAPS = `${JSON.stringify(TIMES)}.flatMap((time) => {
 describe.skipIf(lacksChromium)('the clock', () => {
   const lab = serveLab();
 
-  test.each(['playing', 'paused'])('overlaps nothing at any width and duration while %s', async (state) => {
+  test.each(['playing', 'paused'])('overlaps nothing while %s, for any window width and displayed time', async (state) => {
     const page = await lab.open('#cluster');
     await page.getByRole('button', { name: 'Pause' }).waitFor();
     if (state === 'paused') await page.getByRole('button', { name: 'Pause' }).click();

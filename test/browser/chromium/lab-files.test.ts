@@ -99,7 +99,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.context().close();
   });
 
-  test('opens a link to a custom scenario only in a browser that has loaded it', async () => {
+  test('a link to a custom scenario works only in a browser that has loaded the scenario', async () => {
     const page = await open(url);
     await waitForCaption(page, /^Client/);
     await page.keyboard.press('Space');
@@ -117,7 +117,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await freshPage.context().close();
   });
 
-  test('offers the saved page instead of a link that nobody else could open', async () => {
+  test('offers to save the run as a page when a link would not work for anyone else', async () => {
     const page = await open(url);
     await waitForCaption(page, /^Client/);
     await page.getByRole('button', { name: 'Copy link' }).click();

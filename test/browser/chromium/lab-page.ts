@@ -97,7 +97,7 @@ const LAYOUTS = [
   ['light', PHONE],
 ] as const;
 
-/** Checks the page as it is now in both color schemes, on a desktop and on a phone. */
+/** Checks the accessibility of the page's current state in both color schemes, at desktop and phone sizes. */
 export async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
   for (const [colorScheme, viewport] of LAYOUTS) {
     await page.emulateMedia({ colorScheme });

@@ -63,7 +63,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     return page.evaluate<string>('navigator.clipboard.readText()');
   }
 
-  test('each view opens on a static host under a subpath, and Live is not offered', async () => {
+  test('each view opens on a static host under a subpath, and the Live view is not offered', async () => {
     const page = await visit(home);
     await page.locator('.replica').first().waitFor();
     // A public build also links to the manual, so select only the links to views.
@@ -78,7 +78,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     await page.close();
   });
 
-  test('a local lab copies the public address, without its secret, and that link opens the run', async () => {
+  test('a link copied from a local lab uses the public URL, omits the secret, and opens the run', async () => {
     const page = await visit(`${new URL(lab.url).origin}/?secret=hidden#cluster?paxos=3&seed=9`, CLIPBOARD);
     await setCanonicalUrl(page, home);
     const link = await copyLink(page);
@@ -97,7 +97,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     await page.close();
   });
 
-  test('a lesson is shared as its own page, which leads to the same step', async () => {
+  test('a shared lesson link points to the lesson’s static page, which opens the same step', async () => {
     const page = await visit(`${home}#lessons/elections/2`, CLIPBOARD);
     await setCanonicalUrl(page, home);
     const link = await copyLink(page);
@@ -124,7 +124,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     await phone.close();
   });
 
-  test('a phone opens its share sheet, and can choose the view and the protocol', async () => {
+  test('on a phone, Share opens the share sheet, and the view and protocol can be chosen', async () => {
     const page = await visit('about:blank', TOUCH);
     await page.addInitScript('navigator.share = async (data) => { globalThis.shared = data; }');
     await page.goto(`${home}#cluster`);
@@ -154,7 +154,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     await page.close();
   });
 
-  test('the water that depicts a partition covers neither the header nor a saved picture’s title', async () => {
+  test('the partition graphic (water) covers neither the header nor the title of an exported image', async () => {
     const page = await visit(`${home}#cluster`);
     await page.getByRole('heading', { name: /Its messages keep/ }).waitFor();
     await page.keyboard.press('p');

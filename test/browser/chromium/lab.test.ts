@@ -16,7 +16,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     return page;
   }
 
-  /** Returns the state of all replicas from the table for screen readers. */
+  /** Returns the state of each replica, as listed in the screen-reader-only table. */
   const rows = (page: Page): Promise<string[]> => page.locator('table.unseen tbody tr').allInnerTexts();
   const waitForCaption = (page: Page, text: RegExp) => page.locator('.caption h1').filter({ hasText: text }).waitFor();
   const currentLeader = async (page: Page): Promise<string> => {
@@ -57,12 +57,12 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.close();
   });
 
-  test('lets the mouse partition the network and drop messages', async () => {
+  test('lets the user partition the network and drop messages with the mouse', async () => {
     const page = await open();
     await waitForCaption(page, LEADER_CAPTION);
     // Drag a line across the ring to partition the network.
     const ring = await page.locator('.ring').boundingBox();
-    if (ring === null) expect.fail('there is no picture');
+    if (ring === null) expect.fail('the ring of replicas is not visible');
     const [x, y] = [ring.x + ring.width / 2, ring.y + ring.height * 0.52];
     await page.mouse.move(x - 60, ring.y + 10);
     await page.mouse.down();
@@ -199,7 +199,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
       await other.close();
     });
 
-    test('finds bugs in other protocols, and shows the rule with its paper', async () => {
+    test('finds bugs in other protocols, and links the violated rule to its paper', async () => {
       const page = await openZoo();
       for (const [protocol, bug, symptom] of [
         ['Registers', 'Takes a majority of the reachable replicas only', 'An old answer'],

@@ -104,10 +104,10 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.close();
   });
 
-  test('a picture stays empty until its own frames arrive, however slowly', async () => {
+  test('an illustration stays empty until its own frames arrive, however long that takes', async () => {
     const page = await lab.open('#lessons/levels/5');
     await page.locator('.registers').waitFor();
-    // From now on the worker never answers, so the frames of the first lesson stay.
+    // From now on the worker never responds, so the page still holds the previous lesson's frames.
     await page.evaluate('Worker.prototype.postMessage = () => {}');
     const stageResponse = page.waitForResponse(/stage-.*\.js/);
     await page.evaluate("location.hash = '#lessons/retries/1'");
@@ -136,7 +136,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.close();
   });
 
-  test('a picture is loaded when its lesson is opened', async () => {
+  test('an illustration is loaded only when its lesson is opened', async () => {
     const page = await open('#lessons');
     await page.getByRole('link', { name: /Clocks/ }).waitFor();
     const requestedPaths: string[] = [];

@@ -65,7 +65,7 @@ describe.skipIf(lacksChromium)('the lessons', () => {
     await page.close();
   });
 
-  test('a link opens a step with an injected bug, and the previous step runs without it', async () => {
+  test('a link opens a step that has an injected bug, and the previous step runs without the bug', async () => {
     const page = await lab.open('#lessons/reads/3');
     const clientBubble = (answer: string) => page.getByRole('img', { name: `Client Ben: I get ${answer}` });
     await page.getByText('Guess first').waitFor();

@@ -95,7 +95,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     const leader = page.getByRole('button', { name: /^Replica ., leader/ });
     await leader.waitFor();
     await expectAccessible(page);
-    // Read after the slow accessibility check, during which the leader may change.
+    // Read the leader's name only now, because the leader may change during the slow accessibility check.
     const firstLeader = (await leader.getAttribute('aria-label'))?.charAt('Replica '.length) ?? '';
     await page.getByRole('button', { name: `Stop ${firstLeader}` }).click();
     await page.getByRole('button', { name: `Replica ${firstLeader}, stopped` }).waitFor();

@@ -62,7 +62,7 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     isAllowed = true;
   });
 
-  test('mounted in Fastify, finds a job, and retries, expires and discards failed jobs', async () => {
+  test('when mounted in Fastify, can find a job and retry, expire and discard failed jobs', async () => {
     const handler = queuePage(store, { allow: () => true });
     const app = fastify({ forceCloseConnections: true });
     app.all('/jobs', (request, reply) => handler(request.raw, reply.hijack().raw));
@@ -95,7 +95,7 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     expect(await queue.failed()).toEqual([]);
   });
 
-  test("another site can neither submit the page's forms nor embed it in a frame", async () => {
+  test("another site can neither submit the page's forms nor embed the page in a frame", async () => {
     const markup = `<iframe src="${url}"></iframe><form method="post" action="${url}?queue=mail&do=pause"><button>Win</button></form>`;
     await page.goto(await serve((_, response) => response.setHeader('content-type', 'text/html').end(markup)));
     expect(await page.frameLocator('iframe').getByRole('heading', { name: 'Queues' }).count()).toBe(0);

@@ -19,7 +19,7 @@ export function run(name: ScenarioName, seed: number): Run {
   return { hash, hashes, events, operations, violation };
 }
 
-/** Returns the hashed steps of each event from `after` + 1 to `upTo`. */
+/** Returns the hashed steps of each event from `startEvent` (exclusive) to `endEvent` (inclusive). */
 export function stepsOf(name: ScenarioName, seed: number, after: number, upTo: number): readonly (readonly Step[])[] {
   const timeline = createScenario(name).timeline(seed);
   return Array.from({ length: upTo - after }, (_, i) => timeline.stepsAt(after + 1 + i));

@@ -11,7 +11,7 @@ import { bundle, findChromium, serve } from './browser.ts';
 const LAUNCH_TIMEOUT_MS = 120_000;
 const ROOT = { name: 'root', password: 'secret' };
 
-/** The bundle's exports, in the page. */
+/** The global that holds the bundle's exports inside the browser page. */
 declare const page: typeof client;
 
 const executablePath = findChromium();

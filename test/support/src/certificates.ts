@@ -19,7 +19,10 @@ export interface IssuedFiles {
   readonly keyFile: string;
 }
 
-/** Signs certificates and writes them as `NAME.crt` and `NAME.key`. Its own certificate is at `caFile`. */
+/**
+ * A certificate authority for tests. It writes the certificates that it issues to `NAME.crt` and `NAME.key`. Its own
+ * certificate is at `caFile`.
+ */
 export class TestAuthority {
   readonly caFile: string;
   readonly #directory: string;

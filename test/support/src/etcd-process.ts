@@ -8,7 +8,7 @@ import { waitFor } from './waiting.ts';
 interface EtcdProgramOptions {
   /** Determines the cluster id, together with the peer URLs. */
   readonly token?: string;
-  /** The `host:port` at which peers reach a member. Default: where it listens. */
+  /** The `host:port` at which peers reach a member. Default: the member's listen address. */
   readonly advertisedPeer?: (member: ProcessMember) => string;
 }
 
@@ -48,7 +48,8 @@ export function etcdProgram({
 }
 
 /**
- * Starts an empty single-member etcd, calls `callback` with its address, and then shuts it down and deletes its data.
+ * Starts an empty single-member etcd and calls `callback` with its address. Afterwards, stops etcd and deletes its
+ * data.
  */
 export async function withEtcd<Result>(callback: (address: string) => Promise<Result>): Promise<Result> {
   const cluster = await ProcessCluster.launch(etcdProgram(), 1);

@@ -80,7 +80,7 @@ export function startTrackedMember(options?: MemberOptions, environment?: Member
   return track(startMember(options, environment));
 }
 
-/** Starts three store members. `ready` defaults to writing an empty value to the key `ready`. */
+/** Starts three store members. `warmUp` defaults to writing an empty value to the key `ready`. */
 export function startCluster(
   { transport, directory, ...options }: ClusterLayout & Partial<MemberOptions> = {},
   ready: (member: Member) => Promise<unknown> = (member) => member.put('ready', '', { timeoutMs: 60_000 }),
@@ -90,8 +90,8 @@ export function startCluster(
 }
 
 /**
- * Starts three members of any kind, by default with `FAST_TIMING`, and waits for their leader. `ready` must complete a
- * request through its member: a new cluster tolerates no failure until every member has taken part.
+ * Starts three members of any kind, by default with `FAST_TIMING`, and waits for a leader. `warmUp` must complete a
+ * request through the given member, because a new cluster tolerates no failure until every member has taken part.
  */
 export async function startClusterOf<MemberType extends Replica>(
   start: (placement: MemberPlacement) => Promise<MemberType>,
@@ -126,9 +126,9 @@ export async function withCurrentRoles<MemberType extends Replica>({
 }
 
 /**
- * Runs an experiment that relies on its cluster's current roles and is expected to cause `elections` elections. A busy
- * machine may cause more. Such a run proves nothing, so it is retried on a new cluster from `prepare`. The tenth run
- * always counts.
+ * Runs an experiment that relies on the cluster's current roles. A busy machine may cause more than `expectedElections`
+ * elections. Such a run proves nothing, so it is retried on a new cluster from `prepare`. The result of the tenth
+ * attempt is always accepted.
  */
 export async function withElections<MemberType extends Replica, Result>(
   elections: number,

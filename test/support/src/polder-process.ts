@@ -11,7 +11,7 @@ const BIN = 'packages/cli/bin/polder.js';
 export const POLDER = resolve(CHECKOUT, BIN);
 
 export interface PolderProgramOptions {
-  /** Another built checkout, whose Polder is started. Default: this one. */
+  /** The path of the built checkout to start Polder from. Default: this checkout. */
   readonly checkout?: string | undefined;
   readonly nodeFlags?: readonly string[];
   /** Returns extra flags for a member. `root` is a directory for files that the whole cluster shares. */

@@ -1,4 +1,4 @@
-/** Members on loopback that each run as a process with its own data directory. */
+/** A cluster on loopback in which each member is a separate process with its own data directory. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
@@ -29,7 +29,7 @@ export interface ProcessMember {
   readonly address: string;
   readonly clientUrl: string;
   readonly directory: string;
-  /** The latest incarnation; null before the first start. */
+  /** The member's most recent process, or null before the first start. */
   child: ChildProcess | null;
 }
 
@@ -64,7 +64,7 @@ export class ProcessCluster {
       const directory = join(this.directory, name);
       return { name, id, host, peerPort, clientPort, address, clientUrl: `http://${address}`, directory, child: null };
     });
-    // Prepended, so that no member still writes while temporary directories are removed.
+    // Prepend the listener, so that members are killed before the temporary directories are removed.
     process.prependListener('exit', this.#killAll);
   }
 
@@ -106,7 +106,7 @@ export class ProcessCluster {
     member.child = child;
   }
 
-  /** Resolves when the process has exited. Its data stays. */
+  /** Stops a member, and resolves when its process has exited. Its data is kept. */
   async kill(member: ProcessMember, signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
     const { child } = member;
     if (child === null || !isAlive(member)) return;
@@ -119,7 +119,7 @@ export class ProcessCluster {
   /** Freezes the process until `repair`. Its connections stay open. */
   async pause({ name, child }: ProcessMember): Promise<void> {
     if (child?.kill('SIGSTOP') !== true) return;
-    // On a busy machine the process's other threads keep serving until its main thread is scheduled and takes the signal.
+    // On a busy machine the process's other threads keep serving until its main thread is scheduled and handles it.
     await waitFor(`the pause of ${name}`, async () => {
       const { stdout } = await promisify(execFile)('ps', ['-o', 'stat=', '-p', String(child.pid)]);
       return stdout.trim().startsWith('T') ? true : null;
@@ -145,7 +145,7 @@ export class ProcessCluster {
     this.signal('SIGCONT');
     for (const member of this.members) if (!isAlive(member)) this.startMember(member);
     for (const member of this.#isolatedMembers) {
-      // Healing talks to the member, which may just have been restarted.
+      // Healing the partition sends a request to the member, which may just have restarted, so wait until it responds.
       await waitFor(`a response from ${member.name}`, () => fetchLeaderView(member));
       await this.#program.setIsolated?.(member, false);
     }

@@ -25,7 +25,7 @@ const TIMEOUT_MS = 60_000;
 
 export interface ProxiedServer {
   readonly proxy: FaultyProxy;
-  /** Stops the server. Its data stays. */
+  /** Stops the server, but keeps its data. */
   halt(): Promise<void>;
   start(): Promise<void>;
   /** Replaces the server by an empty one, as if it had lost its data. */

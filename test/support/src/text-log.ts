@@ -9,7 +9,7 @@ interface Request {
 }
 
 /**
- * Generates a history of clients that put, append to and get strings, each with one request always in flight. Most
+ * Generates a history of put, append and get operations on strings. Each client always has one request in flight. Most
  * requests are applied just before their response, some long before. One client at a time gets much faster responses
  * than the others.
  */

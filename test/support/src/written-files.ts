@@ -93,7 +93,10 @@ class DurabilityRecorder {
   }
 }
 
-/** Runs `write`, and lists what is not durable below `root` when it has finished. Paths are relative to `root`. */
+/**
+ * Runs `write`, and then lists the files and directories under `root` that are not durable. Paths are relative to
+ * `root`.
+ */
 export async function unsyncedAfter(root: string, write: () => unknown, ignored?: RegExp): Promise<string[]> {
   const handle = await fs.promises.open(root);
   await handle.close();

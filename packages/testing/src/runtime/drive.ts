@@ -1,6 +1,6 @@
 /**
- * Drives runs whose members run asynchronous code. After each event it waits until all promises have settled, and then
- * applies their effects at the same virtual instant.
+ * The driver for simulations whose members run asynchronous code. After each event it waits until all promises have
+ * settled, and then applies their effects at the same virtual instant.
  */
 import { createHook } from 'node:async_hooks';
 import { PolderError } from '@polder/core/base';
@@ -17,7 +17,7 @@ const ADVICE = 'Replace it in the simulator, for example by `node.sleep` or `nod
  */
 export const CURRENT_SIMULATION = Symbol.for('polder.simulation');
 
-/** What `polder hunt` reads from that global with the debugger. Not for scenarios. */
+/** What `polder hunt` reads from the `CURRENT_SIMULATION` global through the debugger. Not for use in scenarios. */
 export type DrivenSimulation = Pick<Run<ProtocolTypes>['simulation'], 'present'> & {
   readonly protocolRun: { readonly shared: Pick<RunState, 'whereOf'> };
 };

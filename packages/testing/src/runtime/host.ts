@@ -73,11 +73,13 @@ export interface Host {
   /** Counts an HTTP response that a client got, for the campaign summary. */
   countResponse(route: string, status: number): void;
   /**
-   * Reports an unhandled error, which violates `No crash` like an exception. With `rule`, it violates that invariant
-   * instead and bypasses the program's listeners for uncaught errors.
+   * Reports an unhandled error, which violates the `No crash` invariant just as an uncaught exception does. If `rule`
+   * is given, the error violates that invariant instead and bypasses the program's listeners for uncaught errors.
    */
   fail(error: unknown, rule?: string): void;
-  /** Ends this incarnation with an error. That violates `No stop` unless the member's disk was damaged. */
+  /**
+   * Ends this incarnation with an error. This violates the `No stop` invariant unless the member's disk was damaged.
+   */
   stop(error: Error): void;
 }
 
@@ -113,7 +115,7 @@ export interface Program<Request = Intent> {
   abandon?(send: Host['send']): void;
 }
 
-/** The states of all members in the order of their numbers; null for those that are down or have no state. */
+/** The state of each member, ordered by member number. Null for a member that is down or exposes no state. */
 export type States<State> = readonly (State | null)[];
 
 /** Options of `programs`. */
@@ -122,7 +124,7 @@ export interface ProgramsOptions<Request, State> {
   readonly members: number;
   /** The number of members, starting from the first, that receive client operations. Default: all. */
   readonly askedMembers?: number;
-  /** Whether the programs have `onTerminate`. Default: no. */
+  /** Whether the programs implement `onTerminate`. Default: false. */
   readonly stopsGracefully?: boolean;
   /** Members that faults never stop, pause or damage. Default: none. */
   readonly reliable?: readonly number[];
@@ -130,7 +132,7 @@ export interface ProgramsOptions<Request, State> {
   readonly blindSpots?: readonly string[];
   /**
    * Starts a member, at the beginning and after each crash. Until the promise is fulfilled, frames to the member are
-   * lost and its clients get `fail`.
+   * lost and client operations on it complete with `fail`.
    */
   readonly start: (host: Host) => Program<Request> | Promise<Program<Request>>;
   /** The number of idle event-loop iterations after which an event is over. HTTP/2 needs 3. Default: 1. */
@@ -138,13 +140,13 @@ export interface ProgramsOptions<Request, State> {
   /** Whether the members schedule only promises: no `process.nextTick`, no streams. Such runs are faster. */
   readonly onlyPromises?: boolean;
   /**
-   * Returns the `file:line` where an error originated, or null. It appears in `No crash` violations, and stories need
-   * it to attribute actions to lines.
+   * Returns the `file:line` where an error originated, or null. The location appears in `No crash` violations. Failure
+   * reports also use this function to attribute actions to source lines.
    */
   readonly whereOf?: (error: Error) => string | null;
   /** Returns the host name that stories show next to a member's number. */
   readonly hostname?: (member: number) => string | undefined;
-  /** Invariants, checked after every event. Each returns true, or a sentence that describes the violation. */
+  /** Invariants, checked after every event. Each returns true, or a message that describes the violation. */
   readonly always?: readonly { readonly name: string; readonly holds: (states: States<State>) => true | string }[];
   /**
    * The convergence check for `eventually`. Returns null if the members are idle and agree. Otherwise describes why

@@ -56,7 +56,7 @@ export interface RunState {
   readonly marks: Map<string, number>;
   /** Counts of the HTTP responses that clients received. Absent until the first response. */
   responses?: ResponseCounts;
-  /** Traces the programs while a story is being recorded. The driver must end it. */
+  /** Traces the programs while a failure report is being recorded. The driver must call `tracer.end()`. */
   tracer?: Tracer;
 }
 
@@ -87,7 +87,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   #answers: { readonly id: number; readonly answer: Answer }[] = [];
   #failure: { readonly error: unknown; readonly rule: string } | null = null;
   #stopError: Error | null = null;
-  /** Set together with `#stopError` if a fault, not the code, ended this incarnation. */
+  /** Set together with `#stopError` if an injected fault ended this incarnation. `power` is true for a power loss. */
   #interruption: { readonly power: boolean } | null = null;
 
   constructor(environment: Environment<Answer>, options: ProgramsOptions<Request, State>, shared: RunState) {
@@ -285,7 +285,6 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     throw this.#stopError;
   }
 
-  /** Counts a visit to a named coverage point. */
   #mark(name: string): void {
     const { marks, tracer } = this.#shared;
     if (!marks.has(name) && marks.size === MAX_MARKS) {
@@ -385,7 +384,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   }
 }
 
-/** Strips the byte with the frame's kind. */
+/** Removes the leading byte, which holds the frame's kind. */
 function stripKind(frame: Uint8Array): Uint8Array {
   return frame.length <= SMALL_BYTES ? frame.slice(1) : frame.subarray(1);
 }

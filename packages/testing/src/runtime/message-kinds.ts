@@ -12,7 +12,7 @@ export class MessageKinds {
     for (const name of names) this.add(name);
   }
 
-  /** Returns the number of this kind. */
+  /** Registers a message type name and returns its number. */
   add(name: string): number {
     let hash = 0;
     for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 31) + name.charCodeAt(i)) >>> 0;

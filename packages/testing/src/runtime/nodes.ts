@@ -14,7 +14,10 @@ export interface NodesOptions<State>
   readonly program: NodeProgram;
 }
 
-/** A raw message, or a client operation, which arrives as a request of type `f` with the fields `key` and `value`. */
+/**
+ * A raw message or a client operation. The node receives an operation as a request whose type is the operation's `f`,
+ * with the fields `key` and `value`.
+ */
 type Request = Intent | Body;
 
 /** Creates a protocol whose members run this program, for `scenario`. */
@@ -103,8 +106,8 @@ function send(host: Host, dest: string, body: Body, receive: (src: string, body:
 }
 
 /**
- * Responds to a client with the reply's `value` field. Without that field, it responds with all the reply's fields, or
- * echoes the operation's value if there are none.
+ * Responds to a client with the reply's `value` field. If that field is missing, responds with the reply's other
+ * fields. If the reply has no fields at all, echoes the operation's value.
  */
 function respondToClient(
   host: Host,

@@ -23,11 +23,11 @@ export interface ProgramTypes<Request = Intent> {
   readonly status: ProgramStatus;
 }
 
-/** A protocol whose members run asynchronous code. Core's synchronous functions reject it. */
+/** A protocol whose members run asynchronous code. The synchronous functions of @polder/core reject it. */
 export interface AsyncProtocol<Types extends ProtocolTypes> extends Protocol<Types> {
   /**
-   * Returns the protocol for one run, which must be played with `drive`. `kinds` are the frame kinds that a trace
-   * already knows.
+   * Returns the protocol for one run, which must be played with `drive`. `kinds` lists the frame kinds already recorded
+   * in a trace.
    */
   readonly asynchronous: (kinds: readonly string[]) => Protocol<Types>;
 }

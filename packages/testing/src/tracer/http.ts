@@ -1,4 +1,4 @@
-/** Reports complete HTTP/1 messages to the tracer, by subscribing to the diagnostics channels of Node's HTTP. */
+/** Reports complete HTTP/1 messages to the tracer, by subscribing to the diagnostics channels of `node:http`. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { EventEmitter } from 'node:events';
 import type { ClientRequest, IncomingMessage, OutgoingMessage, ServerResponse } from 'node:http';
@@ -69,7 +69,7 @@ function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): 
     });
   };
   const onResponse = ({ statusCode: status = 0 }: IncomingMessage, data: Uint8Array | string): void => {
-    // If the server does not use Node's HTTP, only the response shows that the request arrived.
+    // If the server does not use `node:http`, only the response shows that the request arrived.
     tracer.report(
       callSite,
       { ...receiveAction, status, data },
@@ -112,7 +112,7 @@ function onReceived(
     const action = { type: 'request', action: 'receive', peer, line, data: exchange?.request.body() ?? body } as const;
     tracer.report({ incarnation, task, lines: [] }, action, { sent: exchange?.request.report() });
   });
-  // Node calls the program's handler next, and the listeners for the body later.
+  // Node calls the program's handler next and the body listeners later. Both must run in this task.
   tracer.tasks.enterWith(task);
   interceptEvents(request, (_event, _value, emit) => tracer.tasks.run(task, emit));
   const outgoingResponse = trackOutgoing(response, (body) => {

@@ -4,7 +4,7 @@ import type { SourceLine } from '@polder/core/simulator';
 
 /** The stack depth to capture. Frameworks put dozens of calls between the program and Node. */
 const STACK_FRAMES = 80;
-/** The maximum number of lines to keep: the call site and its callers. */
+/** The maximum number of the program's frames to report: the call site and its callers. */
 const MAX_LINES = 3;
 const MAX_LINE_CHARACTERS = 160;
 const MAX_CODE_LINES = 8;
@@ -53,16 +53,15 @@ export class SourceLines {
     return this.#analyze(positions, callSites.filter((site) => !site.isAsync()).length, callers);
   }
 
-  /** Inspects the stack of an error. */
   fromError({ stack }: Error): StackInfo {
     const frames = String(stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+:\d+)\)?$/gm);
     return this.#analyze([...frames].map(([, position = '']) => position));
   }
 
   /**
-   * Returns the source lines of an SQL statement. `senderLines` are the lines that put it on the wire, but a pool sends
-   * a queued statement from whichever call releases a connection. So if exactly one call in the source contains the
-   * statement's text, that call takes precedence.
+   * Returns the source lines that issued an SQL statement. `senderLines` are the lines that wrote it to the socket.
+   * They can be misleading, because a pool sends a queued statement from whichever call releases a connection. So if
+   * exactly one call in the source contains the statement's text, that call takes precedence.
    */
   locateStatement(statement: string, senderLines: readonly SourceLine[]): readonly SourceLine[] {
     const words = statement.trim().split(/\s+/).slice(0, STATEMENT_WORDS);

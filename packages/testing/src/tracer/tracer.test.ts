@@ -27,7 +27,7 @@ import { SourceLines } from './source-lines.ts';
 const folder = temporaryDirectory();
 let programCount = 0;
 
-/** Creates a scenario that runs `source`. Its first line is empty, so the code begins in line 2. */
+/** Creates a scenario that runs `source`. The sources below start with a newline, so their code begins on line 2. */
 async function createScenario<State>(source: string, options: Partial<ProgramOptions<State>> = {}) {
   const file = join(folder, `${++programCount}.mjs`);
   await writeFile(file, source);
@@ -51,7 +51,7 @@ async function findStory(failingScenario: Scenario<ProtocolTypes>, widthColumns 
 
 const noSuccess = check('Never', (history) => ({
   result: history.some(({ type }) => type === 'ok') ? 'invalid' : 'valid',
-  sentence: 'somebody has a result',
+  sentence: 'an operation succeeded',
 }));
 
 const TICKETS = `
@@ -68,7 +68,7 @@ const TICKETS = `
 const createTicketScenario = (members: number) =>
   createScenario(TICKETS, { members, operation: async (_, { fetch }) => (await fetch('http://member-1/next')).text() });
 
-describe('the story of a program', () => {
+describe('the failure report of a program', () => {
   it('lists requests, files, timers, output and lost writes, each with its source line', async () => {
     const unique = check('Unique', (history) => {
       const issuedTickets = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
@@ -84,7 +84,7 @@ describe('the story of a program', () => {
     expect(story).toMatch(/p:7 +await writeFile\('last', ticket\);/);
   });
 
-  it('recording a story does not change the run, and other runs capture no stack traces', async () => {
+  it('recording does not change the run, and unrecorded runs capture no stack traces', async () => {
     const scenarioWithFaults = (await createTicketScenario(2)).faults(crash(), network.any());
     const stackSpy = vi.spyOn(SourceLines.prototype, 'captureStack');
     for (const seed of [1, 2, 3]) {
@@ -151,7 +151,7 @@ describe('the story of a program', () => {
     expect(story).toContain('Member 2 receives `news` from member 1 and throws');
   });
 
-  it('names a timer that has not expired, but not one that was cleared', async () => {
+  it('mentions a pending timer, but not a cleared one', async () => {
     const source = `
       import { createServer } from 'node:http';
       createServer((_, response) => {

@@ -29,13 +29,16 @@ export interface Task {
    * another task queued.
    */
   isBorrowed?: boolean;
-  /** Collects the statements that PostgreSQL runs for a task with `isBorrowed`, whose real sender is not known yet. */
+  /**
+   * Collects the statements whose real sender is not known yet, because the task that sent them has `maySendForOthers`
+   * set.
+   */
   orphans?: UnattributedStatement[];
 }
 
 /** The tracer's view of an incarnation. */
 export interface TracedIncarnation {
-  /** The member's name in stories. */
+  /** The member's name in failure reports. */
   readonly name: string;
   readonly report: (activity: Activity) => void;
 }
@@ -179,8 +182,8 @@ export class Tracer {
   }
 
   /**
-   * Attributes a statement to the task that awaits its response. A pool serves its queue first, so that task's promise
-   * is the last one that the response settles.
+   * Attributes a statement to the task that awaits its response. A pool dispatches queued statements before it delivers
+   * the result, so that task's promise is the last one that the response settles.
    */
   #attributeResponse(): void {
     const { orphans = [], waiter } = this.#response ?? {};
@@ -231,7 +234,9 @@ export class Tracer {
     if (callSite !== null) this.report(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
   }
 
-  /** Adds an action to the story and returns its number. Core's `ActionReport` explains the options. */
+  /**
+   * Adds an action to the failure report and returns its number. For the options, see `ActionReport` in @polder/core.
+   */
   report({ incarnation, task, lines }: CallSite, action: RawAction, { sent = -1, isFollowed = false } = {}): number {
     const reportTimer = this.#reportTimer;
     this.#reportTimer = null;

@@ -39,7 +39,7 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
       expect((await store.get('a', { timeout: '30d' })).entry?.text).toBe('1');
     });
 
-    it('many calls are split at the server’s limits', async () => {
+    it('a batch that exceeds the server’s limits is split', async () => {
       const { revision } = await store.get('a');
       const writes = Array.from({ length: 300 }, (_, index) => store.put(`many/${index}`, String(index), LONG_TIMEOUT));
       const revisions = new Set((await Promise.all(writes)).map((response) => response.revision));
@@ -56,7 +56,7 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
       expect((await store.range({ prefix: 'same' })).entries.map(({ text }) => text)).toEqual(['last']);
     });
 
-    it('only the rejected call fails', async () => {
+    it('a rejected call does not fail the rest of its batch', async () => {
       const results = await Promise.allSettled([
         store.put('fine/1', '1'),
         store.put('refused', '1', { lease: { id: 77n } as never }),

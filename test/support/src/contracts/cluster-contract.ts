@@ -8,8 +8,8 @@ import type { ProcessCluster, ProcessMember } from '../process-cluster.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 /**
- * A client renews after a third of the TTL and gives up at nine tenths, so this TTL leaves it 6.8 s to fail over. That
- * covers a split vote (up to 2 s per round) and a connection attempt to the unresponsive member (2 s).
+ * A client renews its lease after a third of the TTL and considers it lost at 90%, which leaves 6.8 s to fail over.
+ * That covers a split vote (up to 2 s per round) and a connection attempt to the unresponsive member (2 s).
  */
 const LEASE_TTL_MS = 12_000;
 
@@ -63,7 +63,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await changes.return?.();
     });
 
-    it('a member without a majority rejects writes as notApplied instead of leaving them unknown', async () => {
+    it('a member without a quorum fails writes with the outcome notApplied, not unknown', async () => {
       const member = await cluster.leader();
       await using store = await connect([member.address], LONG_TIMEOUT);
       await store.put('alone', '1', LONG_TIMEOUT);
@@ -79,7 +79,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await store.put('alone', '4', LONG_TIMEOUT);
     });
 
-    it('survives the loss of every address that it was given', async () => {
+    it('a client keeps working when all of its configured endpoints are down', async () => {
       const [first] = cluster.members;
       if (first === undefined) throw new Error('The cluster has no members.');
       await cluster.leader();

@@ -94,7 +94,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       expect((await store.get('a')).entry).toMatchObject({ text: '1', revision });
     });
 
-    it('retries reads after a lost connection, and says that the outcome of a write is unknown', async () => {
+    it('after a lost connection, retries reads and reports the outcome of writes as unknown', async () => {
       const events: ConnectionEvent[] = [];
       await using store = await openStore({ onConnection: (event: ConnectionEvent) => events.push(event) });
       await store.put('lost', '1');
@@ -144,7 +144,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       expect(await failureOf(call)).toMatchObject({ code: 'Aborted' });
     });
 
-    it('frees every socket when it is closed, even twice', async () => {
+    it('closing the store frees every socket, and closing twice is safe', async () => {
       const store = await openStore();
       const lease = await store.lease({ ttl: '10s' });
       const before = server.proxy.connections;
@@ -157,7 +157,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       await expect.poll(() => server.proxy.connections).toBeLessThanOrEqual(before - 2);
     });
 
-    it('lists its members and their state', async () => {
+    it("lists the cluster's members and their status", async () => {
       await using store = await openStore();
       const [member, ...others] = await store.members();
       expect(others).toEqual([]);

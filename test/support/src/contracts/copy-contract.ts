@@ -16,7 +16,7 @@ export function copyContract(
   [startSource, startTarget]: readonly [Start, Start],
   keyCount: number,
 ): void {
-  test(`${title}: ${keyCount} keys, interrupted half-way, then with writes, deletions and compactions until cutover`, async () => {
+  test(`${title}: ${keyCount} keys are copied despite an interruption, writes, deletions and compactions`, async () => {
     const seed = Number(process.env['SEED'] ?? 1);
     const servers = await Promise.all([startSource(), startTarget()]);
     const [source, target] = servers;
@@ -24,7 +24,7 @@ export function copyContract(
     try {
       await migrate(new RandomOperations(seed), servers, stores, keyCount);
     } catch (error) {
-      throw new Error(`Repeat with SEED=${seed}`, { cause: error });
+      throw new Error(`Reproduce with SEED=${seed}`, { cause: error });
     } finally {
       await Promise.all(stores.map((store) => store.close()));
       await Promise.all(servers.map((server) => server.close()));

@@ -10,7 +10,7 @@ import type { ProxiedServer } from '../proxied-server.ts';
 const LONG_TIMEOUT = { timeout: '60s' };
 
 export function etcdctlContract(name: string, start: () => Promise<ProxiedServer>): void {
-  describe(`beside etcdctl on ${name}`, () => {
+  describe(`interoperability with etcdctl on ${name}`, () => {
     let server: ProxiedServer;
     beforeAll(async () => {
       server = await start();
@@ -46,7 +46,7 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
       await stopEtcdctl(await next);
     });
 
-    it('an election has one leader, whom both sides see', async () => {
+    it('an election has one leader, which both etcdctl and the client observe', async () => {
       await using store = await connect([server.proxy.address], { ...LONG_TIMEOUT, prefix: 'shop/' });
       const etcdctl = await startEtcdctl('elect', 'shop/cron', 'go');
       const seen: (string | undefined)[] = [];

@@ -9,7 +9,7 @@ function formatState(state: ReadonlyMap<string, Entry> | undefined): string {
 
 export function followContract(start: StartWorld): void {
   const it = createTestFunction(start);
-  it('yields everything first, and again after each change', async (context) => {
+  it('yields the full state at the start, and again after each change', async (context) => {
     const store = await context.open();
     await store.put('a/1', 'x');
     const states = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();

@@ -58,7 +58,7 @@ export function jobContract(start: StartWorld): void {
     expect(await queue.waiting()).toMatchObject([{ id: 'A', priority: 'low', attempt: 0 }]);
   });
 
-  it('jobs of one key run up to their concurrency limit, and a slow job blocks no others', async (context) => {
+  it('jobs that share a key run up to their concurrency limit, and a slow job blocks no others', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
     const queue = a.queue<number>('mail');
     await queue.addAll(Array.from({ length: 12 }, (_, value) => ({ value, key: 'ann', concurrency: 3 })));

@@ -144,7 +144,7 @@ export function lockContract(start: StartWorld): void {
     expect(tokens).toEqual([...new Set(tokens)].toSorted((x, y) => x - y));
   });
 
-  it('a key without a lease causes an error instead of an endless wait', async (context) => {
+  it("an unleased key under the lock's prefix causes an error instead of an endless wait", async (context) => {
     const store = await context.open();
     await store.put('index/readme', 'hello');
     await expect(store.lock('index')).rejects.toMatchObject({

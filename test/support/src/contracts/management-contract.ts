@@ -85,7 +85,7 @@ function expectBetween(ms: number | undefined, fromMs: number, toMs: number): vo
 }
 
 function lookUpContract(it: Test, jobOptions: JobOptions): void {
-  it('Q11: `get` follows a job from its add to its completion, and agrees with the lists', async (context) => {
+  it('Q11: `get` reports each state of a job until completion, consistently with the list methods', async (context) => {
     const { clock } = context.world;
     const [store, observer] = [await context.open(), await context.open()];
     const queue = observer.queue('mail');
@@ -196,7 +196,7 @@ function largeBulkContract(it: Test): void {
     expect(await drain(context, store)).toEqual(['day', 'now', 1]);
   });
 
-  it('Q1: concurrent bulk actions handle each of many failed jobs once, and spare other queues', async (context) => {
+  it('Q1: concurrent bulk actions handle each failed job once, and do not touch other queues', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
     await addFailedJobs(
       context,
@@ -351,7 +351,7 @@ function postponeContract(it: Test, jobOptions: JobOptions): void {
 }
 
 function cancelContract(it: Test, jobOptions: JobOptions): void {
-  it('cancelling a running job aborts it, fences it, and does not retry it, however it ends', async (context) => {
+  it('cancelling a running job aborts and fences it, with no retry whatever its handler does', async (context) => {
     const [store, operator] = [await context.open(), await context.open()];
     const queue = operator.queue('mail');
     const ids = ['returns', 'throws', 'postpones'];
@@ -417,7 +417,7 @@ function rateLimitContract(it: Test, jobOptions: JobOptions): void {
 }
 
 function groupContract(it: Test): void {
-  it('Q5: a postponed job keeps the slot of its group, until it is cancelled', async (context) => {
+  it("Q5: a postponed job keeps its group's slot until the job is cancelled", async (context) => {
     const store = await context.open();
     const queue = store.queue('mail');
     await queue.addAll(['A', 'B', 'C'].map((id) => ({ id, value: 1, key: 'ann' })));

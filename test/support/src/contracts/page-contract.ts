@@ -13,7 +13,10 @@ interface Reply {
   readonly body: string;
 }
 
-/** Sends an HTTP request. `address` is a path or a query string. Unlike `fetch`, it can set any browser header. */
+/**
+ * Sends an HTTP request. `address` is a path or a query string. Unlike `fetch`, this function can set headers that are
+ * reserved for browsers.
+ */
 type SendRequest = (address: string, method?: string, headers?: Readonly<Record<string, string>>) => Promise<Reply>;
 
 export const SAME_ORIGIN_HEADERS = { 'sec-fetch-site': 'same-origin' } as const;
@@ -92,9 +95,7 @@ async function writeFailedJobs(store: Store, name: string, ids: readonly string[
   );
 }
 
-/**
- * Wraps a store to record how many entries its range reads return (`read`) and how many keys they match (`counted`).
- */
+/** Wraps a store to record how many entries its range reads return and how many keys they match. */
 function createMeteredStore(store: BasicStore): { store: BasicStore; read: number; counted: number } {
   const record = ({ entries, count }: Awaited<ReturnType<BasicStore['range']>>): void => {
     meter.read += entries.length;

@@ -31,7 +31,7 @@ export async function runWorkerUntil(
   return started;
 }
 
-/** Whether no job waits or runs. */
+/** Whether the queue `mail` has no waiting or running jobs. */
 export async function isEmpty(store: Pick<Store, 'range'>): Promise<boolean> {
   const { entries } = await store.range({ prefix: 'queues/mail/' });
   return !entries.some(({ key }) =>
@@ -197,7 +197,7 @@ export function queueContract(start: StartWorld): void {
   });
 
   for (const once of [false, true]) {
-    it(`a transaction${once ? ' with `once`' : ''} can add ids after the lease of earlier ids was revoked`, async (context) => {
+    it(`a transaction${once ? ' with `once`' : ''} can add jobs after the deduplication lease was revoked`, async (context) => {
       const store = await context.open();
       const queue = store.queue<string>('mail');
       const add = (id: string) => store.transact((t) => queue.add('x', { id, transaction: t }), { once });

@@ -73,7 +73,7 @@ export function registerContract(start: StartWorld): void {
     expect((await getEntry(b))?.json()).toBe('a');
   });
 
-  it('after a long pause, `lost` says that another service has taken the id', async (context) => {
+  it('after a long pause, the `lost` signal aborts if another service has taken the id', async (context) => {
     const clock = new SkippingClock(context.world.clock);
     const [paused, other] = [await context.open({ clock }), await context.open()];
     const registration = await paused.register('api', '1', 'paused');

@@ -92,7 +92,7 @@ export function transactContract(start: StartWorld): void {
     });
   }
 
-  it('includes conditions and writes, and fails immediately if a condition does not hold', async (context) => {
+  it('`include` adds conditions and writes, and a false condition fails without a retry', async (context) => {
     const store = await context.open();
     await store.put('old', '1');
     let runs = 0;
@@ -162,7 +162,7 @@ export function transactContract(start: StartWorld): void {
     await expect(reading).resolves.toBeUndefined();
   });
 
-  it('starts again if a compaction removes what it reads', async (context) => {
+  it('restarts if the revision that it reads is compacted', async (context) => {
     const store = await context.open();
     await store.put('a', '1');
     let runs = 0;
@@ -179,7 +179,7 @@ export function transactContract(start: StartWorld): void {
     expect([runs, read]).toEqual([2, ['2', '2']]);
   });
 
-  it('writes nothing if the function throws, or if others always interfere', async (context) => {
+  it('writes nothing if the function throws, or if every attempt conflicts', async (context) => {
     const store = await context.open();
     const failure = new Error('not enough');
     const failing = store.transact(async (t) => {
@@ -199,7 +199,7 @@ export function transactContract(start: StartWorld): void {
     expect((await store.get('a')).entry).toBeNull();
   });
 
-  it('with `once`, happens exactly once even if responses are lost and writes arrive late', async (context) => {
+  it('with `once`, commits exactly once even if responses are lost and writes arrive late', async (context) => {
     const stores = await Promise.all(
       [1, 2, 3].map(() => context.open({ wrapStore: (store) => withUnknownOutcomes(context, store) })),
     );
@@ -239,7 +239,7 @@ export function transactContract(start: StartWorld): void {
     expect((await store.range({ prefix: 'polder/once/' })).entries).toHaveLength(1);
   });
 
-  it('with `once`, says that the outcome is unknown if its lease has ended', async (context) => {
+  it('with `once`, reports an unknown outcome if the deduplication lease has ended', async (context) => {
     let shouldDropResponse = false;
     const wrapStore = (store: BasicStore): BasicStore => ({
       ...bindMethods(store),

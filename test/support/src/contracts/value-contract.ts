@@ -9,7 +9,7 @@ function parseLimit(json: unknown): number {
 export function valueContract(start: StartWorld): void {
   const it = createTestFunction(start);
 
-  it('begins with `initial`, and follows what others write', async (context) => {
+  it('starts at `initial`, and tracks writes by other clients', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
     const limit = await a.value('limit', { parse: parseLimit, initial: 1 });
     expect([limit.value, limit.revision, limit.isCurrent]).toEqual([1, 0, true]);

@@ -10,12 +10,15 @@ import { test } from 'vitest';
 type Clock = NonNullable<KeepLeaseOptions['clock']>;
 
 /**
- * A store under test. It is implemented in the client's package, because a store with an injected clock is not public
- * API.
+ * A store under test. The implementations of this interface live in the client package, because injecting a clock into
+ * a store is not public API.
  */
 export interface World {
   readonly clock: Clock;
-  /** Opens a client as if in its own process. `clock` is that process's clock; its recipes use the store that `wrap` returns. */
+  /**
+   * Opens a client that behaves like a separate process with its own `clock`. The client's recipes use the store that
+   * `wrap` returns.
+   */
   open(clock: Clock, wrap: (store: BasicStore) => BasicStore): Promise<Store>;
   revoke(lease: bigint): Promise<void>;
   /** Compacts up to the current revision. */

@@ -46,7 +46,7 @@ function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], conf
   return { pid: gate.pid, runsOf, ended };
 }
 
-test('a file with a process, a thread or a socket is retried once, and the summary names it', async () => {
+test('a failing file that uses a process, thread or socket is retried once, as the summary reports', async () => {
   const { ended, runsOf } = startGate({
     process: passesOnAttempt(2, `(await import('node:child_process')).spawn(process.execPath, ['--version'])`),
     socket: passesOnAttempt(2, `(await import('node:net')).createServer().listen(0, '127.0.0.1').unref()`),

@@ -53,7 +53,7 @@ async function runVitest([program = '', ...args]: readonly string[]): Promise<Fi
   return results;
 }
 
-/** Retries each failed file once, alone, if that can still make the run pass. */
+/** Reruns each failed file once, on its own, unless retries cannot make the run pass. */
 async function retryFailedFiles(results: readonly FileResult[]): Promise<FileResult[]> {
   const failed = results.filter(hasFailed);
   if (failed.length > MAX_RETRIED_FILES || !failed.every(({ usesRealTime }) => usesRealTime)) return [...results];

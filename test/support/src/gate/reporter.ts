@@ -10,6 +10,7 @@ import type { Reporter, TestModule, TestSpecification } from 'vitest/node';
 export interface FileResult {
   /** Relative to the repository's root. */
   readonly file: string;
+  /** Whether the file used a process, thread or socket, and so may be flaky. Only such files are retried. */
   readonly usesRealTime: boolean;
   readonly passed: number;
   /** Titles of failed tests, and errors outside of tests. */
@@ -35,14 +36,14 @@ function summarizeModule(module: TestModule): Omit<FileResult, 'file'> {
   for (const test of module.children.allTests()) {
     const { state } = test.result();
     if (test.options.retry) failures.push(`${test.fullName} has the option retry. Remove it: only the gate retries.`);
-    else if (test.options.fails) failures.push(`${test.fullName} is expected to fail. Repair it.`);
+    else if (test.options.fails) failures.push(`${test.fullName} is marked as expected to fail. Fix it.`);
     else if (state === 'passed') passed++;
     else (state === 'skipped' ? skips : failures).push(test.fullName);
   }
   return { usesRealTime: module.meta().usesRealTime === true, passed, failures, skips };
 }
 
-/** A later line about a file replaces the earlier ones. */
+/** Writes the gate's report. If the report has several lines for one test file, the last line counts. */
 export default class GateReporter implements Reporter {
   readonly #report = process.env[REPORT_VARIABLE] ?? '';
   readonly #results = new Map<string, FileResult>();

@@ -18,7 +18,8 @@ function compileJsx(path: string): string {
 
 registerHooks({
   resolve(specifier, context, next) {
-    // `require.resolve` keeps finding the build, for programs that a test runs as processes.
+    // Only `import` is redirected. `require.resolve` still finds the build, which tests need to run programs as
+    // processes.
     const source = context.conditions.includes('import') ? sourceOf(specifier) : null;
     return next(source?.href ?? specifier, context);
   },

@@ -12,7 +12,7 @@ if (seed !== 'random') fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: N
 // Reset the flag, which the worker's previous test file may have set.
 takeRealTimeUse();
 
-// Hooks run in reverse order, so the file's own hooks have stopped its members by now.
+// `afterAll` hooks run in reverse order, so this one runs after the test file's own hooks have stopped its members.
 const { file } = TestRunner.getCurrentSuite();
 afterAll(() => {
   file.meta.usesRealTime = takeRealTimeUse();

@@ -5,8 +5,8 @@ import { seconds, simulate } from '@polder/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 
 /**
- * Writes `source` to a `node:test` file, simulates its test "it", and returns the error or "passed". The body passed to
- * `simulate` here is only a placeholder.
+ * Writes `source` to a `node:test` file, simulates the test named `fullName`, and returns the error or "passed". The
+ * body passed to `simulate` here is only a placeholder.
  */
 async function simulateTestFile(source: string, options: object = {}, fullName = 'it'): Promise<string> {
   const out = temporaryDirectory();
@@ -27,7 +27,7 @@ describe.each([1])('a describe.each suite, which the simulator skips', () => {
   test('still runs in the real process', () => expect(process.env['MEMBER']).toBeUndefined());
 });
 
-describe('a body under Vitest', () => {
+describe('a simulated test body under Vitest', () => {
   const calls: string[] = [];
   beforeEach(() => void calls.push('hook'));
 
@@ -53,7 +53,7 @@ describe('a body under Vitest', () => {
   );
 });
 
-test('a failed assertion is the violation, with its line, the story and the seed', async () => {
+test('a failed assertion is reported as a violation, with its source line, events and seed', async () => {
   const outcome = await simulateTestFile(`test('it', simulate(async () => {
     await writeFile('count', '0');
     const add = async () => writeFile('count', String(Number(await readFile('count', 'utf8')) + 1));
@@ -78,7 +78,7 @@ test.each([
     /has not ended after 60000 ms/,
   ],
   [
-    'a listener that hides the error of a timer',
+    'a listener that hides an error thrown in a timer',
     `process.on('uncaughtException', () => {}); setTimeout(() => assert.fail('hidden'))`,
     /hidden/,
   ],
@@ -114,7 +114,7 @@ test('host programs finish starting before the body runs', async () => {
   expect(await simulateTestFile(source, { hosts: { api } })).toBe('passed');
 });
 
-test('a body is rejected with an unknown option, or outside a test', async () => {
+test('simulate(body) rejects invalid options, and calls made outside a test', async () => {
   expect(() => simulate(() => {}, { faults: [] } as never)).toThrow('no option "faults"');
   expect(() => simulate(() => {}, { timeoutUs: 0 })).toThrow('`timeoutUs` is 0');
   await expect(simulate(() => {})()).rejects.toMatchObject({ code: 'InvalidOptions' });

@@ -1,6 +1,6 @@
 /**
- * Turns a test body into a scenario. A closure cannot be moved into the simulator, so each run loads the test file as a
- * program and calls the body that this copy declares under the same title.
+ * Turns a test body into a scenario. A closure cannot be moved into the simulator, so each run reloads the test file as
+ * a simulated program and calls the body that is declared there under the same title.
  */
 import { pathToFileURL } from 'node:url';
 import { PolderError } from '@polder/core/base';
@@ -31,7 +31,7 @@ export interface TestLocation {
 }
 
 const TEST_ENDED = 'the end of the test';
-/** How long the other hosts may start up before the body begins. */
+/** Time that the other hosts get to start up before the body begins. */
 const HEAD_START_US = seconds(1);
 /** How long unawaited work may continue after the body, so that its errors are reported. */
 const GRACE_US = seconds(1);
@@ -148,7 +148,7 @@ async function runWithAssertionCount(vitest: Exports | null, run: TestBody): Pro
 
 /** Shadows the real functions that Vitest's `globals` option has put on the global object. */
 function declareGlobals({ system }: Loader, exports: object): void {
-  // From here on, definitions on the real global object are private to the process.
+  // After this call, properties defined on the real global object are visible only to this simulated process.
   system.realm.onLoad();
   for (const [name, value] of Object.entries(exports)) {
     if (name in globalThis) Object.defineProperty(globalThis, name, { value, configurable: true, writable: true });

@@ -36,7 +36,7 @@ export class TestCollector {
   #isVitest = false;
   #suite: Suite = { parent: null, title: '', before: [], after: [], pending: [] };
 
-  /** Runs the functions of the suites that the file has declared. They may be asynchronous. */
+  /** Runs the callbacks, which may be asynchronous, of the suites that the file has declared. */
   async collect(): Promise<void> {
     const parent = this.#suite;
     for (const [title, declare] of parent.pending) {
@@ -155,8 +155,8 @@ function createDeclarer(add: (title: string, body: TestBody) => void): object {
 }
 
 /**
- * Wraps `expect`: soft assertions become hard ones so that they get a seed and a story, and `poll` and snapshots are
- * rejected.
+ * Wraps `expect`. Soft assertions become hard ones, so that their failures are reported with a seed and the events of
+ * the run. `poll` and snapshots are rejected.
  */
 function wrapExpect(real: unknown): unknown {
   if (typeof real !== 'function') return real;
@@ -180,7 +180,7 @@ function withoutSnapshots(assertion: object): object {
   return new Proxy(assertion, { get });
 }
 
-/** Returns an object that has the allowed members of `real`. Its other methods throw. */
+/** Returns a proxy that exposes the `allowed` members of `real`. Calling any other member throws. */
 function createAllowlistProxy(owner: string, real: object, allowed: readonly string[]): object {
   const createRejectingStub = (name: string) => (): never => {
     const remedy = 'Use the options `replace` and `env`, and wait with ordinary timers, which take no real time';
