@@ -28,7 +28,7 @@ export function checkRequest(request: KvRequest, limits?: RequestLimits): void {
   if (problem !== null) throw new KvError(problem);
 }
 
-/** Returns the response, whose type follows from the request. Throws a `KvError` if the store rejected the request. */
+/** Returns the response, which must have the given type. Throws a `KvError` if the store rejected the request. */
 export function unwrapResponse<Type extends KvResponse['type']>(
   result: KvResult,
   type: Type,

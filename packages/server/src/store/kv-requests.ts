@@ -36,7 +36,7 @@ export type Loose<T> = T extends Uint8Array
         : T;
 
 export interface TxnInput {
-  /** The conditions. `success` is executed if all of them hold or there are none, and `failure` otherwise. */
+  /** The conditions. `success` is executed if all conditions hold or the list is empty, and `failure` otherwise. */
   readonly compare?: readonly Loose<Compare>[];
   readonly success?: readonly Loose<RequestOp>[];
   readonly failure?: readonly Loose<RequestOp>[];
@@ -56,8 +56,8 @@ const ZERO_BYTE = new Uint8Array([0]);
 const EMPTY_RANGE = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
 /**
- * Converts a key or value to bytes. It returns a view, not a copy, so the caller must encode or copy it before the
- * owner can change the bytes. The result is never a Buffer, because a Buffer's `slice` shares memory.
+ * Converts a key or value to bytes. The result is a view, not a copy, so the caller must encode or copy it before the
+ * application can modify the original. The result is never a Buffer, because a Buffer's `slice` shares memory.
  */
 export function toBytes(value: Bytes): Uint8Array {
   return typeof value === 'string' ? utf8(value) : new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
@@ -78,8 +78,8 @@ export function toKeyRange(span: Span): { readonly key: Uint8Array; readonly ran
   const key = from.length === 0 ? ZERO_BYTE : from;
   if (span.to === undefined) return { key, rangeEnd: ZERO_BYTE };
   const to = toBytes(span.to);
-  // The range is empty if its end is empty or a single zero byte, but etcd would read those as "a single key" and "no
-  // upper bound".
+  // The range is empty if its end is empty or a single zero byte, but etcd would interpret these two ends as "a single
+  // key" and "no upper bound", respectively.
   return to.length === 0 || (to.length === 1 && to[0] === 0) ? EMPTY_RANGE : { key, rangeEnd: to };
 }
 

@@ -3,12 +3,12 @@ import { performance } from 'node:perf_hooks';
 /** An election may take this long, so shorter leaderless periods are not reported. */
 const ELECTION_GRACE_MS = 3_000;
 
-/** Notifies the reader of a watch when no events can arrive because the member knows no leader. */
+/** Notifies the consumer of a watch when no events can arrive because the member has no leader. */
 export class LeaderlessNotifier {
   readonly #hasLeader: () => boolean;
   readonly #onWaiting: (isWaiting: boolean) => void;
   readonly #reportAfterMs: number;
-  /** When the leader was lost, or null while there is one. */
+  /** When the leader was lost, or null while there is a leader. */
   #leaderlessSinceMs: number | null = null;
   #isReported = false;
 

@@ -15,7 +15,7 @@ test('a member enforces the limits in its options', async () => {
   await expect(member.put('k', 'x'.repeat(1_001))).rejects.toThrow('request is too large');
 });
 
-test('limits above etcd’s apply once the cluster has agreed on a version that allows them', async () => {
+test('limits higher than etcd’s take effect once the cluster agrees on a version that allows them', async () => {
   member = await startMember({ maxTxnOps: 500, maxRequestBytes: 2_400_000 });
   const attempt = () =>
     member?.txn({ success: puts(500) }).then(
@@ -27,7 +27,7 @@ test('limits above etcd’s apply once the cluster has agreed on a version that 
   expect((await member.get('large'))?.value.length).toBe(2_300_000);
 });
 
-test('invalid limit and retention options are rejected before startup, naming the option', async () => {
+test('an invalid limit or retention option fails startup with an error that names the option', async () => {
   for (const [options, name] of [
     [{ maxTxnOps: 0 }, 'maxTxnOps'],
     [{ maxTxnOps: '200' }, 'maxTxnOps'],

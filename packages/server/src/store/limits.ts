@@ -1,6 +1,6 @@
 /**
- * Limits for clients' requests. They do not affect how a member executes log entries; the agreed state-machine version
- * decides that.
+ * Limits for client requests. They do not affect how a member executes log entries, which depends only on the
+ * state-machine version that the cluster has agreed on.
  */
 import { DEFAULT_LIMITS, type RequestLimits } from '@polder/core/kv';
 import type { KvMachine } from './member-store.ts';
@@ -15,7 +15,7 @@ export interface LimitOptions {
 export class ClientLimits {
   readonly #rules: () => KvMachine['rules'];
   readonly #limits: RequestLimits;
-  /** The limits while the cluster may have members of the first release, which cannot execute larger requests. */
+  /** The limits that apply while some members may still run the first release, which cannot execute larger requests. */
   readonly #legacyLimits: RequestLimits;
 
   constructor(options: LimitOptions, rules: () => KvMachine['rules']) {

@@ -1,4 +1,4 @@
-/** Tests reads of an embedded member that are too large to run in one step. */
+/** Tests reads that are too large to run in one step, through the embedded API. */
 import { text, utf8 } from '@polder/core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';

@@ -14,7 +14,7 @@ const store = new MemberStore(host as unknown as KvHost, { watches: { isStopped:
 const methodsRequiring = (permission: string): (keyof Store)[] =>
   (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((method) => PERMISSIONS[method] === permission);
 
-test('each root-only method rejects other clients, and serves root and this process', async () => {
+test('root-only methods reject other users, but serve root and in-process callers', async () => {
   const refusal = (_: unknown, request: OwnRequest): KvErrorCode | null =>
     request === ROOT_PROBE ? 'permissionDenied' : null;
   const [ann, root] = [store.for(NOBODY, { refusal }), store.for(NOBODY, { refusal: () => null })];

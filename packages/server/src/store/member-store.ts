@@ -1,6 +1,7 @@
 /**
- * The replicated store as one member serves it. Every request passes through here, whether from a client connection or
- * from this process. It is validated, authorized and checked against the quota before it reaches the state machine.
+ * One member's entry point to the replicated store. Every request passes through here, whether from a client connection
+ * or from this process. Requests are validated, authorized and checked against the quota before they reach the state
+ * machine.
  */
 import { assert, type SnapshotEncoder } from '@polder/core';
 import {
@@ -65,8 +66,7 @@ export const PERMISSIONS = {
 } as const satisfies Record<keyof Store, 'request' | 'root' | 'nothing'>;
 
 /**
- * Authorizes requests. Right after a start, while the log is being replayed, it may use newer auth data than the state
- * machine has.
+ * Authorizes requests. During log replay at startup, the authorizer may have newer auth data than the state machine.
  */
 export type Authorizer = Pick<KvMachine, 'refusal'>;
 
@@ -142,7 +142,7 @@ export class MemberStore implements Store {
   async #authorize(request: KvRequest, options: CallOptions): Promise<void> {
     const innerRequest = unwrapRequest(request);
     if (innerRequest.type !== 'auth' && this.refusal(innerRequest) === null) return;
-    // The permission may be newer than this member's state.
+    // The permission may have been granted by an entry that this member has not applied yet.
     await this.confirm(options);
     const refusal = this.refusal(innerRequest);
     if (refusal !== null) throw new KvError(refusal);
@@ -159,9 +159,9 @@ export class MemberStore implements Store {
   }
 
   /**
-   * Compacts in steps up to shortly before the requested revision. Members of the first release, which may still be in
-   * the cluster during an upgrade, process a compaction entry synchronously. The history of ten million puts would
-   * block them for minutes and could exhaust their memory.
+   * Splits a large compaction into several log entries, stopping short of the requested revision. Members of the first
+   * release, which may still be in the cluster during an upgrade, process a compaction entry synchronously. Compacting
+   * ten million puts in one entry would block them for minutes and could exhaust their memory.
    */
   async #compactInSteps(request: KvRequest, options: ProposeOptions): Promise<void> {
     const compaction = unwrapRequest(request);
@@ -214,7 +214,7 @@ export class MemberStore implements Store {
     await this.#host.whenCurrent(() => undefined, options);
   }
 
-  /** Returns the error code if the client is not authorized for `request`, or null if it is. */
+  /** Returns an error code if the client is not authorized for `request`, and null otherwise. */
   refusal(request: OwnRequest): KvErrorCode | null {
     return this.#client === null ? null : this.#client.authorizer.refusal(this.#client.caller, request);
   }
@@ -264,7 +264,7 @@ export class MemberStore implements Store {
       name: host.options.self.name,
       role,
       term,
-      // Report no leader, so that clients that require one fail over to another member.
+      // A partitioned or repairing member reports no leader, so that clients that require a leader fail over.
       leader: isCutOff || isRepairing ? 0 : leader,
       isCutOff,
       isDiskStalled,
@@ -283,7 +283,7 @@ export class MemberStore implements Store {
       rulesVersion: machine.rules.agreed,
       quotaBytes: space.quotaBytes,
       leaderChanges,
-      // A getter, because few callers need it and the status is read for many responses.
+      // Computed lazily, because the status is read for many responses and few callers need this field.
       get peersReachable() {
         return host.reachable().map(({ name }) => name);
       },
@@ -305,7 +305,7 @@ export class MemberStore implements Store {
     if (refusal !== null) throw new KvError(refusal);
   }
 
-  /** Adds the caller's identity, with which every member authorizes the request when it executes it. */
+  /** Adds the caller's identity, so that every member can authorize the request when executing it. */
   #withCaller(request: KvRequest): KvRequest {
     if (this.#client === null) return request;
     assert(request.type !== 'client', 'a client makes requests only in its own name');

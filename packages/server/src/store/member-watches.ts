@@ -1,4 +1,4 @@
-/** Runs the store's watches in a member: it notifies them of applied changes, and schedules their reads fairly. */
+/** Manages a member's watches: notifies them of applied changes, and schedules their reads fairly. */
 import { performance } from 'node:perf_hooks';
 import type { PolderError } from '@polder/core';
 import { type Watch, type Watchable, Watches, type WatchOptions } from '@polder/core/kv';
@@ -8,7 +8,7 @@ import { repairingError } from '../host/not-serving.ts';
 import type { StoreWatches } from './store.ts';
 import { UniqueQueue } from './unique-queue.ts';
 
-/** Each watch takes about 4 KB of memory. */
+/** Default limit on watches per member. Each watch takes about 4 KB of memory. */
 export const MAX_WATCHES = 100_000;
 /**
  * The warning about too many watches is logged again only after usage has dropped below the maximum by this fraction.
@@ -47,7 +47,7 @@ export class MemberWatches implements StoreWatches {
     this.#machine = machine;
     this.#watches = new Watches(machine);
     this.#events = events;
-    // Keep recent history, because the clients of a failed member resume their watches at the others.
+    // Keep recent history, because the clients of a failed member resume their watches on the surviving members.
     this.#watches.keepHistory();
     events.on('applied', this.#onApplied);
   }

@@ -30,7 +30,7 @@ it('three members replicate a store across a leader change (PI10)', () =>
     expect(await readValue(leader)).toBe('another');
   }));
 
-it('a data directory remembers which protocol wrote it, and rejects the other (R26)', async () => {
+it('a data directory written with Paxos cannot be opened with Raft (R26)', async () => {
   const dataDirectory = temporaryDirectory();
   const first = await startMember({ ...PAXOS, dataDirectory });
   await first.put('key', 'value');

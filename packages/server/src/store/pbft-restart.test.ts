@@ -1,4 +1,4 @@
-/** Tests restarts of PBFT members on disk. */
+/** Tests restarts of PBFT members that store their data on disk. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';

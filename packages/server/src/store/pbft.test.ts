@@ -26,7 +26,7 @@ it('four members replicate a store, and tolerate the loss of the primary', async
   await expect(others[0].membership.remove('d')).rejects.toMatchObject({ code: 'FixedMembership' });
 });
 
-it('a key can be replaced while the cluster runs', async () => {
+it('a signing key can be rotated while the cluster is running', async () => {
   const network = new LocalNetwork();
   const newKeyPair = generateKeyPairSync('ed25519');
   const oldAndNewKeys = [
@@ -47,7 +47,7 @@ it('a key can be replaced while the cluster runs', async () => {
   expect(await readValue(running[0] as Member, 'key')).toBe('value');
 });
 
-it('refuses to start with missing or mismatched keys', async () => {
+it('a member refuses to start with missing or mismatched signing keys', async () => {
   const network = new LocalNetwork();
   const { signing, ...rest } = pbftOptions('a');
   await expect(startMember({ ...rest, network, dataDirectory: 'never-created' })).rejects.toMatchObject({

@@ -14,7 +14,7 @@ afterAll(() => member.close());
 /** The member's methods without their types. */
 type UntypedMember = Record<string, (...args: unknown[]) => Promise<unknown>>;
 
-it('wrong types are rejected, and the member continues (K17)', async () => {
+it('arguments of the wrong type are rejected, and the member keeps running (K17)', async () => {
   await member.put('a', 'b');
   const untypedMember = member as unknown as UntypedMember;
   const all = { from: '' };

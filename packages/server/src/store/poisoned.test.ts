@@ -39,8 +39,8 @@ function poison(key: string): void {
 }
 
 /**
- * Expects only two members to stop: the third may never learn that the entry is committed, and remains without a
- * majority.
+ * Expects only two members to stop: the third may never learn that the entry is committed, and then keeps running
+ * without a quorum.
  */
 async function expectMajorityStopped(stopErrors: unknown[] = []): Promise<void> {
   await new Promise<void>((resolve) => {
@@ -60,7 +60,7 @@ async function stopAll(): Promise<void> {
   running = [];
 }
 
-it('a poison entry loses no data: a lone member exports a snapshot, and a bug fix recovers (K17)', async () => {
+it('a poison entry loses no data: a lone member serves a snapshot, and fixed code recovers (K17)', async () => {
   const members = await loopbackMembers(3);
   const startAll = () => Promise.all(members.map((each) => start(members, each)));
   const [first] = await startAll();

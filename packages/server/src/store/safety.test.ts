@@ -17,13 +17,13 @@ async function startTestMember(): Promise<Member> {
   return member;
 }
 
-describe('an argument', () => {
-  it('an invalid or unknown argument changes nothing, and the error names it', async () => {
+describe('arguments', () => {
+  it('an invalid or unknown argument changes nothing, and is named in the error', async () => {
     const member = await startTestMember();
     const { registers } = member;
     const session = await member.session();
     const { revision } = member.status();
-    // Each expected message, and an untyped call with its arguments.
+    // Each row holds the expected message, the call, and its untyped arguments.
     const calls: readonly [string, (...args: never[]) => Promise<unknown>, ...unknown[]][] = [
       ['value must be a string or a Uint8Array, but is missing', (k: string, v: string) => member.put(k, v), 'key'],
       ['key must be a string', (k: string) => member.get(k), 5],
@@ -113,7 +113,7 @@ describe('a watch', () => {
 });
 
 describe('a lease', () => {
-  it('a lease is lost at the first check after its process was paused for too long', async () => {
+  it('after a long process pause, the very next check reports the lease as lost', async () => {
     const member = await startTestMember();
     const [lease, otherLease] = [
       await member.grantLease({ ttlSeconds: 60 }),

@@ -66,7 +66,10 @@ export interface WriteOptions extends ProposeOptions {
 }
 
 export interface PutOptions extends WriteOptions {
-  /** Attach the key to this lease, which deletes the key when it ends. Default: no lease, even if the key had one. */
+  /**
+   * Attach the key to this lease, so that the key is deleted when the lease ends. By default the key is detached from
+   * any lease.
+   */
   readonly lease?: LeaseId | LeaseReference;
 }
 
@@ -77,7 +80,7 @@ export interface GrantOptions {
 
 export interface WatchInput {
   /**
-   * Revision of the first event. It may be in the future, or in the past unless it was compacted. Default: the next
+   * Revision of the first event: a future revision, or a past revision that has not been compacted. Default: the next
    * revision.
    */
   readonly fromRevision?: number;
@@ -101,6 +104,7 @@ export interface PutResult {
 
 export interface DeleteResult {
   readonly revision: number;
+  /** Number of deleted keys. */
   readonly deleted: number;
   /** The deleted key-value pairs. Empty unless the `previous` option was set. */
   readonly previous: readonly KeyValue[];
@@ -200,7 +204,7 @@ export class StoreClient extends HostedMember {
    * to resume), `Aborted` and `Stopped`.
    */
   watch(keyOrSpan: Bytes | Span, options: WatchInput = {}): WatchedEvents {
-    checkArgument(KEY_OR_SPAN, keyOrSpan, 'which');
+    checkArgument(KEY_OR_SPAN, keyOrSpan, 'keyOrSpan');
     checkArgument(WATCH_OPTIONS, options, 'options');
     const { fromRevision = 0, previous = false, signal, onWaiting } = options;
     const range = toRange(keyOrSpan);
@@ -229,12 +233,12 @@ export class StoreClient extends HostedMember {
 
   /**
    * Proposes a request. While the member is catching up, new watches are deferred, so writes wait too: a watch must see
-   * the writes that the program makes after opening it.
+   * every write that the application makes after opening the watch.
    */
   async #proposeOnceCaughtUp(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);
     const deadlineMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
-    // The caller may reuse its bytes meanwhile.
+    // Copy the request, because the caller may reuse its buffers during the wait.
     const copy = decodeKvRequest(encodeKvRequest(request));
     await this.#store.confirm(options);
     const remaining = options.timeoutMs === undefined ? {} : { timeoutMs: deadlineMs - performance.now() };
@@ -261,7 +265,7 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): 
 }
 
 export function deleteRequest(keyOrSpan: Bytes | Span, options: WriteOptions = {}): DeleteRangeRequest {
-  checkArgument(KEY_OR_SPAN, keyOrSpan, 'which');
+  checkArgument(KEY_OR_SPAN, keyOrSpan, 'keyOrSpan');
   checkArgument(WRITE_OPTIONS, options, 'options');
   return { type: 'deleteRange', ...toRange(keyOrSpan), prevKv: options.previous ?? false };
 }

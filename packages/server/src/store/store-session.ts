@@ -1,15 +1,15 @@
 /**
- * Executes each operation of a session exactly once. Every operation is a transaction that also writes its number to
+ * Executes each operation of a session exactly once. Every operation is a transaction that writes its sequence number to
  * the session's own key, and takes effect only if that key has a lower number. So the store needs nothing special for
- * sessions: the key is visible and can be deleted like any other, and no clock is involved (zoo rule R21).
+ * sessions: the key is visible and can be deleted like any other, and no clock is involved (rule R21 of the zoo).
  *
  * The key `polder/sessions/NAME` holds:
- * - the number of the session's last operation (8 bytes)
+ * - the sequence number of the session's last operation (8 bytes)
  * - which branch of the transaction was executed: 1 or 0 (1 byte)
  * - a CRC-32C of the operation (4 bytes), so that another operation with the same number is recognized
- * - a random id of the holder, the `StoreSession` that executed it (4 bytes, missing in earlier versions)
+ * - a random id of the holder, the `StoreSession` that ran the operation (4 bytes; older releases omit this)
  *
- * The revision that created the key is part of the session's id. So a late attempt to open a session cannot revive one
+ * The revision that created the key is part of the session's id. So a delayed open request cannot revive a session
  * that has ended.
  */
 import { randomInt, randomUUID } from 'node:crypto';
@@ -44,7 +44,7 @@ import { TRANSACTION } from './validators.ts';
 
 export const SESSION_PREFIX = 'polder/sessions/';
 
-/** The outcome of an operation. If it was deduplicated, its responses are lost. */
+/** The outcome of an exactly-once operation. The responses are lost if the operation was deduplicated. */
 export interface OnceResult {
   /** The store revision that the operation created. */
   readonly revision: number;
@@ -68,7 +68,7 @@ export async function openStoreSession(
   return new StoreSession(store, token, false);
 }
 
-/** Creates the session's key. A retry finds the key and keeps it. */
+/** Creates the session's key. Idempotent: a retry leaves an existing key unchanged. */
 async function createSession(store: StoreClient, options: CallOptions): Promise<SessionToken> {
   const name = randomUUID();
   const key = sessionKey(name);
@@ -208,6 +208,7 @@ interface SessionRecord {
   readonly sequence: number;
   readonly succeeded: boolean;
   readonly checksum: number;
+  /** Random id of the `StoreSession` that executed the operation. */
   readonly holder: number;
 }
 
@@ -222,8 +223,8 @@ function putRecord(key: Uint8Array, { sequence, succeeded, checksum, holder }: S
 }
 
 /**
- * Encodes big-endian, so that bytes sort like numbers. A stored record with the same sequence number is longer, and
- * therefore does not compare as less.
+ * Encodes a sequence number in big-endian order, so that the bytes sort like the numbers. A stored record with the same
+ * sequence number is longer than this encoding, so it fails the `less` comparison.
  */
 function encodeSequence(sequence: number): Uint8Array {
   const bytes = new Uint8Array(8);

@@ -50,7 +50,7 @@ export interface StoreStatus {
   readonly term: number;
   /** The leader's `StoreMember.number`, or 0 if no leader is known. */
   readonly leader: number;
-  /** Whether this member cannot reach a quorum, and rejects requests that need one. */
+  /** Whether this member is partitioned from the majority. It then rejects requests that need a quorum. */
   readonly isCutOff: boolean;
   /** Whether a write to the log or the store is overdue. */
   readonly isDiskStalled: boolean;
@@ -58,16 +58,14 @@ export interface StoreStatus {
   readonly isDiskFull: boolean;
   /** Whether this member is replacing its corrupt store. The other values then describe an empty store. */
   readonly isRepairing: boolean;
-  /**
-   * Whether this member has caught up since its start. Until this is `done`, its state may be as old as its last
-   * shutdown.
-   */
+  /** Progress of catching up after startup. Until it is `done`, the member's data may date from its last shutdown. */
   readonly catchUp: CatchUpState;
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly lastIndex: number;
   readonly revision: number;
   readonly compactRevision: number;
+  /** Number of keys. */
   readonly keys: number;
   readonly sizeBytes: number;
   /** Whether this member rejects requests that need space. It still serves reads and requests that free space. */
@@ -104,17 +102,17 @@ export interface StoreWatches {
    */
   open(options: WatchOptions, onReadable: () => void): Watch;
   /**
-   * Queues `read`. Each reader takes a small batch at a time, so that the member is not blocked. Readers that are
-   * catching up (`isBehind`) have their own queue, so that they do not delay the others.
+   * Queues `read`. Each reader takes a small batch at a time, so that the event loop is not blocked. Readers that are
+   * catching up (`isBehind`) have their own queue, so that they do not delay up-to-date readers.
    */
   scheduleRead(read: () => void, isBehind?: boolean): void;
 }
 
-/** The members for which etcd's NOSPACE alarm is raised, by their etcd ids. */
+/** The cluster's alarms. The methods manage etcd's NOSPACE alarm, and identify members by their etcd ids. */
 export interface Alarms {
   readonly corruption: CorruptionAlarms;
   list(): readonly bigint[];
-  /** Raises the alarm, which stops writes in the whole cluster. Clients may name any id, even 0. */
+  /** Raises the alarm, which stops writes in the whole cluster. Clients may pass any id, even 0. */
   raise(id: bigint): void;
   /**
    * Clears an alarm that a client raised. Returns false if there is none. The alarm of a member that really is out of
@@ -139,7 +137,7 @@ export interface Store {
   /** Executes a read. Short serializable reads are served synchronously. */
   read(request: KvRequest, options?: StoreReadOptions): StoreResponse | Promise<StoreResponse>;
   /**
-   * Like `read`, but returns a long range without reading it. The caller must read it with `runInSteps`, and close it.
+   * Like `read`, but returns a long range unread. The caller must consume the range with `runInSteps`, and close it.
    */
   begin(request: KvRequest, options?: StoreReadOptions): StartedRead | Promise<StartedRead>;
   /** A read barrier: resolves once a quorum has confirmed that this member's state is up to date. */
@@ -151,15 +149,15 @@ export interface Store {
    * trees. Throws `Stopped`.
    */
   versions(): VersionsView;
-  /** Rewrites this member's file without its free pages. */
+  /** Rewrites this member's store file to release free pages. */
   defragment(signal: AbortSignal): Promise<void>;
   readonly watches: StoreWatches;
   readonly alarms: Alarms;
   /** Limits for clients' requests. */
   readonly limits: RequestLimits;
   /**
-   * Authorizes a request against this member's own state. Returns the error code for denying it, or null if it is
-   * allowed.
+   * Authorizes a request against this member's own state. Returns an error code if the request is denied, and null
+   * otherwise.
    */
   refusal(request: OwnRequest): KvErrorCode | null;
   status(): StoreStatus;

@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 afterEach(closeMembers);
 
-test('three members serve an etcd client with a certificate: put, get, watch, lease', async () => {
+test('an etcd client can put, get, watch and use leases over mutual TLS', async () => {
   const tls = { ...files, trustedCaFile: authority.caFile };
   const { followers } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING, clientTls: tls, peerTls: tls });
   const credentials = {
@@ -42,14 +42,14 @@ test('three members serve an etcd client with a certificate: put, get, watch, le
   client.close();
 });
 
-test('a member with unusable certificates names the file and what to do, and opens no port', async () => {
+test('an unusable certificate fails startup, naming the file and the remedy, and leaks no port', async () => {
   const other = await authority.issue('other');
   const garbage = join(directory, 'garbage');
   writeFileSync(garbage, 'no certificate');
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   const members = [{ name: 'm1', id: 1, peerPort, clientPort }];
   const invalidCases = [
-    [{ ...files, keyFile: join(directory, 'nowhere') }, /private key .*nowhere \(ENOENT\): name a file/],
+    [{ ...files, keyFile: join(directory, 'nowhere') }, /private key .*nowhere \(ENOENT\): specify a PEM file/],
     [{ ...files, keyFile: other.keyFile }, /other\.key does not belong to the certificate .*member\.crt/],
     [{ ...files, certFile: garbage }, /garbage does not hold a certificate in PEM/],
     [{ ...files, trustedCaFile: garbage }, /garbage does not hold a certificate in PEM/],
@@ -67,7 +67,7 @@ test('a member with unusable certificates names the file and what to do, and ope
     });
     await expect(startReplicated({ name: 'm1', members, peerTls, stateMachine })).rejects.toMatchObject(expectedError);
   }
-  // Without a CA, no client would be asked for a certificate.
+  // `clientCertAuth` requires a CA, because otherwise no client would be asked for a certificate.
   const clientTls = { ...files, clientCertAuth: true };
   const missingCa = { code: 'InvalidCertificate', message: expect.stringContaining('needs a trustedCaFile') };
   await expect(startMember({ name: 'm1', members, clientTls })).rejects.toMatchObject(missingCa);

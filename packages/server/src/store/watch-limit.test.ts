@@ -3,7 +3,7 @@ import { afterEach, expect, test } from 'vitest';
 
 afterEach(closeMembers);
 
-test('a member rejects a watch beyond maxWatches, and accepts one after another has ended', async () => {
+test('a member rejects watches beyond maxWatches until an existing watch ends', async () => {
   const member = await startTrackedMember({ maxWatches: 1 });
   const first = member.watch('a');
   expect(() => member.watch('b')).toThrow(expect.objectContaining({ code: 'TooManyWatches' }));

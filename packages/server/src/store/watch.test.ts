@@ -75,7 +75,7 @@ describe('a watch', () => {
     expect(await take(member.watch('key', { fromRevision: 4 }), 1)).toEqual(['4 key=3']);
   });
 
-  it('a watch ends when it is returned, when its signal aborts, or when its member closes', async () => {
+  it('a watch ends when return() is called, its signal aborts, or its member closes', async () => {
     const member = await startTestMember();
     const controller = new AbortController();
     const aborted = take(member.watch('key', { signal: controller.signal }), 1);
@@ -94,7 +94,7 @@ describe('a watch', () => {
     );
   });
 
-  it('calls onWaiting when its member loses its leader, and when it has one again', async () => {
+  it('onWaiting is called when the member loses its leader, and again when a leader is back', async () => {
     const watches = new MemberWatches(new KvStateMachine(), new EventEmitter());
     const keys = { from: utf8('a'), to: utf8('b') };
     const reports: boolean[] = [];

@@ -33,7 +33,7 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   #wake: () => void = () => undefined;
 
   /**
-   * If the member is still catching up, the watch starts only once it has caught up, because replayed writes would
+   * If the member is still catching up, the watch is deferred until the catch-up ends, because replayed writes would
    * otherwise look new. Throws `Stopped`, `Aborted` and `TooManyWatches`.
    */
   constructor(

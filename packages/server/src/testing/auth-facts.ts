@@ -1,6 +1,6 @@
 /**
- * Sends a fixed sequence of user and role requests to an etcd-compatible server, and returns one line (a "fact") per
- * response, for comparison with etcd's.
+ * Sends a fixed sequence of user and role requests to an etcd-compatible server, and returns a transcript with one line
+ * per response, for comparison with a real etcd.
  */
 
 import { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
@@ -54,7 +54,7 @@ export async function collectAuthFacts(host: string, port: number): Promise<stri
     await probe('', 'Auth/AuthEnable', rpc.AuthEnableRequest);
     for (const name of ['root', 'ann']) await login(name, name);
     await login('ann', 'wrong');
-    await login('nix', 'ann');
+    await login('unknown', 'ann');
     for (const user of ['', 'ann']) await probeKeys(probe, user);
     for (const user of ['', 'ann', 'root']) await probeUsers(probe, user);
     await probe('root', 'Auth/RoleDelete', rpc.AuthRoleDeleteRequest, { role: 'some' });
@@ -78,8 +78,8 @@ async function createUsersAndRoles(probe: Probe): Promise<void> {
     ['root', 'root'],
     ['ann', 'some'],
     ['ann', 'some'],
-    ['ann', 'nix'],
-    ['nix', 'some'],
+    ['ann', 'unknown'],
+    ['unknown', 'some'],
   ]) {
     await probe('', 'Auth/UserGrantRole', rpc.AuthUserGrantRoleRequest, { user, role });
   }
@@ -116,12 +116,12 @@ async function probeUsers(probe: Probe, user: string): Promise<void> {
   const formatNames = (response: Uint8Array): string => rpc.AuthUserListResponse.decode(response).users.join();
   await probe(user, 'Auth/UserList', rpc.AuthUserListRequest, {}, formatNames);
   await probe(user, 'Auth/RoleList', rpc.AuthRoleListRequest, {}, formatNames);
-  for (const name of ['ann', 'root', 'nix'])
+  for (const name of ['ann', 'root', 'unknown'])
     await probe(user, 'Auth/UserGet', rpc.AuthUserGetRequest, { name }, formatNames);
-  for (const role of ['some', 'nix']) await probe(user, 'Auth/RoleGet', rpc.AuthRoleGetRequest, { role });
-  await probe(user, 'Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'nix', password: 'x' });
+  for (const role of ['some', 'unknown']) await probe(user, 'Auth/RoleGet', rpc.AuthRoleGetRequest, { role });
+  await probe(user, 'Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'unknown', password: 'x' });
   await probe(user, 'Auth/UserDelete', rpc.AuthUserDeleteRequest, { name: 'root' });
   await probe(user, 'Auth/RoleDelete', rpc.AuthRoleDeleteRequest, { role: 'root' });
   await probe(user, 'Auth/UserRevokeRole', rpc.AuthUserRevokeRoleRequest, { name: 'root', role: 'root' });
-  await probe(user, 'Auth/UserRevokeRole', rpc.AuthUserRevokeRoleRequest, { name: 'ann', role: 'nix' });
+  await probe(user, 'Auth/UserRevokeRole', rpc.AuthUserRevokeRoleRequest, { name: 'ann', role: 'unknown' });
 }

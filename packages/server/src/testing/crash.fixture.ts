@@ -1,6 +1,6 @@
 /**
- * Runs a member in its own process, which kills itself at a crash point. argv holds the member's options, the name of
- * the crash point, and how many hits of it to skip first. Only tests run this.
+ * Test fixture: runs a member in its own process, which kills itself at a crash point. argv holds the member's options,
+ * the name of the crash point, and the number of times to pass that point before crashing.
  */
 
 import { startMember } from '../embed/member/member.ts';
@@ -78,6 +78,7 @@ const fileSystem: FileSystem = {
       read: (...read) => file.read(...read),
       datasync: async () => {
         hitCrashPoint('sync');
+        // The crash points 'name' and 'name done' surround the sync that may record the new store's name in the log.
         if (hasReceivedSnapshot) hitCrashPoint('name');
         await file.datasync();
         hitCrashPoint('sync done');

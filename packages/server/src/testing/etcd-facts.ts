@@ -1,6 +1,6 @@
 /**
- * etcd 3.4.23's responses to `collectWatchFacts`. The numbers in parentheses are the create revision, mod revision and
- * version.
+ * The output of `recordWatchTranscripts` for etcd 3.4.23. The numbers in parentheses are the create revision, mod
+ * revision and version.
  */
 export const ETCD_FACTS: Readonly<Record<string, readonly string[]>> = {
   'a negative start revision': ['watch 0 at 1: created', 'watch 0 at 0: canceled compacted -1'],

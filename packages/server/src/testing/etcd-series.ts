@@ -1,5 +1,5 @@
 /**
- * Metrics that etcd's own dashboard and alerts read, except `up`, which Prometheus creates. The expressions are from
+ * Metrics that etcd's own dashboard and alerts read, except `up`, which Prometheus creates. Their PromQL queries are in
  * etcd-io/etcd: contrib/mixin/dashboards/targets.libsonnet at 7c04798b041b and contrib/mixin/alerts/alerts.libsonnet at
  * 19a6baf236a5. The older dashboard 3070 of grafana.com also reads `LEGACY_SERIES`.
  */
@@ -10,7 +10,7 @@ export interface Series {
   readonly type: SeriesType;
   /** How the metric reacts to a light load. `up`: it increases. `steady`: it has a value, which need not change. */
   readonly trend: 'up' | 'steady';
-  /** Labels that the expressions use. */
+  /** Labels that the PromQL queries use. */
   readonly labels?: readonly string[];
 }
 

@@ -1,6 +1,6 @@
 /**
- * Runs a member on a dedicated disk (argv) and fills that disk as fast as possible. Prints the behaviour that a user
- * would observe, as JSON lines. Only tests run this.
+ * Test fixture: runs a member on the dedicated disk given in argv, and fills that disk as fast as possible. Prints the
+ * behaviour that a user would observe, as JSON lines.
  */
 import { randomBytes } from 'node:crypto';
 import { rm, statfs, writeFile } from 'node:fs/promises';
@@ -11,7 +11,7 @@ import { LmdbStorage } from '../storage/lmdb-storage.ts';
 
 const [disk = ''] = process.argv.slice(2);
 /** Stands in for another program's file. It is removed later to free space. */
-const BALLAST_FILE = join(disk, 'others');
+const BALLAST_FILE = join(disk, 'ballast');
 const BALLAST_BYTES = 24 * 1024 * 1024;
 const VALUE_BYTES = 100_000;
 const WRITERS = 16;
@@ -34,7 +34,7 @@ function report(label: string, observation: unknown): void {
   process.stdout.write(`${JSON.stringify([label, observation])}\n`);
 }
 
-/** Creates a store, as for a peer's snapshot. */
+/** Creates a second store, as a member does when it receives a peer's snapshot. */
 function makeStore(): Promise<unknown> {
   return new Promise((resolve) => {
     const deliver = (_: number, result: DiskResult): void => resolve('code' in result ? result.code : result.type);
@@ -49,7 +49,7 @@ async function findMissingKeys(member: Member): Promise<string[]> {
 }
 
 await writeFile(BALLAST_FILE, new Uint8Array(BALLAST_BYTES));
-// On a busy machine, responses may be slow.
+// The proposal timeout is long, because responses may be slow on a busy machine.
 const options = { dataDirectory: join(disk, 'member'), timing: { proposalTimeoutUs: 30_000_000 } };
 const member = await startMember(options);
 
@@ -72,7 +72,7 @@ do {
   }
   // Until the disk is checked again, a put may be rejected although there is space.
 } while ((await put(member, `key ${nextKeyIndex++}`)) === 'done');
-report('filling it', [...outcomes].sort());
+report('filling the disk', [...outcomes].sort());
 report('room for the log', maxFreeBytes > LOG_BYTES);
 for (let tries = 0; tries < 3; tries++) {
   const before = member.status().appliedIndex;
@@ -84,17 +84,17 @@ report('a put', await put(member, 'refused'));
 
 // Use up the very last byte.
 await writeFile(join(disk, 'last'), new Uint8Array((await freeBytes()) + VALUE_BYTES)).catch(() => undefined);
-// More data than fits on the log's last page.
+// These deletes block, because their entries do not all fit on the log's last page.
 const blockedDeletes = Promise.all(Array.from({ length: 200 }, (_, i) => member.delete(`nothing ${i}`)));
 report('no room at all: a read', (await member.get(acknowledgedKeys[0] ?? '', { local: true }))?.value.length);
 report('no room at all: another store', await makeStore());
 await rm(join(disk, 'last'), { force: true });
 await rm(BALLAST_FILE);
-report('room again: what waited', await blockedDeletes.then(() => 'done', codeOf));
+report('room again: blocked deletes', await blockedDeletes.then(() => 'done', codeOf));
 while ((await put(member, 'after')) !== 'done') await new Promise((resolve) => setTimeout(resolve, 20));
 report('missing', await findMissingKeys(member));
 await member.close();
-report('stopped', (await member.stopped)?.message ?? 'by its user');
+report('stopped', (await member.stopped)?.message ?? 'without an error');
 const restarted = await startMember(options);
 report('missing after a restart', await findMissingKeys(restarted));
 await restarted.close();

@@ -1,7 +1,4 @@
-/**
- * Requests for the JSON gateway of an empty etcd-compatible server, and the responses ("facts") that etcd gives to
- * them.
- */
+/** Requests for the JSON gateway of an empty etcd-compatible server, and a transcript of etcd's responses. */
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const LEASE = '7587862072907233792';
 const LEASE_HEX = BigInt(LEASE).toString(16);

@@ -1,4 +1,4 @@
-/** Opens the data directory in argv and holds its lock until it is killed. Only tests run this. */
+/** Test fixture: opens the data directory given in argv, and holds its lock until the process is killed. */
 import { FileDisk } from '../storage/disk/file-disk.ts';
 
 try {

@@ -81,7 +81,7 @@ export class MemoryStore implements Store {
   }
 
   snapshot(): SnapshotEncoder {
-    if (this.failure !== null) throw new PolderError(this.failure, 'as the test asked');
+    if (this.failure !== null) throw new PolderError(this.failure, 'injected failure');
     const source = this.machine.openSnapshot();
     this.snapshotsOpen++;
     const close = (): void => {
@@ -148,7 +148,7 @@ export class MemoryStore implements Store {
 
   async #injectFaults(signal: AbortSignal | undefined): Promise<void> {
     if (this.isStuck) await new Promise((resolve) => signal?.addEventListener('abort', resolve, { once: true }));
-    if (this.failure !== null) throw new PolderError(this.failure, 'as the test asked');
+    if (this.failure !== null) throw new PolderError(this.failure, 'injected failure');
     if (signal?.aborted === true) throw new PolderError('Timeout', 'the deadline has passed');
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Sends lease, membership and maintenance requests, mostly invalid ones, to an etcd-compatible server, and returns one
- * line (a "fact") per response, for comparison with etcd's.
+ * Sends lease, membership and maintenance requests, mostly invalid ones, to an etcd-compatible server, and returns a
+ * transcript with one line per response, for comparison with a real etcd.
  */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
@@ -52,10 +52,10 @@ export async function collectOperationFacts(host: string, port: number): Promise
 async function probeLeases(probe: Probe): Promise<void> {
   const grant = (label: string, fields: object): Promise<Uint8Array> =>
     probe(label, 'Lease/LeaseGrant', rpc.LeaseGrantRequest, fields);
-  await grant('a lease without a time', { ID: 1n });
-  await grant('a lease with a negative time', { ID: 2n, TTL: -5n });
-  await grant('a lease with the longest time', { ID: 3n, TTL: MAX_TTL });
-  await grant('a lease with a longer time', { ID: 4n, TTL: MAX_TTL + 1n });
+  await grant('a lease without a TTL', { ID: 1n });
+  await grant('a lease with a negative TTL', { ID: 2n, TTL: -5n });
+  await grant('a lease with the maximum TTL', { ID: 3n, TTL: MAX_TTL });
+  await grant('a lease with too large a TTL', { ID: 4n, TTL: MAX_TTL + 1n });
   await grant('a lease with a negative id', { ID: -1n, TTL: 60n });
   await grant('a lease', { ID: LEASE_ID, TTL: 60n });
   await grant('the same lease again', { ID: LEASE_ID, TTL: 60n });
@@ -65,7 +65,7 @@ async function probeLeases(probe: Probe): Promise<void> {
   ]) {
     await probe(`revoke ${label}`, 'Lease/LeaseRevoke', rpc.LeaseRevokeRequest, { ID });
     await probe(
-      `time of ${label}`,
+      `TTL of ${label}`,
       'Lease/LeaseTimeToLive',
       rpc.LeaseTimeToLiveRequest,
       { ID, keys: true },
@@ -102,11 +102,11 @@ async function probeMaintenance(probe: Probe): Promise<void> {
       return `${alarms.length} alarms`;
     });
   await alarm('alarms', {});
-  await alarm('end an alarm that nobody raised', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
+  await alarm('disarm an alarm that nobody raised', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
   await alarm('raise an alarm', { action: 1, memberID: UNKNOWN_ID, alarm: 1 });
   await probe('put without space', 'KV/Put', rpc.PutRequest, { key: utf8('k') });
   await probe('a lease without space', 'Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n });
-  await alarm('end the alarm', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
+  await alarm('disarm the alarm', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
 }
 
 async function probeMembers(probe: Probe): Promise<void> {

@@ -1,4 +1,4 @@
-/** The options of four members that run PBFT in one process, with their keys. */
+/** Options and signing keys for a four-member PBFT cluster in one process. */
 import { generateKeyPairSync } from 'node:crypto';
 import type { MemberOptions } from '../index.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Runs watch scenarios against an empty etcd-compatible server, and returns its responses ("facts") for comparison with
- * etcd's.
+ * Runs watch scenarios against an empty etcd-compatible server, and returns a transcript of the responses in each
+ * scenario, for comparison with a real etcd.
  */
 import { createWatchClient, type WatchClient, type WatchStream } from './watch-client.ts';
 

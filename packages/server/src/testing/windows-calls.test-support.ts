@@ -16,7 +16,7 @@ function createFsError(code: string, call: string, path: string): Error {
 }
 
 export class WindowsCalls {
-  /** Files that are open, by any "process" that uses this object. */
+  /** Files that are open in any of the simulated processes that share this object. */
   readonly openFiles = new Set<OpenEntry>();
   /** Directories that this user may not write to. */
   readonly readOnlyDirectories = new Set<string>();

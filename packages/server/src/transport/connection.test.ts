@@ -44,7 +44,7 @@ test('a handshake and a frame may arrive byte by byte', () => {
   expect([connection.isOpen, frames]).toEqual([true, [[3, 7, 8]]]);
 });
 
-test('the handshake timeout closes a connection with a partial hello, but not an open one', () => {
+test('the handshake timeout closes a connection stalled mid-hello, but not an established connection', () => {
   const [stalled, open] = [createConnection('accepted'), createConnection('accepted')];
   stalled.receive(HELLO.subarray(0, -1));
   open.receive(HELLO);

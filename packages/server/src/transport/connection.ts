@@ -36,10 +36,10 @@ export interface ConnectionOptions {
    */
   readonly isOutbound: boolean;
   readonly localHello: Omit<Hello, 'to'>;
-  /** The greeting: a frame of admission data that is sent right after this side's hello frame. */
+  /** The admission data that this side sends in a frame right after its hello. */
   readonly greeting?: Uint8Array;
   readonly expectation: HandshakeExpectation;
-  /** The member that was dialled, or `ANYONE`; 0 on the listening side. */
+  /** The member that was dialled, or `ANY_MEMBER`; 0 on the listening side. */
   readonly to: number;
   readonly counters: TransportCounters;
   readonly logger: TransportLogger;
@@ -57,7 +57,7 @@ export class Connection {
   readonly #preamble = new Uint8Array(PREAMBLE_BYTES);
   #preambleFilled = 0;
   #hello: Hello | null = null;
-  /** The hello of a connecting process, while its greeting may still follow. */
+  /** The hello of an inbound connection. It is not checked yet, because a greeting frame may follow it. */
   #pendingHello: Hello | null = null;
   #closed = false;
   readonly #timer: NodeJS.Timeout;

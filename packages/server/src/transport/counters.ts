@@ -22,7 +22,9 @@ export interface TransportCounters {
   handshakeTimeouts: number;
   /** Connections dropped because too many handshakes were already pending. */
   tooManyStrangers: number;
-  /** This and the next three count the handshakes that this member rejected, by rejection code. */
+  /**
+   * This counter and the next three are named after rejection codes. They count handshakes that this member rejected.
+   */
   WrongCluster: number;
   WrongMember: number;
   DirectoryMismatch: number;

@@ -10,8 +10,8 @@ afterEach(async () => {
 });
 
 /**
- * Starts a transport. `greeting` is the admission frame that it sends after the handshake's hello frame. Null simulates
- * Polder's first release, which has no such frame. Otherwise the member rejects peers whose admission frame is "no".
+ * Starts a transport that sends `greeting` as its admission data, and rejects peers whose greeting is "no". A null
+ * `greeting` simulates Polder's first release, which neither sends nor checks greetings.
  */
 async function startTransport(member: number, greeting: string | null) {
   const received: string[] = [];
@@ -50,7 +50,7 @@ const peerAddress = (id: number, { transport }: { transport: PeerTransport }) =>
   port: transport.port,
 });
 
-it('a member that is rejected because of its admission frame learns the reason', async () => {
+it('a member that is rejected because of its greeting learns the reason', async () => {
   const [one, two] = [await startTransport(1, 'yes'), await startTransport(2, 'no')];
   two.transport.setPeers([peerAddress(1, one)]);
   await waitUntil(() => two.transport.counters.refusedByPeer > 0);
@@ -64,14 +64,14 @@ it('members of the first release interoperate with those of later releases', asy
   newer.transport.setPeers([peerAddress(1, older)]);
   await waitUntil(() => newer.transport.reachable().length === 1);
   expect(newer.received).toEqual(['no greeting']);
-  // The older member ignores the admission frame.
+  // The older member ignores the greeting.
   expect(older.received).toEqual([]);
   newer.transport.send(1, utf8('frame'));
   await waitUntil(() => older.received.length > 0);
   expect(older.received).toEqual(['0: frame']);
 });
 
-it('the response to a probe includes the admission frame, unless the peer runs the first release', async () => {
+it('the response to a probe includes the greeting, unless the peer runs the first release', async () => {
   const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
   const probeResult = await older.transport.ask(peerAddress(2, newer), 5_000);
   expect([probeResult.member, text(probeResult.greeting ?? utf8(''))]).toEqual([2, 'yes']);

@@ -29,9 +29,11 @@ const REJECTION_CODES: readonly RejectionCode[] = [
 
 export interface Hello {
   readonly cluster: string;
+  /** The sender's member id. */
   readonly member: number;
+  /** The id of the sender's data directory. */
   readonly directory: number;
-  /** Id of the member that the sender wants to reach, or `ANYONE`. */
+  /** Id of the member that the sender wants to reach, or `ANY_MEMBER`. */
   readonly to: number;
   /**
    * The sender's addresses. A lagging receiver may not have them in its configuration yet, but must be able to respond.
@@ -46,7 +48,7 @@ export const ANYONE = 0;
 
 export interface HandshakeRejection {
   readonly code: RejectionCode;
-  /** What differs, and what to do about it. */
+  /** Describes the mismatch, and how to fix it. */
   readonly message: string;
   /**
    * True if the rejecting member has already logged the reason, so that no further warning is needed. This field is not
@@ -123,10 +125,14 @@ export function preambleVersion(preamble: Uint8Array): number | null {
 
 export interface HandshakeExpectation {
   readonly cluster: string;
+  /** This member's own id. */
   readonly member: number;
-  /** Returns why the other side is rejected, or null. `greeting` is the frame that followed its hello. */
+  /** Returns a rejection, or null to accept the peer. `greeting` is the frame that followed the peer's hello. */
   readonly checkPeer: (hello: Hello, greeting: Uint8Array | null) => HandshakeRejection | null;
-  /** While this member changes its id, returns the rejection for peers that dial its old id. Otherwise returns null. */
+  /**
+   * While this member is switching to a new id, returns the rejection for peers that dial its old id. Otherwise returns
+   * null.
+   */
   readonly renumbering?: () => HandshakeRejection | null;
 }
 
@@ -177,8 +183,8 @@ export function wrongHostRejection(member: number, hosts: readonly string[]): Ha
 /** Creates the rejection for a process that has a member's id but not that member's data directory (zoo rule R26). */
 export function wrongDirectoryRejection({ member, directory }: Hello, knownDirectory: number): HandshakeRejection {
   const message =
-    `Member ${member} has data directory ${directory}, but the one with ${knownDirectory} is already connected. ` +
-    'Two processes have the same number. Give this one another number.';
+    `Member ${member} has data directory ${directory}, but a process with directory ${knownDirectory} is already connected. ` +
+    'Two processes have the same member id. Give each process its own id.';
   return { code: 'DirectoryMismatch', message };
 }
 

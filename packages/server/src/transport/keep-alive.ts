@@ -6,7 +6,7 @@ import { wrapFrame } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import type { Connection } from './connection.ts';
 
-/** Earlier releases send no keep-alives, and ignore frames on unknown channels. */
+/** Safe to send to earlier releases: they send no keep-alives themselves, and ignore frames on unknown channels. */
 export const KEEP_ALIVE_FRAME = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
 export const KEEP_ALIVE_MS = 1_000;
 /** Number of missed keep-alives after which a peer counts as dead. etcd also waits 5 s. */
@@ -34,7 +34,7 @@ export class FailureDetector {
     return connection?.isOpen === true && connection === this.#connection && this.#missedChecks < SUSPECT_AFTER_MISSES;
   }
 
-  /** Returns whether the peer has been silent for too long. It must be called every second. */
+  /** Returns whether the peer has been silent for too long. Call this once per keep-alive interval. */
   isTimedOut(connection: Connection | null): boolean {
     if (connection === null || connection !== this.#connection) {
       this.#missedChecks = 0;

@@ -84,6 +84,7 @@ export interface LinkRule {
   readonly delayMs?: number;
   /** Fraction of messages to drop, from 0 to 1. */
   readonly dropRate?: number;
+  /** The Byzantine fault to inject in the mode `lie`. */
   readonly lie?: ByzantineFault;
 }
 

@@ -13,7 +13,7 @@ export interface MemberContext {
   readonly clientPort: number;
 }
 
-/** Limit for the name and for each host. */
+/** Maximum length of the name and of each host. */
 const MAX_STRING_BYTES = 255;
 
 export function encodeMemberContext(context: MemberContext): Uint8Array {

@@ -25,7 +25,7 @@ export const PLAIN_TCP: PeerSockets = {
  * configuration.
  */
 export function tlsSockets(certificates: Certificates): PeerSockets {
-  // The type requires a CA, but JavaScript callers may omit it, which would let anybody connect.
+  // The type requires a CA, but JavaScript callers may omit it, and without a CA anybody could connect.
   assert(certificates.current().ca !== undefined, 'peerTls names a trustedCaFile');
   const { checkServerIdentity, connect: connectTls } = nodeTls();
   return {

@@ -152,14 +152,14 @@ test('a process with another data directory cannot displace the connected member
   await impostor.transport.listen();
   impostor.transport.setPeers([peerAddress(1, one)]);
   await impostor.waitUntil(() => impostor.transport.counters.refusedByPeer > 0);
-  expect(impostor.warnings.join('\n')).toContain('has data directory 999, but the one with 200 is already connected');
+  expect(impostor.warnings.join('\n')).toContain('has data directory 999, but a process with directory 200 is already connected');
   expect(one.transport.counters.DirectoryMismatch).toBeGreaterThan(0);
   two.transport.send(1, utf8('still here'));
   await one.waitUntil(() => one.received.length === 1);
   expect(one.transport.reachable()).toEqual([2]);
 });
 
-test('a member with an emptied directory is accepted if the old process is gone, so that the replica can reject it (R26)', async () => {
+test('a wiped member may connect once its old process is gone, so the replica can reject it (R26)', async () => {
   const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await two.transport.close();
   await one.waitUntil(() => one.transport.reachable().length === 0);
@@ -314,7 +314,7 @@ test('a member warns when its port reaches the connection limit', async () => {
   expect(one.warnings).toEqual([expect.stringContaining('too many are open')]);
 });
 
-test('a silent member is disconnected, unless it never sent keep-alives', async () => {
+test('a silent member is disconnected, except a legacy member that has never sent a keep-alive', async () => {
   const one = new TestPeer(1, [], { keepAliveMs: 5 });
   await one.transport.listen();
   const { port } = one.transport;
@@ -375,7 +375,7 @@ test('an unknown member of the same cluster is accepted, and is reachable at its
   expect(lagging.transport.reachable(), 'an unconfigured member does not count as reachable').toEqual([]);
 });
 
-test('a member that becomes known after connecting keeps its connections', async () => {
+test('a connected guest keeps its connections when it is added to the configuration', async () => {
   const one = new TestPeer(1, []);
   const two = new TestPeer(2, []);
   await one.transport.listen();
@@ -429,7 +429,7 @@ test('a process responds to a probe with its id, directory and addresses', async
   expect(one.transport.counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
 });
 
-test('probing an address without a member of this cluster fails with an error code', async () => {
+test('a probe fails with an error code if no member of this cluster listens at the address', async () => {
   const one = new TestPeer(1, []);
   const other = new TestPeer(2, [], { cluster: 'other' });
   await one.transport.listen();
@@ -447,5 +447,5 @@ test('two processes with the same id do not connect', async () => {
     one.transport.port,
     encodeHello({ cluster: 'test', member: 1, directory: 900, to: 1, about: MEMBER_CONTEXT, joins: false }),
   );
-  expect(response.toString('latin1')).toContain('Give each process its own number');
+  expect(response.toString('latin1')).toContain('Give each process its own id');
 });

@@ -44,16 +44,18 @@ export interface PeerAddress extends Address {
 
 export interface PeerTransportOptions {
   readonly cluster: string;
+  /** This member's id. */
   readonly member: number;
+  /** The id of this member's data directory. */
   readonly directory: number;
   readonly host: string;
-  /** 0 lets the system choose a free port; see `port`. */
+  /** 0 lets the system choose a free port, which `PeerTransport.port` then returns. */
   readonly port: number;
   /** The address to listen on, if it differs from the advertised `host` and `port`. */
   readonly listenOn?: Address | undefined;
   /** The name and client address that this process sends in its hello, the first frame of the handshake. */
   readonly about: Pick<MemberContext, 'name' | 'clientHost' | 'clientPort'>;
-  /** Whether this process waits to be added to a running cluster. Default: no. */
+  /** Returns whether this process is waiting to be added to a running cluster. Default: false. */
   readonly joins?: () => boolean;
   readonly peers: readonly PeerAddress[];
   /** How connections are opened. Default: plain TCP. */
@@ -66,14 +68,15 @@ export interface PeerTransportOptions {
    * R26 in the zoo, the catalog of known bugs.
    */
   readonly directoryOf?: (member: number) => number;
-  /** Decides which members of this cluster may talk to this one. Default: all. */
+  /** Decides which members of the cluster may connect. Default: all. */
   readonly admission?: {
     /** Returns the greeting: a frame of admission data that this member sends after its hello. */
     greeting(): Uint8Array;
-    /** Returns why a connecting member is rejected, or null. `greeting` is the frame that followed its hello. */
+    /** Returns a rejection, or null to admit the connecting member. `greeting` is the frame that followed its hello. */
     refusal(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
     /**
-     * While this member changes its id, returns the rejection for peers that dial its old id. Otherwise returns null.
+     * While this member is switching to a new id, returns the rejection for peers that dial its old id. Otherwise
+     * returns null.
      */
     renumbering?(): HandshakeRejection | null;
   };
@@ -88,9 +91,9 @@ export interface PeerTransportOptions {
 }
 
 /**
- * The transport also accepts unknown members of the same cluster as **guests**. A guest may be a new member, even the
- * leader, that this member has not heard of yet, or a member that does not know that it was removed. The replica
- * decides whether to trust it.
+ * Sends and receives frames between members. Unknown members of the same cluster are accepted as **guests**. A guest is
+ * either a new member (possibly the leader) that is not in the local configuration yet, or a removed member that has
+ * not learned of its removal. The replica decides whether to trust a guest.
  */
 export class PeerTransport implements Network {
   readonly counters: Readonly<TransportCounters>;
@@ -100,7 +103,7 @@ export class PeerTransport implements Network {
   readonly #random: () => number;
   readonly #sockets: PeerSockets;
   readonly #server: Server;
-  /** All accepted connections, including those before their handshake. */
+  /** All accepted connections, including those that have not completed their handshake. */
   readonly #accepted = new Set<Socket>();
   #pendingHandshakes = 0;
   /** Rate-limits the warnings about incoming connections. */
@@ -285,7 +288,7 @@ export class PeerTransport implements Network {
       .map(({ id }) => id);
   }
 
-  /** Whether a live process is connected as this member. */
+  /** Whether the given peer is connected and has sent data recently. */
   hears(id: number): boolean {
     return this.#peers.get(id)?.isAlive === true;
   }
@@ -371,7 +374,7 @@ export class PeerTransport implements Network {
   #checkPeer(hello: Hello, socket: Socket): HandshakeRejection | null {
     const { member, about } = hello;
     if (member === this.#options.member) {
-      return wrongMemberRejection(`This member also has the number ${member}. Give each process its own number.`);
+      return wrongMemberRejection(`This member also has the id ${member}. Give each process its own id.`);
     }
     const peer = this.#peers.get(member);
     // Compare the host in the sender's certificate with the member's configured host, so that no member can impersonate

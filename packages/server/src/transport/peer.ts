@@ -58,8 +58,8 @@ export class Peer {
   /** Connection on which this member sends. */
   #outgoing: Connection | null = null;
   /**
-   * The configured addresses. These and the address that the peer announced are tried round-robin; the handshake
-   * verifies which member responds.
+   * The configured addresses. They are tried round-robin, together with the address that the peer announced. The
+   * handshake verifies which member responds.
    */
   #addresses: readonly Address[] = [];
   #announcedAddress: Address | null = null;
@@ -203,7 +203,8 @@ export class Peer {
       this.#warnings.clear();
       counters.connectionsMade++;
       logger.info({ peer: id }, 'peer connected');
-      // The first keep-alive arms the peer's failure detector, so that it notices even an immediate network failure.
+      // The first keep-alive arms the peer's failure detector, so that the peer notices even an immediate network
+      // failure.
       this.#outgoing?.write(KEEP_ALIVE_FRAME);
       onLink(true);
     };

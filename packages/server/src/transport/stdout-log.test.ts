@@ -13,7 +13,7 @@ function createPipe(freeBytes: number) {
   return { pipe, log };
 }
 
-test('keeps whole lines up to its limit while the pipe is full, and then reports how many it dropped', async () => {
+test('while the pipe is full, the log buffers whole lines up to a limit, and later reports the drops', async () => {
   const { pipe, log } = createPipe(10);
   for (let line = 0; line < 100; line++) log.write(`line ${line}\n`);
   pipe.freeBytes = Number.POSITIVE_INFINITY;
@@ -33,7 +33,7 @@ test('the flush at exit gives up on a full pipe, and succeeds once the pipe has 
   expect(pipe.text).toBe('last\n');
 });
 
-test('a closed pipe loses the line without an error', () => {
+test('a line written to a closed pipe is dropped without an error', () => {
   const { pipe, log } = createPipe(0);
   pipe.code = 'EPIPE';
   log.write('lost\n');

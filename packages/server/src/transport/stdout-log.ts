@@ -22,7 +22,7 @@ export class BoundedLog {
   #droppedLines = 0;
   #retryTimer: NodeJS.Timeout | null = null;
 
-  /** `writeSome` must not block. It returns how many bytes it has written, or throws `EAGAIN`. */
+  /** `writeNonBlocking` returns the number of bytes written, or throws `EAGAIN`. */
   constructor(writeSome: (bytes: Uint8Array) => number, maxQueuedBytes = MAX_QUEUED_BYTES) {
     this.#writeSome = writeSome;
     this.#maxQueuedBytes = maxQueuedBytes;
@@ -70,7 +70,7 @@ export class BoundedLog {
     try {
       return this.#writeSome(bytes);
     } catch (error) {
-      // After any other error, such as EPIPE, the line is lost. The member continues without its log.
+      // After any error other than EAGAIN, such as EPIPE, the line is dropped and the member keeps running.
       return (error as NodeJS.ErrnoException).code === 'EAGAIN' ? 0 : bytes.length;
     }
   }

@@ -63,7 +63,7 @@ async function startTransport(
 
 const peerAddress = (id: number, { port }: PeerTransport, host = '127.0.0.1'): PeerAddress => ({ id, host, port });
 
-test('members with certificates from their CA are connected', async () => {
+test('members with certificates from the trusted CA connect to each other', async () => {
   const one = await startTransport(1, await authority.issue('m1'));
   const two = await startTransport(2, await authority.issue('m2', { hosts: ['localhost'] }), 'localhost');
   one.setPeers([peerAddress(2, two, 'localhost')]);

@@ -71,7 +71,7 @@ async function expectRepaired(member: Member, repairs: number, peers: readonly M
   expect(member.membership.nextMember).toBe(4);
 }
 
-test('a bit that flips while the member runs is repaired, twice', async () => {
+test("a bit flip in a running member's store is repaired, and so is a second bit flip", async () => {
   const { m1, m2, m3, store } = await startCluster({ autoReplace: true });
   for (const repairs of [1, 2]) {
     // Defragment waits for a checkpoint, so the value is then read from the file.
@@ -81,7 +81,7 @@ test('a bit that flips while the member runs is repaired, twice', async () => {
   }
 });
 
-test('a flipped bit, broken pages and a missing store at startup are repaired, without a replacement', async () => {
+test('startup repairs bit flips, broken pages and a missing store without replacing the member', async () => {
   const { m1, m2, m3, start, store, directory } = await startCluster({ autoReplace: true });
   const breakPages = (path: string): void => writeFileSync(path, readFileSync(path).fill(0x55, 8_192));
   let member = m3;
@@ -97,7 +97,7 @@ test('a flipped bit, broken pages and a missing store at startup are repaired, w
   }
 });
 
-test('a damaged snapshot is repaired, without a replacement', async () => {
+test('a damaged snapshot is repaired without replacing the member', async () => {
   const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
   await triggerSnapshot(m3);
   await m3.close();
@@ -131,7 +131,8 @@ test('a damaged log raises CORRUPT on the other members until the damaged member
   const log = findFile(/^log-/);
   writeFileSync(log, readFileSync(log).fill(0x55, 20, 60));
   writeFileSync(join(directory, 'page-check'), 'store-0-0 closed\n');
-  // Retry, because the member waits only briefly to notify its peers, which may not be enough on a busy machine.
+  // Retry, because the damaged member waits only briefly for its peers to be notified. On a busy machine that wait may
+  // be too short.
   const alarmsAfterStart = async (): Promise<object[][]> => {
     await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptLog' });
     return Promise.all([m1, m2].map(fetchAlarms));
@@ -165,7 +166,7 @@ test('the last member of a cluster that has shrunk keeps a damaged snapshot in p
   expect(readdirSync(directory)).not.toContain('replaced-1');
 });
 
-test('a member that has reached its quota stays full while it is repaired', async () => {
+test('a member that has reached its quota keeps its NOSPACE alarm during a repair', async () => {
   const { m1, m2, m3, start, store } = await startCluster({});
   await m3.close();
   const fullMember = await start('m3', { quotaBytes: 100 });
@@ -178,7 +179,7 @@ test('a member that has reached its quota stays full while it is repaired', asyn
   expect(await (await post(fullMember, 'maintenance/status')).text()).toMatch(/alarm:NOSPACE.*alarm:CORRUPT/);
 });
 
-test('a member without peers does not wait for a repair, even if its log no longer shows that it is alone', async () => {
+test('a sole member does not wait for a repair, even if its log no longer shows the membership', async () => {
   const options = { dataDirectory: temporaryDirectory(), storage: 'memory' } as const;
   const member = await track(startMember(options, { sizes: SIZES }));
   await member.put('balance', BALANCE);

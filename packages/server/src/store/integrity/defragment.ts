@@ -18,7 +18,7 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
   try {
     if (store.damage !== null) throw store.damage;
     for (const _ of store.checksums.verifyAll(VERIFY_STEP_BYTES)) {
-      // The engine reports the abort.
+      // No need to throw here: `engine.defragment` below reports the abort.
       if (signal.aborted) break;
       await yieldToEventLoop();
     }

@@ -33,8 +33,8 @@ const SCRUB_PASS_PAUSE = { minMs: 10_000, factor: 4 } as const;
 const INDEXING = { stepBytes: 256 * 1024, pauseMs: 1 } as const;
 const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
 /**
- * Pacing of hash comparisons. The first one is delayed longer for a large store, so that it does not slow down a
- * rolling restart. The pause after a comparison is at least `restFactor` times its duration.
+ * Pacing of hash comparisons. The initial delay grows with the size of the store, so that comparisons do not slow down
+ * a rolling restart. The pause after a comparison is at least `pauseFactor` times its duration.
  */
 const COMPARE = { firstMs: 3_000, firstMsPerByte: 1e-3, everyMs: 300_000, restFactor: 50, retryMs: 1_000 } as const;
 /** Errors that only mean that the store was replaced or closed during a step. */
@@ -149,8 +149,8 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Handles an error from reading `store`. Reads report checksum failures themselves, but a wrong count or a malformed
-   * entry must be reported here.
+   * Handles an error from reading `store`. Reads report checksum failures themselves, but a wrong entry count or a
+   * malformed entry must be reported here.
    */
   #onError(error: unknown, store: OpenStore | null): void {
     if (this.#stopped.signal.aborted || INTERRUPTION_CODES.includes((error as { code?: unknown }).code)) return;

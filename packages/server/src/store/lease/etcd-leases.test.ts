@@ -54,23 +54,23 @@ async function timeToLive(id: bigint, keys = false): Promise<rpc.LeaseTimeToLive
 }
 
 describe('etcd’s Lease service', () => {
-  it('grants, renews, shows, lists and revokes a lease with an id beyond 2^53', async () => {
+  it('grants, renews, queries, lists and revokes a lease with an id beyond 2^53', async () => {
     expect(await grant(100n, ID)).toMatchObject({ ID, TTL: 100n, error: '' });
-    await member.put('on it', '', { lease: { id: ID } });
+    await member.put('attached', '', { lease: { id: ID } });
     expect(await keepAlive(ID)).toMatchObject({ ID, TTL: 100n });
     const leaseInfo = await timeToLive(ID, true);
     expect(leaseInfo).toMatchObject({ ID, grantedTTL: 100n });
     expect([99n, 100n]).toContain(leaseInfo.TTL);
-    expect(leaseInfo.keys.map((key) => new TextDecoder().decode(key))).toEqual(['on it']);
+    expect(leaseInfo.keys.map((key) => new TextDecoder().decode(key))).toEqual(['attached']);
     expect((await timeToLive(ID)).keys).toEqual([]);
     const listed = rpc.LeaseLeasesResponse.decode(await call('LeaseLeases', new Uint8Array(0)));
     expect(listed.leases).toEqual([{ ID }]);
     const { revision } = member.status();
     expect((await revoke(ID)).header?.revision).toBe(BigInt(revision) + 1n);
-    expect(await member.get('on it')).toBeNull();
+    expect(await member.get('attached')).toBeNull();
   });
 
-  it('chooses an id if none is given, and grants at least two seconds', async () => {
+  it('chooses an id if none is given, and grants a TTL of at least two seconds', async () => {
     const lease = await grant(1n);
     expect(lease.TTL).toBe(2n);
     expect(lease.ID > 0n).toBe(true);

@@ -5,7 +5,7 @@ import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 const LEADER = { role: 'leader', term: 3, leader: 1 } as const;
 const EXPIRED_US = 61_000_000;
 
-it('a keep-alive does not confirm a lease whose revocation is proposed but not yet applied', async () => {
+it('a keep-alive does not renew a lease whose revocation is proposed but not yet applied', async () => {
   const machine = new KvStateMachine();
   const command = encodeKvRequest({ type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   machine.apply({ term: 3, index: 1, origin: { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 }, command });

@@ -1,4 +1,4 @@
-/** Encodes the lease requests that members forward to the leader, and its responses. */
+/** Encodes the lease requests that members forward to the leader, and the leader's responses. */
 import { ByteReader, ByteWriter } from '@polder/core';
 import { type LeaseId, readLeaseId, writeLeaseId } from '@polder/core/kv';
 

@@ -3,7 +3,7 @@ import { PolderError } from '@polder/core';
 import type { Lease, LeaseId } from '@polder/core/kv';
 import type { LeaseKeeper } from './lease-keeper.ts';
 
-/** Upper bound for the revocation on close. The member's own timeout is shorter. */
+/** Maximum time that `close` waits for the revocation. The member's own request timeout is shorter. */
 const CLOSE_TIMEOUT_MS = 60_000;
 
 /**
@@ -15,7 +15,7 @@ export class HeldLease implements AsyncDisposable {
   readonly ttlSeconds: number;
   readonly #renewal: ReturnType<typeof keepLease>;
 
-  /** `requestedAt` is a time just before the lease was requested. `revoke` revokes it on behalf of its owner. */
+  /** `requestedAt` is a time just before the lease was requested. `revoke` revokes the lease on behalf of its owner. */
   constructor({ id, ttlSeconds }: Lease, requestedAt: Moment, keeper: LeaseKeeper, revoke: () => Promise<unknown>) {
     this.id = id;
     this.ttlSeconds = ttlSeconds;

@@ -5,7 +5,7 @@ import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 
 const LEADER = { role: 'leader', term: 3, leader: 1 } as const;
 
-/** A leader whose disk is slower than its followers', so that committed entries are not applied here yet. */
+/** A leader with a slower disk than its followers, so that it is the last member to apply committed entries. */
 class SlowLeader {
   readonly #machine = new KvStateMachine();
   readonly #lessor = new Lessor();

@@ -42,7 +42,7 @@ export class LeaseKeeper {
     host.onClose(async () => this.#close());
   }
 
-  /** Aborted when the member closes, with the reason why its leases are lost. */
+  /** Aborted when the member closes. The abort reason is a `LeaseLost` error. */
   get closed(): AbortSignal {
     return this.#closed.signal;
   }
@@ -159,7 +159,7 @@ function readFrame(bytes: Uint8Array): LeaseFrame | null {
   }
 }
 
-/** Turns errors of a read into null. A read has no effect, so it can be retried. */
+/** Turns a failed read into null, which causes a retry. That is safe because a read has no side effects. */
 function ignoreReadError(error: unknown): null {
   if (error instanceof OperationError) return null;
   throw error;

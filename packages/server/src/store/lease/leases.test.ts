@@ -1,4 +1,4 @@
-/** Tests leases, with members in one process that are connected in memory. */
+/** Tests leases on in-process members that are connected by an in-memory network. */
 
 import { once } from 'node:events';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -28,8 +28,8 @@ describe('a held lease', () => {
       await member.put(`held/${index}`, '', { lease });
     }
     await leader.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 1 }, {});
-    await leader.put('silent', '', { lease: { id: UNRENEWED_LEASE_ID } });
-    await waitForDeletion(leader, 'silent');
+    await leader.put('unrenewed', '', { lease: { id: UNRENEWED_LEASE_ID } });
+    await waitForDeletion(leader, 'unrenewed');
     expect((await leader.range({ prefix: 'held/' })).count).toBe(3);
   });
 
@@ -96,8 +96,8 @@ describe('a held lease', () => {
     await holder.put('held', '', { lease });
     await leader.close({ handOver: false });
     await otherFollower.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 3 }, {});
-    await otherFollower.put('silent', '', { lease: { id: UNRENEWED_LEASE_ID } });
-    await waitForDeletion(otherFollower, 'silent');
+    await otherFollower.put('unrenewed', '', { lease: { id: UNRENEWED_LEASE_ID } });
+    await waitForDeletion(otherFollower, 'unrenewed');
     expect(await holder.get('held')).not.toBeNull();
     expect(lease.lost.aborted).toBe(false);
   });

@@ -1,7 +1,6 @@
 import type { LeaseCounts } from '@polder/core/kv';
 import type { Exposition } from '../../metrics/exposition.ts';
 
-/** Writes the lease metrics. `leases` is the current number of leases. */
 export function writeLeaseMetrics(leases: number, counts: LeaseCounts, out: Exposition): void {
   out.gauge('polder_leases', 'Current leases.', leases);
   out.counter('etcd_debugging_lease_granted_total', 'Leases granted.', counts.granted);

@@ -15,8 +15,8 @@ export interface TlsFiles {
   /** Private key of the certificate, not encrypted. */
   readonly keyFile: string;
   /**
-   * CA certificates for the other side. Every connection then needs a certificate from one of them. Default:
-   * certificates are not required.
+   * CA certificates for verifying the other side, which must then present a certificate issued by one of these CAs.
+   * Default: certificates are not required.
    */
   readonly trustedCaFile?: string;
   /**
@@ -52,7 +52,7 @@ export interface ClientTlsFiles extends TlsFiles {
   readonly clientCertAuth?: boolean;
 }
 
-/** The content of the files. */
+/** The contents of the PEM files. */
 export interface Credentials extends ClientCredentials {
   readonly cert: string;
   readonly key: string;
@@ -72,7 +72,7 @@ export class Certificates {
   readonly ciphers: { readonly ciphers?: string };
   readonly #files: TlsFiles & Pick<PeerTlsFiles, 'allowedCn'>;
   #current: Credentials;
-  /** The current problem with the files, so that it is logged only once. */
+  /** The last logged problem with the files, so that each problem is logged only once. */
   #loggedProblem = '';
   readonly #revocations: Revocations | null;
 
@@ -120,7 +120,7 @@ export class Certificates {
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
       if (error.message !== this.#loggedProblem) {
-        this.logger.warn({ code: error.code }, `${error.message}. The previous certificates remain in use until then`);
+        this.logger.warn({ code: error.code }, `${error.message}. The previous certificates remain in use meanwhile`);
       }
       this.#loggedProblem = error.message;
     }
@@ -188,7 +188,7 @@ function readPemFile(path: string, description: string): string {
   } catch (cause) {
     const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
     throw invalidCertificate(
-      `cannot read ${description} ${path} (${code}): name a file in PEM that this process may read`,
+      `cannot read ${description} ${path} (${code}): specify a PEM file that this process can read`,
       cause,
     );
   }

@@ -2,8 +2,8 @@ import type { Socket } from 'node:net';
 import type * as Tls from 'node:tls';
 
 /**
- * Loads `node:tls` lazily. It costs 5 MB and a fifth of the startup time, and members without certificates do not need
- * it.
+ * Loads `node:tls` lazily. The module costs 5 MB and a fifth of the startup time, and only members with certificates
+ * need it.
  */
 export function nodeTls(): typeof Tls {
   return process.getBuiltinModule('node:tls');

@@ -11,7 +11,7 @@ test.each([
   ['RSA-PSS', { ...RSA, saltLength: 48 }],
   ['ECDSA', { namedCurve: 'P-384', hash: 'SHA-384' }],
   ['Ed25519', {}],
-])('reads a list that its CA has signed with %s', async (name, options) => {
+])('reads a revocation list signed with %s', async (name, options) => {
   const signingAlgorithm = { name, ...options };
   const generated = await webcrypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify']);
   const keys = generated as webcrypto.CryptoKeyPair;

@@ -1,6 +1,7 @@
 /**
- * Parses certificate revocation lists (RFC 5280, section 5). OpenSSL could check them too, but Node cannot tell it to
- * accept an expired list, or a chain in which only one CA has a list. Every connection would then be rejected.
+ * Parses certificate revocation lists (RFC 5280, section 5). OpenSSL could check them too, but it rejects every
+ * connection if a list has expired or if only one CA in the chain has a list, and Node has no option to relax those
+ * checks.
  */
 import { constants, type KeyObject, verify, type X509Certificate } from 'node:crypto';
 

@@ -74,7 +74,7 @@ test('a file can have the lists of several CAs, and each applies only to its own
   ]);
 });
 
-test('a certificate of a CA that is not in the trusted file is rejected, because it may be revoked', async () => {
+test('a certificate from an untrusted CA is rejected, because its revocation status is unknown', async () => {
   await authority.revoke(crlFile, []);
   expect(rejectionCode(loadCertificates(), await otherAuthority.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
 });

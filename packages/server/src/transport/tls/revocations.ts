@@ -15,7 +15,7 @@ export class Revocations {
   #ca = '';
   #authorities: readonly X509Certificate[] = [];
   #lists: readonly RevocationList[] = [];
-  /** The current problem with the file, so that it is logged only once. */
+  /** The last logged problem with the file, so that each problem is logged only once. */
   #loggedProblem = '';
 
   /** `ca` holds the trusted CAs in PEM. Throws `InvalidCertificate`, which names the file and says what to do. */
@@ -47,8 +47,9 @@ export class Revocations {
   }
 
   /**
-   * Returns OpenSSL's code for why a certificate is rejected, or null. Its issuers are looked up among the trusted CAs,
-   * because some versions of Node do not expose the chain that a client sent (nodejs/node#65579).
+   * Returns the OpenSSL error code if the certificate is rejected, and null otherwise. The certificate's issuers are
+   * looked up among the trusted CAs, because some versions of Node do not expose the chain that a client sent
+   * (nodejs/node#65579).
    */
   rejectionCode(raw: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
     let certificate = new X509Certificate(raw);

@@ -85,7 +85,7 @@ function secureContextOptions(credentials: Credentials, { ciphers }: Certificate
   return { ...credentials, ...ciphers, minVersion: 'TLSv1.2' as const, secureOptions };
 }
 
-/** Returns a key that identifies a connection by its addresses, which its TCP socket and its TLS socket share. */
+/** Returns a key made of a connection's addresses. The key is the same for the TCP socket and its TLS socket. */
 export function connectionKey({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }

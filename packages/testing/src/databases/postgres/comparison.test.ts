@@ -29,7 +29,7 @@ const SCHEMA_TO_DUMP = String.raw`
   alter default privileges for role "Shop owner" grant select on tables to reader;
   alter database shop set work_mem = '7MB'`;
 
-describe.skipIf(!hasRealServer)('matches the real server (apt-get install postgresql)', () => {
+describe.skipIf(!hasRealServer)('the simulated server matches the real server (apt-get install postgresql)', () => {
   let realServer: RealServer;
   let runSimulated: Awaited<ReturnType<typeof createConversationRunner>>;
 
@@ -51,7 +51,7 @@ describe.skipIf(!hasRealServer)('matches the real server (apt-get install postgr
     expect((await runSimulated(title)).join('\n')).toBe(await runOnRealServer(title));
   });
 
-  it('loads its schema from the output of pg_dump', async () => {
+  it('the simulated server loads its schema from the output of pg_dump', async () => {
     await realServer.runClient(
       'psql',
       '-X',

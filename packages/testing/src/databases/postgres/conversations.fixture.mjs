@@ -251,13 +251,13 @@ export const compared = {
     await printQuery(c, 'begin');
     printJson((await once(c, 'error'))[0].code);
   },
-  'an update is lost between two transactions that have both read': async () => {
+  'two read-modify-write transactions cause a lost update': async () => {
     const [a, b] = await connectPair();
     await runAll(a, 'create table t as select 0 n', 'begin', 'table t');
     await runAll(b, 'start transaction', 'select n from t', 'update t set n = 1', 'commit');
     await runAll(a, 'table t', 'update t set n = 1', 'commit');
   },
-  'a transaction keeps its time, settings and notifications while others run': async () => {
+  'a transaction keeps its timestamp, settings and notifications while others run': async () => {
     const [a, b] = await connectPair();
     const notifications = [];
     b.on('notification', ({ payload }) => notifications.push(payload));
@@ -428,23 +428,23 @@ export const compared = {
 };
 
 const simulatorOnly = {
-  /** Runs `SQL`, whose lines go to two connections in turn. */
+  /** Runs the lines of `SQL`, alternating between two connections. */
   statements: async () => {
     const clients = await connectPair();
     for (const [index, line] of process.env.SQL.split('\n').entries()) await printQuery(clients[index % 2], line);
   },
   'a pool that waits for its own transaction': async () => {
     const pool = new pg.Pool();
-    await (await pool.connect()).query('begin; select from kept for update');
+    await (await pool.connect()).query('begin; select from items for update');
     setTimeout(() => process.exit(1), 1_000);
-    await pool.query('update kept set n = $1', [2]);
+    await pool.query('update items set n = $1', [2]);
   },
-  /** Runs the last line of `SQL` while another connection locks table `kept` for 50 ms. Earlier lines are setup. */
+  /** Runs the last line of `SQL` while another connection locks table `items` for 50 ms. Earlier lines are setup. */
   'a short lock': async () => {
     const [a, b] = await connectPair();
     const lines = process.env.SQL.split('\n');
     await runAll(b, ...lines.slice(0, -1));
-    await a.query('begin; select pg_advisory_xact_lock(1) from kept for update');
+    await a.query('begin; select pg_advisory_xact_lock(1) from items for update');
     const probe = printQuery(b, lines.at(-1));
     for (const end = Date.now() + 50; Date.now() < end; ) await sleep(3, await a.query('select'));
     await a.query('commit');
@@ -467,19 +467,19 @@ const simulatorOnly = {
   },
   restart: async () => {
     const a = await connect();
-    await runAll(a, 'insert into kept values (2)', 'insert into scratch values (2)', 'select pg_advisory_lock(1)');
-    await runAll(a, 'begin', 'insert into kept values (3)');
-    await printQuery(await connect(), 'table kept');
+    await runAll(a, 'insert into items values (2)', 'insert into scratch values (2)', 'select pg_advisory_lock(1)');
+    await runAll(a, 'begin', 'insert into items values (3)');
+    await printQuery(await connect(), 'table items');
     await sleep(2_000);
     await printQuery(a, 'commit');
-    await runAll(await connect(), 'table kept', 'table scratch', 'select pg_try_advisory_lock(1)');
+    await runAll(await connect(), 'table items', 'table scratch', 'select pg_try_advisory_lock(1)');
   },
   'lost commits': async () => {
     await sleep(500);
     const a = await connect();
-    await a.query('table kept');
+    await a.query('table items');
     await runAll(a, ...process.env.SQL.split('\n'));
-    await printQuery(await connect(), 'table kept');
+    await printQuery(await connect(), 'table items');
   },
 };
 

@@ -11,7 +11,7 @@ export interface ConversationOptions {
   readonly sql?: string;
   readonly seed?: number;
   readonly faults?: readonly FaultSource[];
-  /** Whether to return the lines of the run's story (its formatted report) instead of the program's output. */
+  /** Whether to return the lines of the run's formatted report instead of the program's output. */
   readonly returnsStory?: boolean;
 }
 

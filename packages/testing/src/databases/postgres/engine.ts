@@ -1,6 +1,6 @@
 /**
- * Wraps PGlite, which is PostgreSQL compiled to WebAssembly, with an injected clock and random source. It has one
- * session. Its memory and files are snapshotted once and each run starts from that snapshot, so even table OIDs and
+ * Wraps PGlite, which is PostgreSQL compiled to WebAssembly, with an injected clock and random source. PGlite has only
+ * one session. Its memory and files are snapshotted once and each run starts from that snapshot, so even table OIDs and
  * transaction IDs do not depend on earlier runs.
  */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
@@ -126,7 +126,7 @@ export class Engine {
     return parseMessages(Buffer.concat(parts)).messages;
   }
 
-  /** The lock that the last `exchange` would have waited for. Its statement was cancelled instead. */
+  /** The lock that a statement in the last `exchange` would have waited for. The statement was cancelled instead. */
   get awaitedLock(): AwaitedLock | null {
     return this.#awaitedLock;
   }
@@ -243,7 +243,7 @@ async function importExtensions(names: readonly string[]): Promise<Record<string
   return Object.assign({}, ...(await Promise.all(modules)));
 }
 
-/** Returns the files of a new database. `initdb` takes seconds, so they are cached in `node_modules/.cache`. */
+/** Returns the files of a new database. They are cached in `node_modules/.cache`, because `initdb` takes seconds. */
 async function loadEmptyDatabase({ PGlite }: Library, folder: string, pgliteWasmModule: object): Promise<Blob> {
   const { version } = JSON.parse(await readFile(join(folder, '../package.json'), 'utf8'));
   const file = join(folder, `../../../.cache/polder/pglite-${version}.tar`);

@@ -100,8 +100,8 @@ const MULTIPLEXER_HELPERS = [
       where indrelid = any (used) and indisunique and indisvalid and indnkeyatts = 1 and indpred is null;
     end`,
   ),
-  // Hashes the rows that the running transaction wrote. No other transaction has run since it got its ID, so these are
-  // the rows with `age(xmin) <= 0`.
+  // Hashes the rows that the running transaction wrote. These are the rows with `age(xmin) <= 0`, because no other
+  // transaction has run since this transaction was assigned its ID.
   defineHelper(
     'digest() returns text',
     `declare name text; part text; digest text := '';

@@ -1,6 +1,6 @@
 /**
  * Random transactions run concurrently in the simulator. Debian's PostgreSQL then runs their statements in the order in
- * which the simulated server ran them. Each must have the same result there, without waiting for a lock.
+ * which the simulated server ran them. Each statement must have the same result there, without waiting for a lock.
  * `POSTGRES_SEEDS=1000` runs more seeds.
  */
 import { scenario, seconds } from '@polder/core/simulation';
@@ -14,7 +14,9 @@ import { hasRealServer, type RealServer, startRealServer } from './real-server.t
 interface Statement {
   readonly id: string;
   readonly text: string;
+  /** Whether to use the extended query protocol. */
   readonly isExtended: boolean;
+  /** The delay before the statement is sent. */
   readonly afterMs: number;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Cancels a statement when it starts waiting for a lock. The engine (PGlite) runs synchronously, so nothing could
  * release the lock and the wait would spin forever. PostgreSQL reads the clock before each lock wait (`ProcSleep`); on
- * each clock read, `check` inspects the backend's `PGPROC` in the engine's memory.
+ * each clock read, `cancelIfWaiting` inspects the backend's `PGPROC` in the engine's memory.
  */
 import { assert } from '@polder/core/base';
 

@@ -3,9 +3,9 @@
  * by replaying its log.
  *
  * - Under READ COMMITTED, queries that have neither written nor locked rows leave nothing behind, so they are pruned.
- * - Otherwise the transaction is left as a prepared transaction, its guard. The guard holds the real row and table
+ * - Otherwise the transaction becomes a prepared transaction, called its *guard*, which holds the real row and table
  *   locks, and hides the writes, until it is rolled back for the replay.
- * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the horizon,
+ * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the *horizon*,
  *   marks that snapshot and keeps its row versions from being removed.
  * - The guard of a SERIALIZABLE transaction runs under REPEATABLE READ. PostgreSQL never aborts a prepared transaction,
  *   so conflicting transactions would fail on every retry before any had committed. The replay finds conflicts
@@ -32,8 +32,8 @@ import {
 /** The state of a transaction from its first suspension to its end. */
 interface Suspension {
   /**
-   * The IDs of its prepared transactions (see the top of this file). `tableGuard` holds `tableLocks` while another
-   * transaction runs DDL.
+   * The next three fields are IDs of prepared transactions (see the top of this file). `tableGuard` holds `tableLocks`
+   * while another transaction runs DDL.
    */
   guard: number | null;
   tableGuard: number | null;
@@ -118,7 +118,7 @@ export class Multiplexer {
     for (const each of [FAILING_MESSAGE, message('S'), message('Q', 'rollback')]) this.#engine.exchange([each]);
   }
 
-  /** Called before a transaction gets the engine. `mayStayOpen` says whether its first messages may leave it open. */
+  /** Called before a transaction gets the engine. `mayStayOpen` is true if it may outlast its first messages. */
   begin(transaction: Transaction, mayStayOpen: boolean): void {
     this.applySettings(transaction.session);
     this.#checkpoint = null;
@@ -247,7 +247,7 @@ export class Multiplexer {
     }
   }
 
-  /** Removes what a transaction has left in the engine. No transaction may be running. */
+  /** Rolls back the transaction's guards and horizon. Call only while no transaction is running. */
   release(transaction: Transaction): void {
     const suspension = this.#suspensions.get(transaction);
     this.#suspensions.delete(transaction);
@@ -273,7 +273,7 @@ export class Multiplexer {
     }
   }
 
-  /** Returns the suspended transactions that hold a lock. No transaction may be running. */
+  /** Returns the suspended transactions that hold a lock. Call only while no transaction is running. */
   findLockHolders(lock: AwaitedLock): Transaction[] {
     let xids = lock.type === 'transaction' ? [lock.xid] : [...this.#gids.keys()];
     if (lock.type === 'relation') {
@@ -368,9 +368,7 @@ export class Multiplexer {
     if (suspension.guard === null) suspension.fragility = 'a temporary table, `NOTIFY` or a deferred constraint';
   }
 
-  /**
-   * Prepares the running transaction, and returns its ID. Rolls it back and returns null if PostgreSQL rejects that.
-   */
+  /** Prepares the running transaction and returns its ID. If PostgreSQL refuses, rolls back and returns null. */
   #prepare(): number | null {
     const gid = `polder ${++this.#lastGid}`;
     const responses = this.#engine.exchange([
@@ -393,7 +391,7 @@ export class Multiplexer {
     return null;
   }
 
-  /** Reduces a transaction to its `BEGIN`. */
+  /** Discards all of a transaction's work, leaving only its `BEGIN`. */
   #forgetWork(transaction: Transaction): void {
     const suspension = this.#getSuspension(transaction);
     transaction.log = transaction.hasBegun ? [{ sql: 'begin', kind: 'control' }] : [];
@@ -458,8 +456,8 @@ export class Multiplexer {
   }
 
   /**
-   * Writes the file that `pg_export_snapshot` would have written just before the horizon, and returns its name. The
-   * exporter must still be running, so the file names the engine's next transaction, which imports it.
+   * Writes the file that `pg_export_snapshot` would have written just before the horizon, and returns its name.
+   * PostgreSQL requires a running exporter, so the file names the importer (the next transaction) as the exporter.
    */
   #writeSnapshot(horizon: number, isSerializable: boolean): string {
     const [folder, database, backend, lastLocalXid] = this.#query('select * from polder_backend()')[0] as string[];
@@ -543,7 +541,7 @@ function rewindSql(sequences: ReadonlyMap<string, string>, seed: number): string
   return `select polder_rewind('{${[...sequences.keys()]}}', '{${[...sequences.values()]}}', ${seed})`;
 }
 
-/** A cursor or a suspended portal keeps the snapshot of its query. */
+/** Whether the log has opened a cursor or suspended a portal. Both keep the snapshot of their query. */
 function hasCursor(log: readonly LogEntry[]): boolean {
   const opensCursor = ({ type, body }: Message): boolean =>
     type === 's' || (type === 'C' && readCString(body)[0] === 'DECLARE CURSOR');

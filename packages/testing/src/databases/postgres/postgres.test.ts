@@ -7,9 +7,9 @@ import { type Postgres, postgres } from './postgres.ts';
 
 const schema = `
   create extension pgcrypto;
-  create table kept as select 1 n;
-  create function keep(int) returns void language sql as 'insert into kept values ($1)';
-  create function grab() returns int language sql as 'select n from kept for update nowait';
+  create table items as select 1 n;
+  create function add_item(int) returns void language sql as 'insert into items values ($1)';
+  create function lock_nowait() returns int language sql as 'select n from items for update nowait';
   create table shows (id int primary key, hall int);
   insert into shows values (1, 1);
   create table bookings (show int references shows);
@@ -41,13 +41,13 @@ it('gives the same results for a seed, regardless of earlier runs and of the eng
     `select 't'::regclass::oid, txid_current(), now(), clock_timestamp(), gen_random_uuid(), gen_random_bytes(4)`,
     'select sum(r), max(ctid) from (select *, ctid from t order by r) sorted',
     'checkpoint',
-    'drop table kept',
+    'drop table items',
   ].join('\n');
   const first = await runConversation('statements', { sql, seed: 5 });
   expect(first.join()).toMatch(/^\["SELECT",50000.*"txid_current".*"sum".*CHECKPOINT.*DROP.*done/);
   expect(await runConversation('statements', { sql, seed: 6 })).not.toEqual(first);
   await runConversation('Postgres.js: pipelines, transactions, cursors and listening');
-  await runConversation('statements', { sql: 'vacuum full\nbegin; delete from kept' });
+  await runConversation('statements', { sql: 'vacuum full\nbegin; delete from items' });
   expect(await runConversation('statements', { sql, seed: 5 })).toEqual(first);
   const other = await createConversationRunner(postgres({ schema, extensions }));
   expect(await other('statements', { sql, seed: 5 })).toEqual(first);
@@ -72,7 +72,7 @@ it('serves clients that request TLS', async () => {
   expect(await runConversation('encryption')).toEqual([rows(1), '[[{"n":2}]]', '["done"]']);
 });
 
-it.each([true, false])('keeps what was committed, and nothing else, after a crash (power: %s)', async (power) => {
+it.each([true, false])('keeps what was committed, and nothing else, after a crash (power loss: %s)', async (power) => {
   const faults = injectOnce([
     { afterUs: seconds(0.5), act: { type: 'crash', member: 2, power } },
     { afterUs: seconds(0.6), act: { type: 'restart', member: 2 } },
@@ -81,7 +81,7 @@ it.each([true, false])('keeps what was committed, and nothing else, after a cras
   expect(lines.slice(-4, -1)).toEqual([rows(1, 2), rows(), '["SELECT",1,[{"pg_try_advisory_lock":true}]]']);
 });
 
-it('has only the schema after its disk is lost', async () => {
+it('returns to the initial schema after its disk is wiped', async () => {
   const faults = injectOnce([
     { afterUs: seconds(0.5), act: { type: 'wipe', member: 2 } },
     { afterUs: seconds(0.6), act: { type: 'restart', member: 2 } },
@@ -89,7 +89,7 @@ it('has only the schema after its disk is lost', async () => {
   expect((await runConversation('restart', { faults })).slice(-4, -2)).toEqual([rows(1), rows(1)]);
 });
 
-describe.each(['begin\ninsert into kept values (2)\ncommit', 'insert into kept values (2)'])(
+describe.each(['begin\ninsert into items values (2)\ncommit', 'insert into items values (2)'])(
   'lostCommit: %j',
   (sql) => {
     it.each([
@@ -107,7 +107,7 @@ describe.each(['begin\ninsert into kept values (2)\ncommit', 'insert into kept v
 
 it('lostCommit hits a SELECT that writes, but not a read-only SELECT', async () => {
   const faults = injectOnce(db.lostCommit().plan(null as never, () => 1));
-  const lines = await runConversation('lost commits', { sql: 'select 7 n\nselect keep(2)', faults });
+  const lines = await runConversation('lost commits', { sql: 'select 7 n\nselect add_item(2)', faults });
   expect(lines.slice(0, -1)).toEqual([rows(7), '["ECONNRESET","read ECONNRESET"]', rows(1, 2)]);
 });
 
@@ -115,7 +115,7 @@ it.each([
   ['prepare p as select 1', '`PREPARE`'],
   ['discard all', '`DISCARD ALL`'],
   ['create database other', '`CREATE DATABASE`'],
-  ['copy kept from stdin', '`COPY FROM STDIN`'],
+  ['copy items from stdin', '`COPY FROM STDIN`'],
   ['select * from pg_stat_activity', '`pg_stat_activity`'],
   [`select * from pg_locks where locktype = 'advisory'`, '`pg_locks`'],
   ['create temp table t (n int)\nselect 1', 'The temporary table t,'],
@@ -128,26 +128,26 @@ it.each([
 });
 
 it.each([
-  ['begin; insert into kept select max(n) + 1 from kept', 'writes different rows'],
-  ['begin; delete from kept', '`begin; delete from kept` has a different result'],
+  ['begin; insert into items select max(n) + 1 from items', 'writes different rows'],
+  ['begin; delete from items', '`begin; delete from items` has a different result'],
   ['begin; select txid_current()', '`begin; select txid_current()` has a different result'],
-  [`begin; update shows set id = id; select pg_notify('c', count(*)::text) from kept`, 'a different notification'],
+  [`begin; update shows set id = id; select pg_notify('c', count(*)::text) from items`, 'a different notification'],
   [
-    `begin; update shows set id = id; select set_config('app.n', count(*)::text, true) from kept`,
+    `begin; update shows set id = id; select set_config('app.n', count(*)::text, true) from items`,
     'has a different result',
   ],
-  ['begin; do $$ begin delete from kept; end $$', 'deletes different rows'],
-  ['begin; declare c cursor for table kept', 'it has a cursor'],
+  ['begin; do $$ begin delete from items; end $$', 'deletes different rows'],
+  ['begin; declare c cursor for table items', 'it has a cursor'],
 ])('rejects %j with a reason if a concurrent write changes its replay', async (firstSql, reason) => {
   const last = (
-    await runConversation('statements', { sql: `${firstSql}\ninsert into kept values (7)\ntable kept` })
+    await runConversation('statements', { sql: `${firstSql}\ninsert into items values (7)\ntable items` })
   ).at(-1);
   expect(last).toContain('NotSimulated: A transaction that stays open while other connections work');
   expect(last).toContain(reason);
 });
 
 it('rejects a DO block that commits and then waits for a lock, instead of running it twice', async () => {
-  const block = 'do $$ begin insert into kept values (7); commit; update shows set id = id; end $$';
+  const block = 'do $$ begin insert into items values (7); commit; update shows set id = id; end $$';
   const lines = await runConversation('statements', { sql: `begin; update shows set id = id\n${block}` });
   expect(lines.at(-1)).toContain('NotSimulated: A procedure or a transaction that may have committed');
 });
@@ -155,7 +155,7 @@ it('rejects a DO block that commits and then waits for a lock, instead of runnin
 it.each([0, 1])('lostCommit hits the commit of a suspended transaction (moment %i)', async (randomValue) => {
   const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
   const lines = await runConversation('statements', {
-    sql: 'select pg_sleep(0.5)\nselect 1\nbegin; select keep(2)\ntable kept\ncommit\ntable kept',
+    sql: 'select pg_sleep(0.5)\nselect 1\nbegin; select add_item(2)\ntable items\ncommit\ntable items',
     faults,
   });
   expect(lines.slice(-4, -1)).toEqual([
@@ -166,13 +166,13 @@ it.each([0, 1])('lostCommit hits the commit of a suspended transaction (moment %
 });
 
 it.each([
-  ['select n from kept for update nowait', '55P03'],
-  ['select grab()', '55P03'],
-  ['select n from kept for update skip locked', rows()],
+  ['select n from items for update nowait', '55P03'],
+  ['select lock_nowait()', '55P03'],
+  ['select n from items for update skip locked', rows()],
   ['select pg_try_advisory_xact_lock(1)::int n', rows(0)],
-  ['set lock_timeout = 20\ndelete from kept', '55P03'],
-  [`begin; set local statement_timeout to '20ms'\ndelete from kept`, '57014'],
-  [`begin; select set_config('lock_timeout', '20', true)\ndelete from kept`, '55P03'],
+  ['set lock_timeout = 20\ndelete from items', '55P03'],
+  [`begin; set local statement_timeout to '20ms'\ndelete from items`, '57014'],
+  [`begin; select set_config('lock_timeout', '20', true)\ndelete from items`, '55P03'],
 ])('%j observes a lock that is held for only 50 ms', async (sql, outcome) => {
   expect((await runConversation('a short lock', { sql })).at(-2)).toContain(outcome);
 });
@@ -191,7 +191,7 @@ describe('two transactions that book the last seat', () => {
     `${REPEATABLE_READ}\nselect from shows where id = 1 for update`,
     'begin\nselect * from "shows" where "shows"."id" = 1 limit 1 for share',
     `begin\ninsert into audit (note) values ('select (1)') returning id`,
-  ])('both bookings succeed for some seed from 1 to 8 after %j', async (sql) => {
+  ])('when both start with %j, some seed from 1 to 8 books the seat twice', async (sql) => {
     expect(await collectOutcomes(sql)).toContain('[2],["done"]');
   });
 
@@ -201,19 +201,19 @@ describe('two transactions that book the last seat', () => {
     'begin\ninsert into audit (note) select count(*) from bookings',
     'begin\ninsert into stamped default values returning id',
     'begin\nselect from shows where hall = 1 for share',
-  ])('the bookings are neither interleaved nor rejected for seeds 1 to 8 after %j', async (sql) => {
+  ])('when both start with %j, seeds 1 to 8 neither interleave nor reject them', async (sql) => {
     expect(await collectOutcomes(sql)).toEqual(['[1],["done"]']);
   });
 });
 
-it('reports the line that waits for a lock', async () => {
+it('reports the source line of a query that waits for a lock', async () => {
   const story = (await runConversation('a pool that waits for its own transaction', { returnsStory: true })).join('\n');
-  const [, line] = /runs `update kept set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
+  const [, line] = /runs `update items set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
   expect(story).toMatch(new RegExp(`:${line} +await pool.query`));
   expect(story).not.toMatch(/bytes|\\0/);
 });
 
-it('the campaign report lists the races that the simulation cannot find', async () => {
+it("the run's report lists the races that the simulation cannot find", async () => {
   const replicas = await program(CONVERSATIONS, { members: 1, hosts: { db }, operation: () => null });
   const { evidence } = await run(scenario({ replicas, faultPhaseUs: seconds(0.1) }), { seeds: 2 });
   expect(evidence?.blindSpots).toEqual([expect.stringContaining('races under SERIALIZABLE')]);

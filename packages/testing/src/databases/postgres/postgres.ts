@@ -30,9 +30,11 @@ export interface PostgresOptions {
   readonly reliable?: boolean;
 }
 
-/** A PostgreSQL server for the option `hosts` of `program`. */
+/** A PostgreSQL server, to be passed in the `hosts` option of `program`. */
 export interface Postgres extends HostService {
-  /** Returns the fault that resets the connection of the next commit, before or after the commit takes effect. */
+  /**
+   * Returns a fault that resets the connection during the next commit, either before or after the commit takes effect.
+   */
   lostCommit(): FaultSource;
 }
 
@@ -48,8 +50,8 @@ const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitMoment>> = {
 };
 
 /**
- * Returns a PostgreSQL server for the option `hosts` of `program`. `program` rejects
- * with `MissingPackage` if `@electric-sql/pglite` is not installed.
+ * Creates a PostgreSQL server for the `hosts` option of `program`. If `@electric-sql/pglite` is not installed,
+ * `program` rejects with `MissingPackage`.
  */
 export function postgres(options: PostgresOptions = {}): Postgres {
   const { schema = '', extensions = [], port = 5432, reliable = false, ...others } = options;
@@ -72,7 +74,7 @@ export function postgres(options: PostgresOptions = {}): Postgres {
     prepare: async (memberId) => {
       if (member !== 0 && member !== memberId) {
         throwInvalidOptions(
-          `This PostgreSQL is member ${member}, and cannot be member ${memberId}, too. Call postgres() for each.`,
+          `This PostgreSQL is member ${member}, and cannot be member ${memberId} as well. Call postgres() once per host.`,
         );
       }
       member = memberId;
@@ -96,7 +98,7 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       weight: 2,
       plan: (_scene, draw) => {
         if (member === 0)
-          throwInvalidOptions('`lostCommit` has no server. Put its PostgreSQL into `hosts` of `program`.');
+          throwInvalidOptions('`lostCommit` has no server. Pass the server in the `hosts` option of `program`.');
         return [
           {
             afterUs: 0,

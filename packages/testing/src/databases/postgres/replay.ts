@@ -86,7 +86,7 @@ function replayEntry(
     if (error !== undefined && entry.kind === 'control') throw Divergence.forStatement(sql, error);
   } else if (!(NO_ROWS.test(getCommandTags(entry.responses).join()) && isSkippable(sql))) replayStep(entry, send);
   else if (entry.message.type === 'Q') {
-    // Parsing takes the statement's table locks. In the extended protocol its `Bind` has done that.
+    // Parse the skipped statement to take its table locks. In the extended protocol, its `Bind` has already taken them.
     send(message('P', '', sql, NO_PARAMETERS));
     send(message('S'));
   }

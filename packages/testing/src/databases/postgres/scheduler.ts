@@ -16,7 +16,7 @@ import type { Session } from './session.ts';
 import { beginsTransaction, type Routines } from './sql-text.ts';
 import { isStep, type LogEntry, pruneQueries, type Transaction } from './transaction.ts';
 
-/** How long a transaction must be idle to count as stalled, and the longest wait of an urgent request. */
+/** The idle time after which a transaction counts as stalled. Also the maximum wait of an urgent request. */
 const STALL_US = 10_000;
 /** The maximum wait of a non-urgent request. */
 const MAX_WRITE_WAIT_US = 100_000;
@@ -41,8 +41,8 @@ interface Request {
   readonly sinceUs: number;
   readonly mayWrite: boolean;
   /**
-   * Whether the request is read-only, or fails instead of waiting for a lock. Delaying such a request would keep it
-   * from ever seeing the lock held.
+   * Whether the request is read-only, or fails instead of waiting for a lock. If such a request were delayed, it could
+   * never observe another transaction's locks.
    */
   readonly isUrgent: boolean;
   /** Whether a replay is sure to reproduce everything that the request adds to the log. */
@@ -63,7 +63,7 @@ export class Scheduler {
    */
   readonly #stallPoints = new Set<string>();
   #lastAdmissionUs = 0;
-  /** Whether each transaction was plain when it last had the engine, and its last log entry then. */
+  /** For each transaction, whether it was plain when it last ran, and its last log entry at that time. */
   readonly #classifications = new WeakMap<
     Transaction,
     { readonly entry: LogEntry | undefined; readonly isPlain: boolean }
@@ -106,7 +106,7 @@ export class Scheduler {
     this.#queue.delete(session);
   }
 
-  /** Returns the connection that gets the engine now, or else the delay in microseconds before the next call. */
+  /** Returns the connection to run now. If none may run yet, returns how long to wait, in microseconds. */
   next(running: Transaction | null): Session | number {
     if (this.#queue.size === 0) return Number.POSITIVE_INFINITY;
     const engineHolder = running === null || this.#multiplexer.canYield(running) ? null : running;

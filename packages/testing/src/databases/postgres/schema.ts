@@ -1,4 +1,4 @@
-/** Loads the option `schema`: plain SQL, migration files, or the output of `pg_dump`. */
+/** Loads the `schema` option: plain SQL, migration files, or the output of `pg_dump`. */
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { PolderError } from '@polder/core/base';

@@ -72,6 +72,7 @@ export class Server {
   readonly #transactions = new Map<Session, Transaction>();
   /** Work that is deferred until no transaction has the engine. */
   #deferred: (() => void)[] = [];
+  /** The transaction that currently has the engine. */
   #running: Transaction | null = null;
   #execution: Execution | null = null;
   /** The connection that had the engine last. */
@@ -192,7 +193,7 @@ export class Server {
 
   #cancel(session: Session | undefined): void {
     if (session?.pauseReason === 'sleep')
-      this.#failNotSimulated('Cancelling `pg_sleep`', 'its statement has run when the sleep begins');
+      this.#failNotSimulated('Cancelling `pg_sleep`', 'its statement finishes before the sleep begins');
     else if (session?.pauseReason === 'lock') this.#endWait(session, CANCELLED);
   }
 
@@ -326,7 +327,7 @@ export class Server {
     this.#schedule(sleptUs + (didCommit ? COMMIT_US : 0), respond);
   }
 
-  /** Returns whether the connection is ready for a new query after this message. */
+  /** Handles one client message. Returns whether the connection is then ready for a new query. */
   #handle(transaction: Transaction, request: ClientMessage): boolean {
     const { session } = transaction;
     const statement = session.getStatement(request);
@@ -365,7 +366,7 @@ export class Server {
     return isReady;
   }
 
-  /** Returns the engine's responses to a message, or null if the message blocks on a lock or closed its connection. */
+  /** Returns the engine's responses to a message, or null if the message blocks on a lock or closes the connection. */
   #execute(execution: Execution, request: ClientMessage, text: string): Message[] | null {
     const { transaction } = execution;
     const { session, pendingFailure } = transaction;
@@ -482,10 +483,7 @@ export class Server {
 
   // ── Waits for locks ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  /**
-   * Starts a lock wait. The engine cannot pause mid-statement, so the statement was cancelled and is retried
-   * afterwards.
-   */
+  /** The engine cannot pause mid-statement, so a blocked statement is cancelled, and retried when the wait ends. */
   #block({ transaction, blockedOn }: Execution, request: ClientMessage): void {
     const { session } = transaction;
     const { awaitedLock } = this.#database.engine;
@@ -528,7 +526,7 @@ export class Server {
 
   // ── The engine and the host ─────────────────────────────────────────────────────────────────────────────────────
 
-  /** Each clock read takes a microsecond, so that two transactions never have the same time. */
+  /** Each clock read advances the clock by a microsecond, so that two transactions never have the same timestamp. */
   #nowUs(): number {
     const wallUs = Math.round(1_000 * this.#host.wallMs());
     const wasSetBack = wallUs < this.#clockUs - 100_000;

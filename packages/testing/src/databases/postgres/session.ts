@@ -22,8 +22,8 @@ export interface Statement {
 }
 
 /**
- * A message from the client. `reportAction` records an action in the story (the report of a failed run), attributed to
- * the source line that sent the message.
+ * A message from the client. `reportAction` adds an action to the run's failure report, attributed to the source line
+ * that sent the message.
  */
 export interface ClientMessage extends Message {
   readonly reportAction: ReportAction | null;
@@ -58,7 +58,7 @@ export class Session {
   wait: Wait | null = null;
   /** Why the session accepts no messages now, or null. */
   pauseReason: 'commit' | 'sleep' | 'lock' | null = null;
-  /** Whether another connection has used the engine since this connection first used it. */
+  /** Whether a switch to another connection has cleared this session's state, such as `currval`, from the engine. */
   wasDisplaced = false;
   isClosed = false;
   /** How many times the session has released row or table locks. */
@@ -206,7 +206,7 @@ export class Session {
   }
 }
 
-/** Describes a statement and its outcome for the story (the report of a failed run). */
+/** Describes a statement and its outcome for the run's failure report. */
 export function toStoryAction({ text, values }: Statement, responses: readonly Message[]) {
   const valueText = (value: Buffer | null): string => value?.toString() ?? 'null';
   const parameters = values.map((value, index) => `$${index + 1} = ${valueText(value)}`).join(', ');

@@ -1,5 +1,5 @@
 /**
- * Facts that the server must parse from SQL text, because the responses of the engine (PGlite) reveal them too late.
+ * Extracts information from SQL text, for cases where the responses of the engine (PGlite) would reveal it too late.
  */
 import { splitStatements } from './sql-script.ts';
 
@@ -7,8 +7,8 @@ const COMMENTS = /--.*|\/\*[\s\S]*?\*\//g;
 const LISTEN = /(?:^|;)\s*(un)?listen\s+(?:"((?:[^"]|"")+)"|([^\s;]+))/gi;
 
 /**
- * Statements that cannot work on a single shared session. The system views show no other connections, which gives
- * correct results only for queries about running transactions.
+ * Statements that cannot work on a single shared session. The system views do not show other connections, so they are
+ * accurate only for queries about running transactions.
  */
 const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
   '`COPY FROM STDIN`': /(?:^|;)\s*copy\b[^;]*\bfrom\s+stdin\b/i,
@@ -75,7 +75,7 @@ export function mayLockTables(sql: string): boolean {
   return splitStatements(sql).some(({ text }) => !READ.test(text) && !DML.test(text));
 }
 
-/** Whether the first of these statements takes a snapshot, which `LOCK` does not. */
+/** Whether the first of these statements takes a snapshot. Only `LOCK` counts as not taking one. */
 export function takesSnapshot(sql: string): boolean {
   return !/^\s*lock\b/i.test(sql.replace(COMMENTS, ' '));
 }

@@ -1,5 +1,5 @@
 /**
- * A transaction, or a statement outside one, with its log. Connections share one engine, so a transaction may be
+ * A transaction (or an autocommit statement) and its log. Connections share one engine, so a transaction may be
  * suspended and later replayed from that log.
  */
 import type { Message } from './messages.ts';
@@ -58,17 +58,18 @@ export class Transaction {
   status = 'I';
   /** The value of `now()`. */
   startUs: number | null = null;
-  /** When the engine last handled one of its messages. */
+  /** When the engine last handled a message of this transaction. */
   lastActiveUs = 0;
   hasBegun = false;
-  /** Whether its last statement has failed or rolled back. */
+  /** Whether the last statement failed or was a rollback. */
   hasFailed = true;
   changesSettings = false;
+  /** Whether a statement has called `pg_terminate_backend` on its own connection. */
   terminatesItself = false;
   /** Whether the current statement commits changes. */
   isCommitting = false;
   /**
-   * The engine's count of write transactions when this transaction acquired it. Set only if a lost-commit fault is
+   * The count of write transactions when this transaction acquired the engine. Set only if a lost-commit fault is
    * pending.
    */
   writeCountAtStart: string | null = null;
@@ -85,7 +86,7 @@ export class Transaction {
    * waiting.
    */
   preemptedBy: 'nothing' | 'urgent' | 'all' = 'nothing';
-  /** The serialization failure from its replay, which its next statement receives. */
+  /** A serialization failure that occurred during replay. The transaction's next statement fails with this error. */
   pendingFailure: Message | null = null;
   /** The open savepoints, each with the advisory locks held when it was created. */
   #savepoints: { readonly name: string; readonly locks: readonly Lock[] }[] = [];

@@ -17,13 +17,13 @@ export interface Call {
   aofCommand: readonly string[];
 }
 
-/** The result of a blocking command, which waits until one of these keys holds a value of this kind. */
+/** The result of a command that must block until one of `keys` holds a value of type `kind`. */
 export class Blocked {
   readonly kind: Kind;
   readonly keys: readonly string[];
   /** The timeout in milliseconds, or 0 to wait forever. */
   readonly timeoutMs: number;
-  /** Returns the command to try when this key has changed. */
+  /** Returns the command to run when the given key has changed. */
   readonly retry: (key: string) => readonly string[];
   /** The reply inside a script or transaction, where commands never block. */
   readonly immediateReply: Reply;
@@ -54,8 +54,8 @@ export function failArity(name: string): never {
 }
 
 /**
- * Fails the whole run. An error reply would not do: the program could catch it, and the test would pass without testing
- * anything.
+ * Fails the whole run. An error reply is not enough: the program could catch it, and the test would pass without
+ * testing anything.
  */
 export function throwNotSimulated(feature: string): never {
   throw new NotSimulated(feature, 'the simulated Redis has only what src/databases/README.md of @polder/testing lists');

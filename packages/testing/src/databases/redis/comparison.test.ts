@@ -100,7 +100,7 @@ async function sendAll(connection: TestConnection, commands: readonly (readonly 
 }
 
 /**
- * Handwritten cases. A step may start with a connection number (default 1). `&` sends a command without reading its
+ * Fixed test cases. A step may start with a connection number (default 1). `&` sends a command without reading its
  * reply, and `?` reads one reply. A `PING` in the same write confirms that an `&` command has arrived.
  */
 const CASES: Readonly<Record<string, string>> = {
@@ -284,7 +284,7 @@ test('replaying the persisted changes restores the same data', async () => {
   await fc.assert(property, { numRuns: RUNS });
 });
 
-test('the README lists the commands that the server has', () => {
+test('the README lists exactly the supported commands', () => {
   const page = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
   const listed = [...page.matchAll(/^\| [a-z ]+ \| ([A-Z, ]+) \|$/gm)].flatMap(([, names = '']) => names.split(', '));
   expect(listed.sort()).toEqual([...COMMANDS.keys()].map((name) => name.toUpperCase()).sort());

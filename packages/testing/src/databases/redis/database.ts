@@ -39,7 +39,7 @@ export type Kind = keyof Values;
 
 export type Value = { [K in Kind]: { readonly kind: K; readonly value: Values[K] } }[Kind];
 
-/** `serial` grows with each new key, and is the cursor of `SCAN`. */
+/** `serial` increases with each new key, and serves as the `SCAN` cursor. */
 export type Entry = Value & { expiresMs: number | null; readonly serial: number };
 
 const EMPTY_VALUE_FACTORIES: { readonly [K in Kind]: () => Values[K] } = {
@@ -71,7 +71,7 @@ export class Database {
     this.#owner = owner;
   }
 
-  /** Looks a key up. Keys expire lazily, which no client can distinguish from a timer. */
+  /** Looks up a key. Keys expire lazily on lookup, which clients cannot distinguish from active expiry. */
   find(key: string): Entry | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined || entry.expiresMs === null || this.#owner.nowMs() <= entry.expiresMs) return entry;
@@ -91,7 +91,7 @@ export class Database {
     return fail('Operation against a key holding the wrong kind of value', 'WRONGTYPE');
   }
 
-  /** Returns the value, or an empty one that is not stored. A command that changes it must call `store`. */
+  /** Returns the key's value, or a new empty value if the key is missing. After modifying the result, call `store`. */
   read<K extends Kind>(key: string, kind: K): Values[K] {
     return this.get(key, kind) ?? EMPTY_VALUE_FACTORIES[kind]();
   }

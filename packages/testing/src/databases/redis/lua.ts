@@ -1,6 +1,6 @@
 /**
- * Lua 5.1, the version in Redis, as WebAssembly. One interpreter serves all servers and runs of a process, so each
- * script is compiled once. Scripts cannot change their environment, so runs stay isolated.
+ * Lua 5.1 (the version that Redis embeds), compiled to WebAssembly. One interpreter serves all servers and runs of a
+ * process, so each script is compiled once. Scripts cannot change their environment, so runs stay isolated.
  */
 import { PolderError } from '@polder/core/base';
 import { throwNotSimulated } from './command.ts';
@@ -38,59 +38,59 @@ const MAX_INSTRUCTIONS = 100_000_000;
 const MAX_DEPTH = 100;
 
 /**
- * Lua code that sets up the sandbox. Its arguments are `imported`, which looks up a host function by name, and
+ * Lua code that sets up the sandbox. Its arguments are `importHost`, which looks up a host function by name, and
  * `cjson.null`. It returns the functions `compile` and `run`.
  */
 const PRELUDE = `
-local imported, null = ...
+local importHost, null = ...
 local getinfo, sethook, format = debug.getinfo, debug.sethook, string.format
 
-local guarded = {}
-local function readonly(content, missing)
+local isReadonly = {}
+local function readonly(content, onMissing)
   local proxy = setmetatable({}, {
-    __index = setmetatable(content, { __index = missing }),
+    __index = setmetatable(content, { __index = onMissing }),
     __newindex = function() error('Attempt to modify a readonly table', 2) end,
     __metatable = false,
   })
-  guarded[proxy] = true
+  isReadonly[proxy] = true
   return proxy
 end
 local function library(name, content)
-  return readonly(content, function(known, field)
-    known[field] = imported(name .. '.' .. tostring(field))
-    return known[field]
+  return readonly(content, function(cache, field)
+    cache[field] = importHost(name .. '.' .. tostring(field))
+    return cache[field]
   end)
 end
 
 -- WebAssembly's long has 32 bits, so %d would truncate a millisecond timestamp.
 function string.format(pattern, ...)
-  local args, at = { ... }, 0
+  local args, index = { ... }, 0
   pattern = string.gsub(pattern, '%%([-+ #%d.]*)(.)', function(flags, kind)
     if kind == '%' then return end
-    at = at + 1
-    local number = tonumber(args[at])
+    index = index + 1
+    local number = tonumber(args[index])
     if not number or math.abs(number) < 2^31 or not kind:find('[diuoxX]') then return end
     if kind:find('[oxX]') or flags:find('.', 1, true) then
       if number > 0 and number < 2^32 and kind:find('[uoxX]') then return end
-      imported('string.format with %' .. flags .. kind .. ' and a number beyond 32 bits')()
+      importHost('string.format with %' .. flags .. kind .. ' and a number beyond 32 bits')()
     end
-    args[at] = math.modf(number)
+    args[index] = math.modf(number)
     return '%' .. flags .. '.0f'
   end)
   return format(pattern, unpack(args, 1, select('#', ...)))
 end
 getmetatable('').__metatable = false
-math.random, math.randomseed = imported('math.random'), imported('math.randomseed')
+math.random, math.randomseed = importHost('math.random'), importHost('math.randomseed')
 
 local function unwrapError(ok, first, ...)
   if not ok and type(first) == 'table' and type(first.err) == 'string' then return false, first.err end
   return ok, first, ...
 end
 
-local function guardReadonly(change)
+local function guardReadonly(mutate)
   return function(target, ...)
-    if guarded[target] then error('Attempt to modify a readonly table', 2) end
-    return change(target, ...)
+    if isReadonly[target] then error('Attempt to modify a readonly table', 2) end
+    return mutate(target, ...)
   end
 end
 table.insert = guardReadonly(table.insert)
@@ -109,7 +109,7 @@ local globals = {
   cjson = library('cjson', { null = null }),
 }
 for name in ('bit cmsgpack coroutine struct'):gmatch('%S+') do globals[name] = library(name, {}) end
-for name in ('collectgarbage gcinfo load loadstring'):gmatch('%S+') do globals[name] = imported(name) end
+for name in ('collectgarbage gcinfo load loadstring'):gmatch('%S+') do globals[name] = importHost(name) end
 globals._G = readonly(globals, function(_, name)
   error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
 end)
@@ -137,7 +137,7 @@ local function onInstructionLimit()
   -- From now on each line of the script fails, so that it cannot catch the error and go on.
   sethook(function()
     if getinfo(2, 'S').source == '@user_script' then
-      imported('A run of more than ${MAX_INSTRUCTIONS} instructions')()
+      importHost('A run of more than ${MAX_INSTRUCTIONS} instructions')()
     end
   end, '', 1)
 end
@@ -172,9 +172,9 @@ interface LuaCApi extends Readonly<Record<CFunction, (...args: number[]) => numb
 }
 
 const TYPES = ['nil', 'boolean', 'pointer', 'number', 'string', 'table'] as const;
-/** The prelude's results stay at the bottom of Lua's stack. */
+/** Stack indexes of the two functions that the prelude returns. They stay at the bottom of Lua's stack. */
 const [COMPILE, RUN] = [1, 2];
-/** The pseudo-index of the first upvalue, where a closure created by `imported` stores the host function's name. */
+/** The pseudo-index of the first upvalue, where a closure created by `importHost` stores the host function's name. */
 const UPVALUE = -10_003;
 
 export class Lua {

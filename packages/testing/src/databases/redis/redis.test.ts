@@ -84,13 +84,13 @@ test.each([
   ["pcall(struct.pack, 'i', 1)", '`struct.pack` in a Redis script'],
   ['local t = {} t[1] = t return t', 'A table with more than 100 levels'],
   ['while true do pcall(function() while true do end end) end', 'A run of more than 100000000 instructions'],
-])('the script `%s` is rejected, and the next one runs', async (script, feature) => {
+])('the script `%s` is rejected, and later scripts still run', async (script, feature) => {
   const server = await startSimulatedRedis();
   expect(() => server.connect().send(['EVAL', script, '0'])).toThrow(feature);
   expect(await server.connect().request('EVAL', 'return 1', '0')).toBe(':1');
 });
 
-test('Lua leaves no global names behind that programs would see', async () => {
+test('loading Lua leaks no JavaScript globals', async () => {
   await startSimulatedRedis();
   expect('buffer' in globalThis).toBe(false);
 });

@@ -15,16 +15,16 @@ const SYNC_AFTER_US = 1_000_000;
 /** Options of `redis`. */
 export interface RedisOptions {
   /**
-   * What survives a crash of the server. `nothing` is Redis without an append-only file. The others are its
-   * `appendfsync` settings: with `everysec` a power loss may lose the last second of writes; with `always` no acknowledged
-   * command is lost. Default: `nothing`.
+   * What survives a crash of the server. `nothing` is Redis without an append-only file. The other two values are
+   * Redis's `appendfsync` settings: with `everysec`, a power failure may lose the last second of writes; with `always`,
+   * no acknowledged command is lost. Default: `nothing`.
    */
   readonly persistence?: (typeof PERSISTENCE)[number];
   /** @deprecated Use `persistence`. */
   readonly keeps?: (typeof PERSISTENCE)[number];
   /** Default: 6379. */
   readonly port?: number;
-  /** Whether faults spare the server's process, disk and clock. Its links can still fail. Default: false. */
+  /** Whether the server's process, disk and clock are exempt from faults. Its links can still fail. Default: false. */
   readonly reliable?: boolean;
 }
 
@@ -38,7 +38,7 @@ export function redis(options: RedisOptions = {}): HostService {
     throw new PolderError('InvalidOptions', message);
   };
   if (keeps !== undefined && options.persistence !== undefined) {
-    reject('redis got both persistence and its deprecated alias keeps. Remove keeps.');
+    reject('redis got both `persistence` and its deprecated alias `keeps`. Remove `keeps`.');
   }
   const [unknownOption] = Object.keys(others);
   if (unknownOption !== undefined)

@@ -124,12 +124,12 @@ export function parseCommand({ kind, content }: Message): string[] | null {
   return isCommand ? content.map((word) => word.content as string) : null;
 }
 
-/** Writes a number as C's `%.Ng` does. Redis uses 17 digits, and Lua 14. */
+/** Formats a number like C's `%.Ng`. Redis uses 17 significant digits, and Lua uses 14. */
 export function formatNumber(value: number, digits: number): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'nan' : value > 0 ? 'inf' : '-inf';
   if (Object.is(value, -0)) return '-0';
   if (Number.isSafeInteger(value) && Math.abs(value) < 10 ** digits) return String(value);
-  // JavaScript rounds a tie up, and C to an even digit.
+  // JavaScript rounds half up, whereas C rounds half to even.
   // oxlint-disable-next-line oxc/number-arg-out-of-range -- The language allows 100 digits.
   const exact = value.toExponential(99);
   const isEvenTie = new RegExp(`^-?\\d\\.\\d{${digits - 2}}[02468]50*e`).test(exact);

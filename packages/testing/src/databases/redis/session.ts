@@ -25,7 +25,10 @@ export interface SharedState {
 
 export interface SessionCall extends Call, SharedState {
   readonly session: Session;
-  /** Runs a nested command without blocking. Throws a `ReplyError` if scripts may not call that command. */
+  /**
+   * Runs a command inside a script or transaction, without blocking. Throws a `ReplyError` if a script calls a command
+   * that is not allowed in scripts.
+   */
   readonly perform: (words: readonly string[], isScript: boolean) => Reply;
 }
 
@@ -71,7 +74,7 @@ export class Session {
   }
 }
 
-/** Commands that scripts may call, too. */
+/** Server commands. Unlike the connection commands, these may also be called from scripts. */
 export const SERVER_COMMANDS: Commands<SessionCall> = {
   ping: [
     -1,
@@ -194,7 +197,7 @@ function client({ session, sessions }: SessionCall, subcommand: string, ...args:
 function watch({ session, db }: SessionCall, ...keys: string[]): Reply {
   if (session.transaction !== null) fail('WATCH inside MULTI is not allowed');
   for (const key of keys) {
-    // A key that has expired already must not count as a change later.
+    // Trigger lazy expiry now, so that an already expired key does not count as a change later.
     db.find(key);
     session.watched.push([db, key]);
   }
@@ -209,7 +212,7 @@ function unwatch(session: Session): Reply {
 
 function execute({ session, perform }: SessionCall): Reply {
   const { queued, isAborted } = session.transaction ?? fail('EXEC without MULTI');
-  // A watched key that has expired meanwhile counts as changed.
+  // Trigger lazy expiry, because a watched key that has expired since `WATCH` counts as changed.
   for (const [db, key] of session.watched) db.find(key);
   const { hasWatchedKeyChanged } = session;
   session.transaction = null;

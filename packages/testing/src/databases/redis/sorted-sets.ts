@@ -162,7 +162,10 @@ function withScores(items: readonly ScoredMember[]): [Reply, Reply][] {
   return items.map(({ member, score }) => [member, double(score)]);
 }
 
-/** Creates the handler of a `ZRANGE` variant. A null argument means that the command's options decide, not its name. */
+/**
+ * Creates the handler of a `ZRANGE` variant. Pass null for a setting that comes from the command's options (`BYSCORE`,
+ * `BYLEX`, `REV`) instead of its name.
+ */
 function createRangeHandler(fixedKind: RangeKind | null, fixedReversed: boolean | null): Commands[string][1] {
   return (call, key, from, to, ...options) => {
     let [rangeKind, isReversed, hasScores, offset, count] = [fixedKind, fixedReversed, false, 0, -1];

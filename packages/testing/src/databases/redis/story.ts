@@ -1,6 +1,4 @@
-/**
- * Decodes the traffic between programs and Redis into commands and replies for a story (the report of a failed run).
- */
+/** Decodes the traffic between programs and Redis into readable commands and replies, for failure reports. */
 import type { ProgramAction } from '@polder/core/simulator';
 import { decode, type Message, parseCommand } from './resp.ts';
 
@@ -23,7 +21,7 @@ interface Endpoint {
   readonly partialMessage: { send: string; receive: string };
 }
 
-/** Decodes RESP for stories. It must see each socket action of a run, in order. */
+/** Decodes RESP for failure reports. `decode` must be called for every socket action of a run, in order. */
 export class RespDecoder {
   readonly #endpoints = new Map<string, Endpoint>();
 

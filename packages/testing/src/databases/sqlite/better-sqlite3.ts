@@ -1,6 +1,6 @@
 /**
- * A replacement for the native addon of better-sqlite3. The package's own JavaScript runs unchanged on top of it: it
- * validates options, and implements `transaction` and `pragma`.
+ * A replacement for the native addon of better-sqlite3. The package's own JavaScript, which validates options and
+ * implements `transaction` and `pragma`, runs unchanged on top of this replacement.
  */
 import { NotSimulated } from '../../node/not-simulated.ts';
 import { Connection, OPEN, type Opener, type Statement, unsupportedFeatureError } from './connection.ts';
@@ -435,8 +435,8 @@ function toJsValue(value: Value, keepsBigInts: boolean): unknown {
 }
 
 /**
- * Reports `UPDATE` or `DELETE` with `LIMIT` as not simulated. The native build accepts it, but here it is a syntax
- * error.
+ * Reports `UPDATE` or `DELETE` with `LIMIT` as not simulated. The native build accepts that clause, but the WebAssembly
+ * build raises a syntax error.
  */
 function rejectLimitClause<Result>(sql: string, compile: () => Result): Result {
   try {

@@ -6,10 +6,10 @@ import { compare } from '../../node/comparison/compare.test-support.ts';
 const PRELUDE = `
   import fs from 'node:fs';
   import { inspect } from 'node:util';
-  const show = (...acts) => {
-    for (const act of acts) {
+  const show = (...actions) => {
+    for (const action of actions) {
       try {
-        console.log(inspect(act(), { depth: 5, breakLength: Infinity }));
+        console.log(inspect(action(), { depth: 5, breakLength: Infinity }));
       } catch (error) {
         console.log('throws', error.name, error.code, error.message, error.errcode, error.errstr);
       }
@@ -24,7 +24,7 @@ const PRELUDE = `
   };
 `;
 
-/** Programs that work with both packages. */
+/** Programs that work with both node:sqlite and better-sqlite3. */
 const COMMON = {
   'stores and returns every type': `
     const db = new Database(':memory:');
@@ -75,9 +75,9 @@ const COMMON = {
     run(db, "insert into t (v) values ('d')");
     query(db, 'pragma synchronous', 'pragma locking_mode');
     show(files, () => db.close() && 0, files);
-    const [again, strict] = [new Database('a.db'), new Database('a.db')];
-    strict.exec('pragma synchronous = full');
-    for (const each of [again, strict]) query(each, 'select count(*) n from t', 'pragma journal_mode', 'pragma synchronous', 'pragma wal_checkpoint');`,
+    const [reopened, fullSync] = [new Database('a.db'), new Database('a.db')];
+    fullSync.exec('pragma synchronous = full');
+    for (const each of [reopened, fullSync]) query(each, 'select count(*) n from t', 'pragma journal_mode', 'pragma synchronous', 'pragma wal_checkpoint');`,
   ...Object.fromEntries(
     ['delete', 'wal'].map((mode) => [
       `isolates two connections in journal mode ${mode}`,
@@ -156,7 +156,7 @@ describe('the simulated node:sqlite behaves like the real module', () => {
 
 describe('better-sqlite3 behaves as it does with its native addon', () => {
   const programs = {
-    'shapes rows': `
+    'supports the pluck, raw and expand row formats': `
       const statement = openSampleDb().prepare('select id, v, 1 one from t where id = ?');
       show(() => statement.pluck().get(1), () => statement.raw().all(1), () => statement.expand().get(1), () => statement.expand(false).get(1));
       show(() => statement.safeIntegers().bind(2).get(), () => statement.get(1), () => statement.bind(1), () => String(statement));

@@ -74,9 +74,10 @@ export function createOpener({ host, network, handles }: Context, kernel: Kernel
 }
 
 export class Connection implements Caller {
+  /** The process that opened this connection. */
   readonly user: SqliteProcess;
   readonly engine: Engine;
-  /** The address of SQLite's own object; 0 after `close`. */
+  /** The address of the `sqlite3` handle; 0 after `close`. */
   db = 0;
   /** A copy of the busy timeout, for `withoutWaiting`. */
   busyTimeoutMs: number;
@@ -89,10 +90,7 @@ export class Connection implements Caller {
   #isWal = false;
   /** Whether `synchronous` has been lowered for WAL mode, or null if the program has set it explicitly. */
   #isSyncLowered: boolean | null = false;
-  /**
-   * Reports the statement in progress when a crash interrupts it. `next` describes the step that the statement was
-   * about to take.
-   */
+  /** Reports the statement in progress when a crash interrupts it. `nextStep` describes what it was about to do. */
   #reportInterrupted: ((next: string) => void) | null = null;
   #steps = 0;
   #busyHandler = 0;
@@ -202,7 +200,7 @@ export class Connection implements Caller {
   }
 
   /**
-   * Steps a statement for at most `limit` rows, and reports it to the tracer. If rows remain, `after` decides whether
+   * Steps a statement for at most `limit` rows, and reports it to the tracer. If rows remain, `onLimit` decides whether
    * the statement stays open (`stay`), is reset (`end`), or is reset with errors ignored (`end unchecked`).
    */
   run(statement: Statement, limit: number, after: 'stay' | 'end' | 'end unchecked'): Value[][] {
@@ -425,7 +423,7 @@ export class Connection implements Caller {
     this.#isSyncLowered = isSet ? isWal : !isWal;
   }
 
-  /** Runs a statement without reporting it to the story. Returns whether it succeeded. */
+  /** Runs a statement that is left out of failure reports. Returns whether it succeeded. */
   #runUnreported(sql: string): boolean {
     return this.engine.withCopy(sql, (text) => this.#callSqlite('exec', this.db, text, 0, 0, 0)) === OK;
   }
@@ -542,7 +540,6 @@ export class Statement {
     this.#connection.reset(this);
   }
 
-  /** Returns the current row. */
   values(): Value[] {
     return this.#collect('column_count', (i) => readValue(this.#engine, 'column', [this.address, i]));
   }
@@ -561,8 +558,8 @@ export function unsupportedFeatureError(feature: string): Error {
 }
 
 /**
- * Reports SQLite's file writes as internal. Failure reports show statements instead, unless a crash affects those
- * writes.
+ * Marks SQLite's file writes as internal. Failure reports show the SQL statements instead of the writes, unless a crash
+ * affects a write.
  */
 function createInternalReporter(host: Host): ReportAction {
   return (action) => {
