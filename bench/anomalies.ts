@@ -1,5 +1,5 @@
 /** Measures the transaction, causality and session checkers on long histories. */
-import { draw, scaled } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core';
 import {
   checkCausal,
   checkSequential,
@@ -75,7 +75,7 @@ function generateTransactions(
   hasStaleReads: boolean,
 ): RecordedOperation[] {
   let randomCounter = 0;
-  const randomInt = (bound: number): number => scaled(draw(1, 0, 0, randomCounter++), bound);
+  const randomInt = (bound: number): number => scaleRandom(randomAt(1, 0, 0, randomCounter++), bound);
   const activeKeys = Array.from({ length: CONCURRENT_KEYS }, (_, key) => key);
   const lists = new Map<number, readonly number[]>();
   const inFlight: { process: number; invokedAt: number }[] = [];
@@ -108,7 +108,7 @@ function generateTransactions(
 /** Generates a history of single reads and writes by ten sessions, whose replicas lag behind one shared log. */
 function generateSingleOperations(count: number): RecordedOperation[] {
   let randomCounter = 0;
-  const randomInt = (bound: number): number => scaled(draw(2, 0, 0, randomCounter++), bound);
+  const randomInt = (bound: number): number => scaleRandom(randomAt(2, 0, 0, randomCounter++), bound);
   // `at` is the number of log entries that the session's replica has applied.
   const sessions = Array.from({ length: 10 }, () => ({ at: 0, state: new Map<string, number>() }));
   const log: (readonly [string, number])[] = [];

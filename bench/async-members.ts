@@ -2,7 +2,7 @@
 import {
   check,
   crash,
-  direct,
+  directWorkload,
   disk,
   type Json,
   network,
@@ -121,7 +121,7 @@ const uniqueTicketsCheck = check('Unique', (history) => {
 function createScenario<Types extends ProtocolTypes>(
   replicas: ScenarioOptions<Types>['replicas'],
 ): Scenario<ProtocolTypes> {
-  const takeWorkload = direct('tickets', 'none', () => ({ f: 'take', key: '', value: null }));
+  const takeWorkload = directWorkload('tickets', 'none', () => ({ f: 'take', key: '', value: null }));
   return (scenario({ replicas }) as unknown as Scenario<ProtocolTypes>)
     .workload(takeWorkload)
     .faults(swarm(partition(), network.any(), crash(), disk.slow()))

@@ -122,7 +122,7 @@ export function benchCheckers(): CheckersReport {
     const checker = new LinearizabilityChecker('cas-register');
     for (const [i, event] of history.entries()) {
       checker.add(event);
-      if (i % 256 === 0) mostKept = Math.max(mostKept, checker.kept);
+      if (i % 256 === 0) mostKept = Math.max(mostKept, checker.retainedCount);
     }
     return checker.verdict().result;
   });

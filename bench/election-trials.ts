@@ -2,7 +2,7 @@
 import { assert, type RaftRules, type RaftTiming, utf8 } from '@polder/core';
 import { NORMAL_NETWORK, RandomStreams, SimulatedCluster } from '@polder/core/simulation';
 
-export type NetworkConditions = Parameters<SimulatedCluster['setWeather']>[0];
+export type NetworkConditions = Parameters<SimulatedCluster['setNetworkConditions']>[0];
 type Filter = Exclude<SimulatedCluster['filter'], null>;
 
 /** One-way latency, uniformly distributed. */
@@ -81,7 +81,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
 export function estimateBroadcastMs({ minLatencyUs, maxLatencyUs }: LatencyRange, rounds = 10_000): number {
   const random = new RandomStreams(1);
   const latencyUs = (peer: number): number => {
-    return minLatencyUs + random.below(RANDOM_STREAM.latency, peer, maxLatencyUs - minLatencyUs + 1);
+    return minLatencyUs + random.nextInt(RANDOM_STREAM.latency, peer, maxLatencyUs - minLatencyUs + 1);
   };
   let sumUs = 0;
   for (let i = 0; i < rounds; i++) sumUs += Math.max(...[1, 2, 3, 4].map((peer) => latencyUs(peer) + latencyUs(peer)));
@@ -124,18 +124,18 @@ class ElectionTrial {
       return lagFilter(from, to, message);
     };
     if (hasUnequalLogs) this.#replicateToTargets(leader, targetIndexes);
-    if (hasSlowHeartbeats) cluster.setWeather(network);
+    if (hasSlowHeartbeats) cluster.setNetworkConditions(network);
     for (let beat = 0; beat <= HEARTBEATS_BEFORE_CRASH; beat++) {
       const before = cluster.nowUs;
       cluster.runUntil(() => lastHeartbeatUs > before, 2 * timing.heartbeatUs);
     }
-    cluster.run(this.#random.below(RANDOM_STREAM.crash, 0, timing.heartbeatUs));
+    cluster.run(this.#random.nextInt(RANDOM_STREAM.crash, 0, timing.heartbeatUs));
     const keptLeadership = cluster.leader() === leader && cluster.status().every((status) => status?.leader === leader);
     const logsMatchTargets = targetIndexes.every(
       ([member, last]) => cluster.member(member).status()?.lastIndex === last,
     );
     const crashedUs = cluster.nowUs;
-    cluster.setWeather(network);
+    cluster.setNetworkConditions(network);
     cluster.crash(leader);
     const hasNewLeader = cluster.runUntil(() => cluster.leader() !== 0, limitUs);
     const downtimeUs = cluster.nowUs - crashedUs;
@@ -154,14 +154,14 @@ class ElectionTrial {
       return cluster.status().every((status) => status?.leader === leader && status.commitIndex === lastIndex);
     };
     cluster.filter = null;
-    cluster.setWeather(NORMAL_NETWORK);
+    cluster.setNetworkConditions(NORMAL_NETWORK);
     for (let attempt = 0; attempt < SETTLE_ATTEMPTS; attempt++) {
       if (cluster.runUntil(isSettled, SETTLE_LIMIT_US)) return;
       // With fixed timeouts, members that time out together split the vote forever. Stagger them by restarting them one
       // by one.
       for (const id of cluster.ids) {
         cluster.crash(id);
-        cluster.run(5_000 + this.#random.below(RANDOM_STREAM.start, id, 20_000));
+        cluster.run(5_000 + this.#random.nextInt(RANDOM_STREAM.start, id, 20_000));
         cluster.restart(id);
       }
     }
@@ -188,7 +188,7 @@ class ElectionTrial {
 
   #shuffle(members: number[]): number[] {
     for (let i = members.length - 1; i > 0; i--) {
-      const j = this.#random.below(RANDOM_STREAM.order, i, i + 1);
+      const j = this.#random.nextInt(RANDOM_STREAM.order, i, i + 1);
       [members[i], members[j]] = [members[j] ?? 0, members[i] ?? 0];
     }
     return members;

@@ -1,7 +1,7 @@
 /** Measures an event log of a million events: load time, memory, and each query on random events. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { draw, scaled } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core';
 import {
   type EventLog,
   EventRecorder,
@@ -45,7 +45,7 @@ function generateLog(): string {
   });
   const inFlight: VectorClock[] = [];
   for (let i = 0; lines.length <= EVENTS; i++) {
-    const randomBelow = (stream: number, bound: number): number => scaled(draw(SEED, stream, 0, i), bound);
+    const randomBelow = (stream: number, bound: number): number => scaleRandom(randomAt(SEED, stream, 0, i), bound);
     const recorder = recorders[randomBelow(1, PROCESSES)] as EventRecorder;
     const choice = randomBelow(2, 4);
     if (choice < 2) recorder.local('does some work', { key: `key-${randomBelow(3, KEYS)}` });
@@ -85,7 +85,7 @@ export function benchEventLog(): EventLogReport {
 }
 
 function measureQueryNs(log: EventLog, runQuery: (a: number, b: number) => number): number {
-  const events = Array.from({ length: QUERIES + 1 }, (_, i) => scaled(draw(SEED, 5, 0, i), log.size));
+  const events = Array.from({ length: QUERIES + 1 }, (_, i) => scaleRandom(randomAt(SEED, 5, 0, i), log.size));
   let sum = 0;
   let startMs = 0;
   // The first pass warms up the JIT compiler.

@@ -1,12 +1,12 @@
 /** Generates deterministic histories that are correct by construction, as input for the checkers. */
-import { draw, scaled } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core';
 import type { HistoryEvent } from '@polder/core/checkers';
 
 export type RandomInt = (bound: number) => number;
 
 export function createRandomInt(seed: number): RandomInt {
   let n = 0;
-  return (bound) => scaled(draw(seed, 1, 0, n++), bound);
+  return (bound) => scaleRandom(randomAt(seed, 1, 0, n++), bound);
 }
 
 export interface RegisterHistoryOptions {

@@ -4,7 +4,7 @@
  * and compactions.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterPrefix, EtcdClient, type EtcdRequest, messageOf } from '@polder/client/etcd';
+import { createMessage, EtcdClient, type EtcdRequest, prefixRangeEnd } from '@polder/client/etcd';
 import {
   type Compare,
   PutRequest,
@@ -93,7 +93,7 @@ class ApiServer {
     const txnResponse = await this.measure(kind, () =>
       this.#client.call('write', 'txn', {
         compare: [compareRevision(key, knownRevision)],
-        success: [{ request: { $case: 'requestPut', value: messageOf(PutRequest, { key, value, lease }) } }],
+        success: [{ request: { $case: 'requestPut', value: createMessage(PutRequest, { key, value, lease }) } }],
         failure: [rangeOp(key)],
       }),
     );
@@ -120,7 +120,7 @@ class ApiServer {
    */
   async list(): Promise<number | null> {
     const prefix = encoder.encode('/registry/pods/');
-    const rangeEnd = afterPrefix(prefix);
+    const rangeEnd = prefixRangeEnd(prefix);
     let [key, revision, objectCount, writes] = [prefix, 0n, 0, 0];
     const seenKeys = new Set<string>();
     for (;;) {
@@ -163,7 +163,7 @@ class ApiServer {
 
   async checkNodeLeaseCount(): Promise<void> {
     const key = encoder.encode('/registry/leases/');
-    const request = { key, rangeEnd: afterPrefix(key), countOnly: true };
+    const request = { key, rangeEnd: prefixRangeEnd(key), countOnly: true };
     const response = await this.measure('count', () => this.#client.call('read', 'range', request));
     if (response !== null && response.count !== BigInt(NODES))
       this.violations.push(`count: ${response.count} instead of ${NODES}`);
@@ -185,7 +185,7 @@ function compareRevision(key: Uint8Array, modRevision: bigint): Compare {
 }
 
 function rangeOp(key: Uint8Array): RequestOp {
-  return { request: { $case: 'requestRange', value: messageOf(RangeRequest, { key }) } };
+  return { request: { $case: 'requestRange', value: createMessage(RangeRequest, { key }) } };
 }
 
 /** A watch on one resource type. It must report every change exactly once and in order. */
@@ -203,9 +203,9 @@ class Watch {
 
   async run(client: GrpcClient, startRevision: bigint, signal: AbortSignal): Promise<void> {
     const key = this.#prefix;
-    const createRequest = messageOf(WatchCreateRequest, {
+    const createRequest = createMessage(WatchCreateRequest, {
       key,
-      rangeEnd: afterPrefix(key),
+      rangeEnd: prefixRangeEnd(key),
       startRevision,
       prevKv: true,
       progressNotify: true,

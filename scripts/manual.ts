@@ -48,8 +48,8 @@ export function copyPages(folder: string, repository: Repository): Site['titles'
 
 function main(): void {
   const repository = readRepository(process.env);
-  const lab = existsSync(join(SITE, 'index.html')) ? read('dist/site/index.html') : '';
-  const [, home] = /rel="canonical" href="([^"]*)"/.exec(lab) ?? [];
+  const labHtml = existsSync(join(SITE, 'index.html')) ? read('dist/site/index.html') : '';
+  const [, home] = /rel="canonical" href="([^"]*)"/.exec(labHtml) ?? [];
   if (repository === null || home === undefined) {
     console.error('The manual needs its public address. Set GITHUB_REPOSITORY to OWNER/NAME, and run:');
     console.error('npm run build && npm run site && npm run manual');

@@ -21,17 +21,20 @@ export function pack(folder: string, repository: Repository | null): string[] {
   mkdirSync(folder, { recursive: true });
   return PACKAGES.map((name, index) => {
     const directory = `packages/${name}`;
-    const copy = mkdtempSync(join(tmpdir(), 'polder-pack-'));
+    const stagingDir = mkdtempSync(join(tmpdir(), 'polder-pack-'));
     try {
-      cpSync(join(ROOT, directory), copy, { recursive: true, filter: (path) => basename(path) !== 'node_modules' });
-      if (repository !== null) addRepositoryLinks(copy, directory, repository);
+      cpSync(join(ROOT, directory), stagingDir, {
+        recursive: true,
+        filter: (path) => basename(path) !== 'node_modules',
+      });
+      if (repository !== null) addRepositoryLinks(stagingDir, directory, repository);
       const args = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
-      const tarballName = execFileSync('npm', args, { cwd: copy, encoding: 'utf8', timeout: TIMEOUT_MS }).trim();
+      const tarballName = execFileSync('npm', args, { cwd: stagingDir, encoding: 'utf8', timeout: TIMEOUT_MS }).trim();
       const file = join(folder, `${index + 1}-${tarballName}`);
       renameSync(join(folder, tarballName), file);
       return file;
     } finally {
-      rmSync(copy, { recursive: true, force: true });
+      rmSync(stagingDir, { recursive: true, force: true });
     }
   });
 }
@@ -40,9 +43,9 @@ export function pack(folder: string, repository: Repository | null): string[] {
  * Adds the `repository` field and absolute README links to the package in `stagingDir`. `directory` is the package's
  * path in the repository.
  */
-export function addRepositoryLinks(copy: string, directory: string, repository: Repository): void {
+export function addRepositoryLinks(stagingDir: string, directory: string, repository: Repository): void {
   const editFile = (name: string, transform: (text: string) => string) =>
-    writeFileSync(join(copy, name), transform(readFileSync(join(copy, name), 'utf8')));
+    writeFileSync(join(stagingDir, name), transform(readFileSync(join(stagingDir, name), 'utf8')));
   editFile('package.json', (text) => {
     const field = { type: 'git', url: `git+${repository.url}.git`, directory };
     return `${JSON.stringify({ ...(JSON.parse(text) as object), repository: field }, null, 2)}\n`;

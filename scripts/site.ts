@@ -59,10 +59,10 @@ async function renderPreview(browser: Browser, url: string, lesson: string | nul
 
 function addPreviewTags(html: string, name: string, title: string, png: Buffer): string {
   const [width, height] = [png.readUInt32BE(16), png.readUInt32BE(20)];
-  const [, home] = /rel="canonical" href="([^"]*)"/.exec(html) ?? [];
+  const [, canonicalUrl] = /rel="canonical" href="([^"]*)"/.exec(html) ?? [];
   const tags = [
     // Most preview services require an absolute URL, which is known only for a published site.
-    `<meta property="og:image" content="${home === undefined ? name : new URL(name, home).href}">`,
+    `<meta property="og:image" content="${canonicalUrl === undefined ? name : new URL(name, canonicalUrl).href}">`,
     `<meta property="og:image:width" content="${width}">`,
     `<meta property="og:image:height" content="${height}">`,
     '<meta name="twitter:card" content="summary_large_image">',

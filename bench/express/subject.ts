@@ -12,7 +12,7 @@ export interface Round {
 const require = createRequire(join(process.argv[2] ?? '', 'package.json'));
 const core: typeof import('@polder/core/simulation') = require('@polder/core/simulation');
 const { program, run }: typeof import('@polder/testing') = require('@polder/testing');
-const { check, crash, direct, disk, network, partition, scenario, swarm } = core;
+const { check, crash, directWorkload, disk, network, partition, scenario, swarm } = core;
 
 const replicas = await program(new URL('service.ts', import.meta.url), {
   members: 3,
@@ -25,7 +25,7 @@ const replicas = await program(new URL('service.ts', import.meta.url), {
   },
 });
 
-const workload = direct('notes', 'none', ({ draw, fresh }) => {
+const workload = directWorkload('notes', 'none', ({ draw, fresh }) => {
   const key = `k${draw(8)}`;
   return draw(2) === 0 ? { f: 'put', key, value: fresh() } : { f: 'get', key, value: null };
 });

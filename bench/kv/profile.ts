@@ -130,12 +130,12 @@ function startProfiledCluster(directory: string): Promise<Cluster> {
 }
 
 async function recordMembers(cluster: Cluster, directory: string, work: () => Promise<unknown>): Promise<void> {
-  cluster.signal('SIGUSR2');
+  cluster.signalAll('SIGUSR2');
   await waitForFiles(directory, '.begun');
   // Starting the profiler pauses a member. Wait for the member to catch up, and for any resulting election to finish.
   await sleep(SETTLE_MS);
   await work();
-  cluster.signal('SIGUSR2');
+  cluster.signalAll('SIGUSR2');
   await waitForFiles(directory, '.cpuprofile');
 }
 

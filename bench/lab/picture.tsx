@@ -4,7 +4,7 @@
  */
 import { render } from 'preact';
 import { Ring } from '../../packages/lab/src/ring/ring.tsx';
-import { cutBetween } from '../../packages/lab/src/ring/river.ts';
+import { linksIsolating } from '../../packages/lab/src/ring/river.ts';
 import { playbackSpeedAt } from '../../packages/lab/src/run/pace.ts';
 import { type Flight, type MemberState, Recording } from '../../packages/lab/src/run/recording.ts';
 import { sceneAt } from '../../packages/lab/src/run/scene.ts';
@@ -75,7 +75,7 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
   const timers = ids.flatMap((id) =>
     Array.from({ length: Math.ceil(endUs / HEARTBEAT_US) }, (_, beat) => {
       const atUs = beat * HEARTBEAT_US;
-      return [id, { atUs, untilUs: atUs + ELECTION_TIMEOUT_US }] as const;
+      return [id, { atUs, deadlineUs: atUs + ELECTION_TIMEOUT_US }] as const;
     }),
   );
   const flights = Array.from({ length: (inFlight * endUs) / FLIGHT_US }, (_, id): Flight => {
@@ -91,7 +91,7 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
       lost: null,
       redirectedAt: null,
       kind: 'append',
-      word: isResponse ? 'got it' : 'x=2',
+      label: isResponse ? 'got it' : 'x=2',
       tone: isResponse ? 'got' : 'entry',
       facts: [],
     };
@@ -104,7 +104,7 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
     timers,
     flights,
     redirected: [],
-    cuts: isPartitioned ? [{ atUs: 0, links: cutBetween(ids.slice(size / 2), size) }] : [],
+    cuts: isPartitioned ? [{ atUs: 0, links: linksIsolating(ids.slice(size / 2), size) }] : [],
     moments: [],
     faults: [],
     history: [],

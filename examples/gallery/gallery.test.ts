@@ -3,13 +3,13 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   formatStory,
+  narrateRun,
   type ProtocolTypes,
   record,
   run,
   type Scenario,
   shrink,
   type Trace,
-  tellRun,
 } from '@polder/testing';
 import { describe, expect, test } from 'vitest';
 
@@ -79,7 +79,7 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
     expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(message);
     const seed = firstViolation?.seed ?? 0;
     const { trace, report } = await shrink(scenario, (await record(scenario, seed)).trace as Trace);
-    const { story } = await tellRun(scenario, seed, trace);
+    const { story } = await narrateRun(scenario, seed, trace);
     const text = formatStory(story, { members: trace.members, widthColumns: 10_000 });
     const command = `npx polder hunt --scenario ${name}.scenario.ts`;
     const block = [

@@ -21,7 +21,7 @@ export default function kafka(node: Node): void {
   async function append(key: string, message: unknown): Promise<number> {
     for (let log = logs.get(key) ?? []; ; log = await fetchLog(key)) {
       const extendedLog = [...log, message];
-      if (!(await store.swap(`log ${key}`, log, extendedLog))) continue;
+      if (!(await store.compareAndSet(`log ${key}`, log, extendedLog))) continue;
       logs.set(key, extendedLog);
       return log.length;
     }
@@ -30,7 +30,7 @@ export default function kafka(node: Node): void {
   async function commit(key: string, offset: number): Promise<void> {
     for (;;) {
       const committedOffset = await store.read(`committed ${key}`, -1);
-      if (committedOffset >= offset || (await store.swap(`committed ${key}`, committedOffset, offset))) return;
+      if (committedOffset >= offset || (await store.compareAndSet(`committed ${key}`, committedOffset, offset))) return;
     }
   }
 

@@ -28,7 +28,7 @@ export default function listAppend(node: Node): void {
       const before = await store.read<Lists>('lists', {});
       const { results, after } = execute(before, body['txn']);
       // A transaction that only reads needs no swap, because it changes nothing.
-      if (after === before || (await store.swap('lists', before, after))) return { txn: results };
+      if (after === before || (await store.compareAndSet('lists', before, after))) return { txn: results };
     }
     throw new RpcError(ErrorCode.txnConflict, `the transaction conflicted ${MAX_TRIES} times`);
   });

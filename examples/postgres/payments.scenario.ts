@@ -1,5 +1,16 @@
 /** A service that retries a transaction after any error, even if only the response to `COMMIT` was lost. */
-import { check, crash, direct, network, partition, postgres, program, scenario, seconds, swarm } from '@polder/testing';
+import {
+  check,
+  crash,
+  directWorkload,
+  network,
+  partition,
+  postgres,
+  program,
+  scenario,
+  seconds,
+  swarm,
+} from '@polder/testing';
 
 const paidOnceCheck = check('Paid once', (history) => {
   const badPayment = history.find(({ type, value }) => type === 'ok' && value !== 1);
@@ -25,7 +36,7 @@ export async function createPaymentsScenario(isCorrected: boolean) {
     },
   });
   return scenario({ replicas, faultPhaseUs: seconds(2), thinkUs: 200_000 })
-    .workload(direct('invoices', 'none', ({ fresh }) => ({ f: 'pay', key: `invoice-${fresh()}`, value: null })))
+    .workload(directWorkload('invoices', 'none', ({ fresh }) => ({ f: 'pay', key: `invoice-${fresh()}`, value: null })))
     .faults(swarm(database.lostCommit(), crash(), partition(), network.any()))
     .check(paidOnceCheck);
 }

@@ -1,4 +1,4 @@
-import { formatStory, record, run, shrink, type Trace, tellRun } from '@polder/testing';
+import { formatStory, narrateRun, record, run, shrink, type Trace } from '@polder/testing';
 import { expect, it } from 'vitest';
 import mistaken, { createPaymentsScenario } from './payments.scenario.ts';
 
@@ -7,7 +7,7 @@ it('finds the duplicate payment after a lost COMMIT response, and reports the so
     .violations;
   expect(firstViolation).toMatchObject({ rule: 'Paid once', sentence: expect.stringMatching(/was paid \d times/) });
   const { trace } = await shrink(mistaken, (await record(mistaken, firstViolation?.seed ?? 0)).trace as Trace);
-  const { story } = await tellRun(mistaken, trace.seed, trace);
+  const { story } = await narrateRun(mistaken, trace.seed, trace);
   const text = formatStory(story, { members: trace.members, widthColumns: 2_000 });
   expect(text).toMatch(/runs `COMMIT` on PostgreSQL \(\S*payments\.mjs:15,.*lost after its commit takes effect/);
   expect(text).toMatch(/payments\.mjs:15 +await client\.query\('COMMIT'\)/);

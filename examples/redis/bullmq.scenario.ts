@@ -3,9 +3,9 @@
  */
 import {
   check,
-  counted,
   crash,
-  direct,
+  directWorkload,
+  hasOccurred,
   network,
   partition,
   pause,
@@ -42,14 +42,14 @@ export async function createBullmqScenario(persistence: NonNullable<RedisOptions
   });
   return scenario({ replicas, clients: 2, faultPhaseUs: seconds(4), thinkUs: 600_000, paceUs: 400_000 })
     .workload(
-      direct('jobs', 'none', ({ draw, fresh }) => ({
+      directWorkload('jobs', 'none', ({ draw, fresh }) => ({
         f: KINDS[draw(KINDS.length)] ?? '',
         key: `job-${fresh()}`,
         value: null,
       })),
     )
     .faults(swarm(partition(), network.any(), crash(), pause()))
-    .sometimes('a stalled job', counted('a stalled job'))
+    .sometimes('a stalled job', hasOccurred('a stalled job'))
     .eventually('all jobs are finished', { withinUs: seconds(120) })
     .check(allCompletedCheck);
 }

@@ -1,5 +1,5 @@
 import { formatStory, StoryRecorder, type Trace } from '@polder/core/simulation';
-import { play, record, run, shrink, tellRun } from '@polder/testing';
+import { narrateRun, play, record, run, shrink } from '@polder/testing';
 import { expect, test } from 'vitest';
 import { createBullmqScenario } from './bullmq.scenario.ts';
 import { createRedlockScenario } from './redlock.scenario.ts';
@@ -14,7 +14,7 @@ test('finds a lock that outlives its holder, and reports the line that acquired 
   const { trace } = await shrink(scenario, (await record(scenario, firstViolation?.seed ?? 0)).trace as Trace, {
     maxRuns: 60,
   });
-  const story = formatStory((await tellRun(scenario, trace.seed, trace)).story, { members: 3, widthColumns: 2_000 });
+  const story = formatStory((await narrateRun(scenario, trace.seed, trace)).story, { members: 3, widthColumns: 2_000 });
   expect(story).toMatch(/sends `SETNX report \w+` to member 3 \(\S*reports\.mjs:13,/);
   expect(story).toMatch(/reports\.mjs:13 +if \(\(await redis\.setnx\(/);
   expect(story).not.toMatch(/node_modules|HELLO|\\r\\n/);

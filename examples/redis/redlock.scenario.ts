@@ -1,5 +1,5 @@
 /** Two processes contend for a redlock lock across three Redis servers that sync every write. */
-import { counted, crash, network, partition, program, redis, scenario, seconds, swarm } from '@polder/testing';
+import { crash, hasOccurred, network, partition, program, redis, scenario, seconds, swarm } from '@polder/testing';
 
 const SERVERS = ['redis-a', 'redis-b', 'redis-c'];
 
@@ -22,7 +22,7 @@ export async function createRedlockScenario(method: 'using' | 'acquire') {
   });
   return scenario({ replicas, faultPhaseUs: seconds(6), paceUs: 500_000 })
     .faults(swarm(partition(), network.any(), crash()))
-    .sometimes('the lock is taken', counted('the lock is taken'));
+    .sometimes('the lock is taken', hasOccurred('the lock is taken'));
 }
 
 export default await createRedlockScenario(process.env['WAY'] === 'acquire' ? 'acquire' : 'using');

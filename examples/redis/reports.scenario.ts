@@ -1,5 +1,5 @@
 /** A service that takes a lock in one step and gives it an expiry in the next. */
-import { check, crash, direct, program, redis, scenario, seconds } from '@polder/testing';
+import { check, crash, directWorkload, program, redis, scenario, seconds } from '@polder/testing';
 
 const locksExpireCheck = check('Locks expire', (history) => {
   // If the lock is taken, the service responds with the holder's token.
@@ -24,7 +24,7 @@ export async function createReportsScenario(isCorrected: boolean) {
   });
   const latency = { type: 'uniform', minUs: 2_000, maxUs: 8_000 } as const;
   return scenario({ replicas, latency, faultPhaseUs: seconds(3), thinkUs: 300_000 })
-    .workload(direct('reports', 'none', () => ({ f: 'build', key: '', value: null })))
+    .workload(directWorkload('reports', 'none', () => ({ f: 'build', key: '', value: null })))
     .faults(crash())
     .check(locksExpireCheck);
 }

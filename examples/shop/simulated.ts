@@ -1,5 +1,14 @@
 /** Simulates the shop: the unmodified services and the real client, with a single-process store. */
-import { check, direct, type FaultSource, network, partition, program, scenario, seconds } from '@polder/testing';
+import {
+  check,
+  directWorkload,
+  type FaultSource,
+  network,
+  partition,
+  program,
+  scenario,
+  seconds,
+} from '@polder/testing';
 
 const ROLES = ['store', 'front', 'front', 'stock', 'stock', 'shipping', 'shipping'];
 const FRONTEND_MEMBERS = [2, 3];
@@ -83,7 +92,7 @@ export default scenario({
   mayStop: true, // A service may exit without failing the run.
 })
   .workload(
-    direct(
+    directWorkload(
       'orders', // The name of this custom workload.
       'none', // No built-in model: the check above verifies the history.
       (

@@ -9,12 +9,12 @@
  */
 import {
   blackout,
-  type Contestant,
+  type ClientOperation,
+  type ComparedProtocol,
   clock,
   crash,
-  direct,
+  directWorkload,
   disk,
-  type Intent,
   type Json,
   linearizable,
   milliseconds,
@@ -89,7 +89,7 @@ class ChainMember implements Participant<Message> {
     this.#self.setTimer('resend', RESEND_US);
   }
 
-  onOperation(id: number, { f, key, value }: Intent): void {
+  onOperation(id: number, { f, key, value }: ClientOperation): void {
     if (f === 'read') {
       if (!this.#isTail && this.#bug !== 'reads anywhere')
         return this.#self.fail(id, 'not the tail', this.#self.members.length);
@@ -209,7 +209,7 @@ function chain(members: number, bug: InjectedBug = 'none'): Protocol<Participant
 }
 
 /** For `polder compare --with`. The chain has no fail-over. */
-export const contestant: Contestant<ParticipantTypes> = {
+export const contestant: ComparedProtocol<ParticipantTypes> = {
   name: 'Chain replication',
   protocol: chain,
   write: (n) => ({ f: 'write', key: `key ${n % 100}`, value: 'x'.repeat(256) }),
@@ -228,7 +228,7 @@ export function chainReplication(bug: InjectedBug = 'none', members = 3): Scenar
     paceUs: RESEND_US * 2,
   })
     .workload(
-      direct('registers', 'register', ({ draw, fresh }) => {
+      directWorkload('registers', 'register', ({ draw, fresh }) => {
         const key = `key-${draw(2)}`;
         return draw(2) === 0 ? { f: 'read', key, value: null } : { f: 'write', key, value: fresh() };
       }),

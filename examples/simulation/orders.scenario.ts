@@ -1,5 +1,5 @@
 /** Checks that every order has its item, no matter when the shop's process crashes. */
-import { check, crash, direct, type Json, program, scenario, seconds } from '@polder/testing';
+import { check, crash, directWorkload, type Json, program, scenario, seconds } from '@polder/testing';
 
 const ordersCompleteCheck = check('Complete', (history) => {
   const failedAudit = history.find(
@@ -9,7 +9,7 @@ const ordersCompleteCheck = check('Complete', (history) => {
   return { result: 'invalid', sentence: `these orders have no item: ${JSON.stringify(failedAudit.value)}` };
 });
 
-const shoppingWorkload = direct('shopping', 'none', ({ fresh }) => {
+const shoppingWorkload = directWorkload('shopping', 'none', ({ fresh }) => {
   const customer = fresh();
   return customer % 4 === 0 ? { f: 'audit', key: '', value: null } : { f: 'order', key: `c${customer}`, value: 'tea' };
 });

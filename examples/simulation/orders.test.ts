@@ -1,4 +1,4 @@
-import { narrateStory, type ProtocolTypes, run, type Scenario, tellRun } from '@polder/testing';
+import { narrateRun, narrateStory, type ProtocolTypes, run, type Scenario } from '@polder/testing';
 import { expect, it } from 'vitest';
 import { createOrdersScenario } from './orders.scenario.ts';
 
@@ -6,7 +6,7 @@ it('an order that is stored in two steps loses its item, and the story names the
   const twoSteps = await createOrdersScenario({});
   const [violation] = (await run(twoSteps, { seeds: 1 })).violations;
   if (violation === undefined) expect.unreachable('no seed finds the bug');
-  const { story } = await tellRun(twoSteps as unknown as Scenario<ProtocolTypes>, violation.seed);
+  const { story } = await narrateRun(twoSteps as unknown as Scenario<ProtocolTypes>, violation.seed);
   const text = narrateStory(story)
     .map((moment) => moment.text)
     .join('\n');

@@ -10,7 +10,7 @@
 import {
   clock,
   crash,
-  direct,
+  directWorkload,
   linearizable,
   milliseconds,
   type Participant,
@@ -124,7 +124,7 @@ const primaryBackup: Scenario<ParticipantTypes> = scenario({
   paceUs: FAILURE_TIMEOUT_US,
 })
   .workload(
-    direct('register', 'register', ({ draw, fresh }) =>
+    directWorkload('register', 'register', ({ draw, fresh }) =>
       draw(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
     ),
   )

@@ -1,5 +1,5 @@
 /** The lock's TTL is 1 s and a print takes 400 ms, so no print should be interrupted. */
-import { check, direct, program, scenario, seconds } from '@polder/testing';
+import { check, directWorkload, program, scenario, seconds } from '@polder/testing';
 
 const replicas = await program(new URL('print-service.ts', import.meta.url), {
   members: 3,
@@ -13,5 +13,5 @@ const uninterruptedCheck = check('Undisturbed', (history) => {
 });
 
 export default scenario({ replicas, timeoutUs: seconds(20) })
-  .workload(direct('prints', 'none', () => ({ f: 'print', key: '', value: null })))
+  .workload(directWorkload('prints', 'none', () => ({ f: 'print', key: '', value: null })))
   .check(uninterruptedCheck);

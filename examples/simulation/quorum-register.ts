@@ -4,7 +4,7 @@
  *
  *   npx polder hunt --scenario examples/simulation/quorum-register.ts --export hasty
  */
-import { crash, direct, disk, linearizable, network, nodes, partition, scenario, swarm } from '@polder/testing';
+import { crash, directWorkload, disk, linearizable, network, nodes, partition, scenario, swarm } from '@polder/testing';
 import { type Body, ErrorCode, type Node, type NodeProgram, RpcError } from '@polder/testing/maelstrom';
 
 export type InjectedBug =
@@ -79,7 +79,7 @@ export function quorumScenario(bug?: InjectedBug) {
   const replicas = nodes({ name: 'quorum-register', members: 3, program: quorumRegister(bug) });
   return scenario({ replicas })
     .workload(
-      direct('register', 'register', ({ draw, fresh }) => {
+      directWorkload('register', 'register', ({ draw, fresh }) => {
         return draw(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() };
       }),
     )

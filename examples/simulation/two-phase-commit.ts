@@ -10,7 +10,7 @@
 import {
   blackout,
   crash,
-  direct,
+  directWorkload,
   disk,
   milliseconds,
   network,
@@ -199,7 +199,7 @@ export function twoPhaseCommit(bug: InjectedBug = 'none', members = 4): Scenario
     thinkUs: milliseconds(100),
     paceUs: TIMEOUT_US,
   })
-    .workload(direct('transactions', 'none', ({ fresh }) => ({ f: 'commit', key: '', value: fresh() })))
+    .workload(directWorkload('transactions', 'none', ({ fresh }) => ({ f: 'commit', key: '', value: fresh() })))
     .faults(swarm(partition(), network.any(), crash(), blackout(), pause(), disk.slow()))
     .sometimes('a member is in doubt', ({ simulation }) =>
       simulation.status().some((status) => {

@@ -44,13 +44,13 @@ export default defineConfig({
           rmSync(`${folder}/dist/${name}`, { recursive: true, force: true });
       },
     },
-    plainPages(),
+    staticPagesPlugin(),
   ],
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
 });
 
 /** Renders the two HTML templates, generating a page for each lesson. */
-function plainPages(): Plugin {
+function staticPagesPlugin(): Plugin {
   return {
     name: 'plain-pages',
     enforce: 'post',
@@ -59,8 +59,8 @@ function plainPages(): Plugin {
       if (lab?.type !== 'asset' || lesson?.type !== 'asset') throw new Error('The lab has no page.');
       const templates = { lab: String(lab.source), lesson: String(lesson.source) };
       for (const [fileName, source] of renderPages(templates, githubPagesUrl(process.env['GITHUB_REPOSITORY']))) {
-        const built = bundle[fileName];
-        if (built?.type === 'asset') built.source = source;
+        const existingAsset = bundle[fileName];
+        if (existingAsset?.type === 'asset') existingAsset.source = source;
         else this.emitFile({ type: 'asset', fileName, source });
       }
     },

@@ -5,9 +5,9 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
-  brokenRows,
   countWords,
   extractCode,
+  findBrokenRows,
   findUnescapedTags,
   formatTable,
   listAnchors,
@@ -17,7 +17,7 @@ import { describe, expect, test } from 'vitest';
 
 const pages = documentationPages();
 /** `npm run commands` writes these pages. */
-const GENERATED = [
+const GENERATED_PAGES = [
   'docs/COMMANDS.md',
   'docs/CONFIGURATION.md',
   'docs/ETCD.md',
@@ -45,7 +45,7 @@ describe.each(pages)('%s', (path) => {
   });
 });
 
-test.each(pages.filter((path) => !GENERATED.includes(path)))('%s has at most 4,000 words', (path) => {
+test.each(pages.filter((path) => !GENERATED_PAGES.includes(path)))('%s has at most 4,000 words', (path) => {
   expect(countWords(readRepoFile(path))).toBeLessThanOrEqual(4000);
 });
 
@@ -62,8 +62,8 @@ describe('Markdown on GitHub', () => {
 
   test('loses no table cells (if it does, escape the pipe with a backslash, even inside code)', () => {
     const table = '| a | b |\n|---|---|\n| `x | y` | z |\n| `x \\| y` | z |\n\n| no | head |\n';
-    expect(brokenRows(table)).toEqual(['| `x | y` | z |', '| no | head |']);
-    expect(findInAllPages(brokenRows)).toEqual([]);
+    expect(findBrokenRows(table)).toEqual(['| `x | y` | z |', '| no | head |']);
+    expect(findInAllPages(findBrokenRows)).toEqual([]);
   });
 
   test('loses no words in angle brackets (if it does, format them as code)', () => {
@@ -75,7 +75,7 @@ describe('Markdown on GitHub', () => {
   test('generated tables escape pipes and angle brackets', () => {
     const table = formatTable(['a', 'b'], [['`x | <y>`', '<key> | z'], ['short']]);
     expect(table).toContain('| `x \\| <y>` | \\<key> \\| z |');
-    expect([...brokenRows(table), ...findUnescapedTags(table)]).toEqual([]);
+    expect([...findBrokenRows(table), ...findUnescapedTags(table)]).toEqual([]);
   });
 });
 

@@ -16,7 +16,7 @@ function formatDifferences(columnHeader: string, notes: readonly Note[], prefix 
   return formatTable([columnHeader, 'in Polder'], rows);
 }
 
-async function reportedVersion(): Promise<string> {
+async function fetchReportedVersion(): Promise<string> {
   await using member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   const response = await fetch(`${member.clientUrl}/version`);
   return ((await response.json()) as { etcdserver: string }).etcdserver;
@@ -25,7 +25,7 @@ async function reportedVersion(): Promise<string> {
 test('docs/ETCD.md is up to date (if not, run: npm run commands)', async () => {
   const page = `# Polder and etcd
 
-Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version ${await reportedVersion()} to clients. This page lists only what differs.
+Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version ${await fetchReportedVersion()} to clients. This page lists only what differs.
 \`npm run commands\` generates it.
 
 ## What matters most

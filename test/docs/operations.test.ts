@@ -36,7 +36,7 @@ beforeAll(async () => {
 });
 
 /** Returns the text under a level-2 heading. */
-function section(heading: string): string {
+function readSection(heading: string): string {
   const [, rest = ''] = readRepoFile('docs/MONITORING.md').split(`\n## ${heading}\n`);
   expect(rest).not.toBe('');
   return rest.split('\n## ')[0] ?? '';
@@ -44,7 +44,7 @@ function section(heading: string): string {
 
 /** Returns the metrics in the first column of the tables under a heading. */
 function listDocumentedMetrics(heading: string): string[] {
-  return (section(heading).match(/^\|[^|]+/gm) ?? []).flatMap((cell) => cell.match(/(?<=`)[a-z_]+(?=`)/g) ?? []);
+  return (readSection(heading).match(/^\|[^|]+/gm) ?? []).flatMap((cell) => cell.match(/(?<=`)[a-z_]+(?=`)/g) ?? []);
 }
 
 describe('docs/MONITORING.md', () => {
@@ -60,7 +60,7 @@ describe('docs/MONITORING.md', () => {
     const rules = await readFile(join(root, 'examples/operations/alerts.yml'), 'utf8');
     const alerts = [...rules.matchAll(/- alert: (\w+)/g)].map(([, name = '']) => name);
     expect(alerts.length).toBeGreaterThan(0);
-    const table = section('Alerts');
+    const table = readSection('Alerts');
     expect(alerts.filter((alert) => !table.includes(`\`${alert}\``))).toEqual([]);
   });
 });

@@ -24,9 +24,9 @@ function parseDefaults(page: string, columnHeader: string): Map<string, string> 
   const rows = (table.split('\n\n')[0] ?? '').split('\n').map((row) => row.split('|'));
   return new Map(
     rows.flatMap(([, names = '', defaultCell = '']) =>
-      [...names.matchAll(/`((\w+)[\w.]*)`/g)].flatMap(([, name = '', outer = '']) => [
+      [...names.matchAll(/`((\w+)[\w.]*)`/g)].flatMap(([, name = '', parentOption = '']) => [
         [name, defaultCell] as const,
-        [outer, defaultCell] as const,
+        [parentOption, defaultCell] as const,
       ]),
     ),
   );

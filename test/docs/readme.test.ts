@@ -46,7 +46,7 @@ function parseSteps(page: string): Step[] {
 }
 
 /** Commits the files of this checkout, uncommitted changes included, to a new repository. */
-function publishTo(repository: string): void {
+function commitCheckoutTo(repository: string): void {
   const git = (cwd: string, ...args: string[]) => execFileSync('git', args, { cwd, encoding: 'utf8' });
   const files = git(root, 'ls-files', '-z', '--cached', '--others', '--exclude-standard').split('\0').slice(0, -1);
   for (const file of files) if (existsSync(join(root, file))) cpSync(join(root, file), join(repository, file));
@@ -58,13 +58,13 @@ function publishTo(repository: string): void {
 describe.runIf(canIsolateNetwork)('the README', () => {
   const steps = parseSteps(readRepoFile('README.md'));
   const gitInstallIndex = steps.findIndex((step) => 'command' in step && step.command.includes('git+'));
-  let scratch: string;
+  let scratchDir: string;
   let terminal: Terminal;
 
   beforeAll(async () => {
-    scratch = temporaryDirectory();
-    publishTo(join(scratch, 'origin'));
-    terminal = await Terminal.open(scratch);
+    scratchDir = temporaryDirectory();
+    commitCheckoutTo(join(scratchDir, 'origin'));
+    terminal = await Terminal.open(scratchDir);
   });
 
   afterEach(() => terminal.interruptAll());
@@ -75,15 +75,15 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     const [, expected] =
       EXPECTED.find(([pattern]) => pattern.test(command)) ?? expect.fail(`Unknown command: ${command}`);
     const { prints = /^/, exitCode = 0, readyOutput } = expected;
-    const commandLine = command.replace('REPOSITORY_URL', `file://${scratch}/origin`);
-    const running = terminal.start(commandLine, { needsRegistry: /^npm (ci|install)\b/.test(command) });
-    if (readyOutput === undefined) expect(await running.ended, `${command}\n${running.output()}`).toBe(exitCode);
-    else await running.waitForOutput(readyOutput);
-    expect(running.output(), command).toMatch(prints);
+    const commandLine = command.replace('REPOSITORY_URL', `file://${scratchDir}/origin`);
+    const child = terminal.start(commandLine, { needsRegistry: /^npm (ci|install)\b/.test(command) });
+    if (readyOutput === undefined) expect(await child.ended, `${command}\n${child.output()}`).toBe(exitCode);
+    else await child.waitForOutput(readyOutput);
+    expect(child.output(), command).toMatch(prints);
     if (readyOutput !== undefined && !command.includes('polder up')) await terminal.interruptAll();
   }
 
-  async function follow(selectedSteps: readonly Step[]): Promise<void> {
+  async function runSteps(selectedSteps: readonly Step[]): Promise<void> {
     for (const step of selectedSteps) {
       if ('file' in step) writeFileSync(join(terminal.directory, step.file), step.code);
       else if (step.command.startsWith('cd ')) terminal.directory = resolve(terminal.directory, step.command.slice(3));
@@ -95,20 +95,20 @@ describe.runIf(canIsolateNetwork)('the README', () => {
   test('works in a fresh clone and in a sibling project, and npx does not rebuild', {
     timeout: TIMEOUT_MS,
   }, async () => {
-    execFileSync('git', ['clone', '--quiet', 'origin', 'polder'], { cwd: scratch });
-    terminal.directory = join(scratch, 'polder');
-    const builtAt = () => statSync(join(scratch, 'polder/packages/cli/dist/bundle/start.cjs')).mtimeMs;
+    execFileSync('git', ['clone', '--quiet', 'origin', 'polder'], { cwd: scratchDir });
+    terminal.directory = join(scratchDir, 'polder');
+    const readBuildTimeMs = () => statSync(join(scratchDir, 'polder/packages/cli/dist/bundle/start.cjs')).mtimeMs;
     const firstNpx = steps.findIndex((step) => 'command' in step && step.command.startsWith('npx '));
-    await follow(steps.slice(0, firstNpx));
-    const firstBuildMs = builtAt();
-    await follow(steps.toSpliced(gitInstallIndex, 1).slice(firstNpx));
-    expect(builtAt()).toBe(firstBuildMs);
+    await runSteps(steps.slice(0, firstNpx));
+    const firstBuildMs = readBuildTimeMs();
+    await runSteps(steps.toSpliced(gitInstallIndex, 1).slice(firstNpx));
+    expect(readBuildTimeMs()).toBe(firstBuildMs);
   });
 
   test('works in a project that installs Polder from its git URL', { timeout: TIMEOUT_MS }, async () => {
     expect(gitInstallIndex).toBeGreaterThan(0);
-    terminal.directory = join(scratch, 'elsewhere', 'project');
+    terminal.directory = join(scratchDir, 'elsewhere', 'project');
     mkdirSync(terminal.directory, { recursive: true });
-    await follow([{ command: 'npm init -y' }, ...steps.slice(gitInstallIndex)]);
+    await runSteps([{ command: 'npm init -y' }, ...steps.slice(gitInstallIndex)]);
   });
 });

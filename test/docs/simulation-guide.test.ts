@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { formatStory, formatTrace, type Trace } from '@polder/core/simulation';
 import { readRepoFile, root } from '@polder/test-support/tree';
-import { record, replay, run, shrink, tellRun } from '@polder/testing';
+import { narrateRun, record, replay, run, shrink } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { AnyScenario } from '../system/stories.test-support.ts';
 
@@ -25,9 +25,13 @@ const [service = '', uniqueCheckSource = '', serviceScenario = ''] = extractBloc
 /** Writes the files into a new folder, and returns the default export of the last file. */
 async function loadScenario(name: string, files: Readonly<Record<string, string>>): Promise<AnyScenario> {
   await mkdir(join(folder, name), { recursive: true });
-  const all = Object.entries({ 'package.json': '{ "type": "module" }', 'unique.js': uniqueCheckSource, ...files });
-  for (const [file, content] of all) await writeFile(join(folder, name, file), content);
-  const module = await import(/* @vite-ignore */ join(folder, name, all.at(-1)?.[0] ?? ''));
+  const fileEntries = Object.entries({
+    'package.json': '{ "type": "module" }',
+    'unique.js': uniqueCheckSource,
+    ...files,
+  });
+  for (const [file, content] of fileEntries) await writeFile(join(folder, name, file), content);
+  const module = await import(/* @vite-ignore */ join(folder, name, fileEntries.at(-1)?.[0] ?? ''));
   return (module as { default: AnyScenario }).default;
 }
 
@@ -35,15 +39,16 @@ async function loadScenario(name: string, files: Readonly<Record<string, string>
  * Searches for a violation as `polder hunt` does, and expects the failure report to contain each part of `excerpt`.
  * Returns the shrunk trace.
  */
-async function expectFinding(scenario: AnyScenario, excerpt: string): Promise<Trace> {
-  const [found] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null })).violations;
-  const { trace } = await shrink(scenario, (await record(scenario, found?.seed ?? 0)).trace as Trace);
-  const report = await tellRun(scenario, trace.seed, trace);
+async function expectViolation(scenario: AnyScenario, excerpt: string): Promise<Trace> {
+  const [firstViolation] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null }))
+    .violations;
+  const { trace } = await shrink(scenario, (await record(scenario, firstViolation?.seed ?? 0)).trace as Trace);
+  const report = await narrateRun(scenario, trace.seed, trace);
   const story = formatStory(report.story, { members: trace.members, widthColumns: 2_000 });
   const relativeStory = story.replaceAll('test/dist/simulation-guide/broken/', '');
   const [head, ...parts] = excerpt.split('…\n');
   expect(head).toBe(
-    `Seed ${found?.seed} violates the invariant "${trace.violation?.rule}":\n  ${trace.violation?.sentence}\n`,
+    `Seed ${firstViolation?.seed} violates the invariant "${trace.violation?.rule}":\n  ${trace.violation?.sentence}\n`,
   );
   expect(parts).not.toEqual([]);
   for (const part of parts) expect(`${relativeStory}\n`).toContain(part);
@@ -71,8 +76,8 @@ test('the ten-line test finds the lost update, and passes after the repair', asy
   const files = { 'package.json': '{ "type": "module" }', 'bank.js': bank, 'bank.test.js': bankTest };
   for (const [file, content] of Object.entries(files)) await writeFile(join(cwd, file), content);
   const collapseWhitespace = (lines: string): string => lines.replace(/\s+/g, ' ').trim();
-  const printed = collapseWhitespace(await runNodeTest(cwd, 'bank.test.js'));
-  for (const part of excerpt.split('…\n')) expect(printed).toContain(collapseWhitespace(part));
+  const output = collapseWhitespace(await runNodeTest(cwd, 'bank.test.js'));
+  for (const part of excerpt.split('…\n')) expect(output).toContain(collapseWhitespace(part));
   const [, fixedQuery = ''] = /^Repair it with `(.*?)`/m.exec(guide) ?? [];
   await writeFile(join(cwd, 'bank.js'), bank.replace('SELECT balance FROM account', fixedQuery));
   expect(await runNodeTest(cwd, 'bank.test.js')).toContain('# pass 1\n# fail 0\n');
@@ -83,8 +88,8 @@ describe('the Node service', () => {
   const loadService = (name: string, server: string) =>
     loadScenario(name, { 'server.js': server, 'server.scenario.js': serviceScenario });
   const findViolation = () =>
-    (cachedTrace ??= loadService('broken', service).then((broken) =>
-      expectFinding(broken, extractBlocks('Read the story')[0] ?? ''),
+    (cachedTrace ??= loadService('broken', service).then((buggyScenario) =>
+      expectViolation(buggyScenario, extractBlocks('Read the story')[0] ?? ''),
     ));
 
   /** Runs the guide's test file with `node --test` and returns its output. */
@@ -103,9 +108,9 @@ describe('the Node service', () => {
   });
 
   test("fails both of the guide's tests, whose output says how to reproduce the run", async () => {
-    const printed = await runGuideTests('broken');
-    expect(printed).toContain('# pass 0\n# fail 2\n');
-    expect(printed).toContain('POLDER_SEED=1 ');
+    const output = await runGuideTests('broken');
+    expect(output).toContain('# pass 0\n# fail 2\n');
+    expect(output).toContain('POLDER_SEED=1 ');
   });
 
   test('issues unique tickets after the fix, and passes both tests', async () => {
@@ -119,6 +124,6 @@ test.each([
   ['Write a protocol', /^ {2}state: [^]*?^ {2}},\n/m],
 ])('the sample under "%s" issues a duplicate ticket until it is fixed', async (heading, buggyCode) => {
   const [program = '', excerpt = '', repair = ''] = extractBlocks(heading);
-  const trace = await expectFinding(await loadScenario(heading, { 'broken.js': program }), excerpt);
+  const trace = await expectViolation(await loadScenario(heading, { 'broken.js': program }), excerpt);
   await expectRepaired(await loadScenario(heading, { 'repaired.js': program.replace(buggyCode, repair) }), trace, 50);
 });

@@ -67,9 +67,9 @@ test('each documented or exempt code exists in the source', () => {
 
 test('each message appears verbatim in the source', () => {
   // Join long messages that are concatenated from several literals.
-  const all = sources.join('\n').replaceAll(/['`] \+\s+['`]/g, '');
+  const allSource = sources.join('\n').replaceAll(/['`] \+\s+['`]/g, '');
   // A cell in parentheses describes a message that has no fixed words.
-  const quoted = rows.filter(({ message }) => !message.startsWith('('));
-  const parts = quoted.flatMap(({ message }) => message.split('…').map((part) => part.trim()));
-  expect(parts.filter((part) => !all.includes(part))).toEqual([]);
+  const verbatimRows = rows.filter(({ message }) => !message.startsWith('('));
+  const parts = verbatimRows.flatMap(({ message }) => message.split('…').map((part) => part.trim()));
+  expect(parts.filter((part) => !allSource.includes(part))).toEqual([]);
 });

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-const [scratch = '', documentation = ''] = process.argv.slice(2);
+const [scratchDir = '', etcdDocsDir = ''] = process.argv.slice(2);
 const POLDER = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
 const PROMETHEUS = 'http://127.0.0.1:9090';
 const QUOTA_BYTES = 8 * 1024 * 1024;
@@ -21,7 +21,7 @@ const getClientUrl = (n: number): string => `http://127.0.0.1:${2379 + 10 * n}`;
  * Our own versions of alert rules that ship only with etcd releases after 3.4. `leaderChanges` is included because the
  * 3.4 rule fires only above three changes per second.
  */
-const LATER_ALERTS = {
+const NEWER_ETCD_ALERTS = {
   quotaLow: 'etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.95',
   fragmented: 'etcd_mvcc_db_total_size_in_use_in_bytes / etcd_mvcc_db_total_size_in_bytes < 0.5',
   leaderChanges: 'increase(etcd_server_leader_changes_seen_total[15m]) >= 4',
@@ -44,13 +44,13 @@ async function getActiveAlerts(): Promise<string[]> {
   return [...new Set(rules.map(({ name }) => name))].toSorted();
 }
 
-async function call(n: number, path: string, body: object): Promise<Record<string, unknown>> {
+async function callEtcdApi(memberId: number, path: string, body: object): Promise<Record<string, unknown>> {
   const request = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(10_000) };
-  return (await (await fetch(`${getClientUrl(n)}/v3/${path}`, request)).json()) as Record<string, unknown>;
+  return (await (await fetch(`${getClientUrl(memberId)}/v3/${path}`, request)).json()) as Record<string, unknown>;
 }
 
 const put = (n: number, key: string, bytes: number) =>
-  call(n, 'kv/put', { key: btoa(key), value: Buffer.alloc(bytes, 'x').toString('base64') });
+  callEtcdApi(n, 'kv/put', { key: btoa(key), value: Buffer.alloc(bytes, 'x').toString('base64') });
 
 /** Repeats `action` until the alert reaches the expected state, and then prints all active alerts. */
 async function repeatUntilAlert(
@@ -67,19 +67,26 @@ async function repeatUntilAlert(
   }
 }
 
-function start(n: number): ChildProcess {
-  const flags = ['--data', join(scratch, `m${n}`), '--members', MEMBER_LIST, '--quota-bytes', String(QUOTA_BYTES)];
-  const args = [POLDER, 'serve', '--name', `m${n}`, ...flags, '--log-level', 'error'];
+function spawnMember(memberId: number): ChildProcess {
+  const flags = [
+    '--data',
+    join(scratchDir, `m${memberId}`),
+    '--members',
+    MEMBER_LIST,
+    '--quota-bytes',
+    String(QUOTA_BYTES),
+  ];
+  const args = [POLDER, 'serve', '--name', `m${memberId}`, ...flags, '--log-level', 'error'];
   return spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
 }
 
 function writePrometheusConfig(): void {
   const groups = execFileSync('jsonnet', ['-e', '(import "etcd-mixin/mixin.libsonnet").prometheusAlerts'], {
-    cwd: documentation,
+    cwd: etcdDocsDir,
   });
-  writeFileSync(join(scratch, 'alerts.json'), groups);
-  const rules = Object.entries(LATER_ALERTS).map(([alert, expr]) => ({ alert, expr, for: '10m' }));
-  writeFileSync(join(scratch, 'later.json'), JSON.stringify({ groups: [{ name: 'later', rules }] }));
+  writeFileSync(join(scratchDir, 'alerts.json'), groups);
+  const rules = Object.entries(NEWER_ETCD_ALERTS).map(([alert, expr]) => ({ alert, expr, for: '10m' }));
+  writeFileSync(join(scratchDir, 'later.json'), JSON.stringify({ groups: [{ name: 'later', rules }] }));
   const config = {
     global: { scrape_interval: '1s', evaluation_interval: '1s' },
     rule_files: ['alerts.json', 'later.json'],
@@ -87,7 +94,7 @@ function writePrometheusConfig(): void {
       { job_name: 'etcd', static_configs: [{ targets: MEMBER_IDS.map((n) => new URL(getClientUrl(n)).host) }] },
     ],
   };
-  writeFileSync(join(scratch, 'prometheus.json'), JSON.stringify(config));
+  writeFileSync(join(scratchDir, 'prometheus.json'), JSON.stringify(config));
 }
 
 /** Returns a dashboard's queries, with `$cluster` replaced by the name of the scrape job. */
@@ -98,7 +105,7 @@ function collectQueries(node: unknown): string[] {
 }
 
 async function reportEmptyDashboardQueries(): Promise<void> {
-  const queries = collectQueries(JSON.parse(readFileSync(join(documentation, 'op-guide/grafana.json'), 'utf8')));
+  const queries = collectQueries(JSON.parse(readFileSync(join(etcdDocsDir, 'op-guide/grafana.json'), 'utf8')));
   const results = await Promise.all(
     queries.map(async (query) => ({
       query,
@@ -111,9 +118,9 @@ async function reportEmptyDashboardQueries(): Promise<void> {
 }
 
 writePrometheusConfig();
-const members = new Map(MEMBER_IDS.map((n) => [n, start(n)]));
-const storage = ['--storage.tsdb.path', join(scratch, 'prometheus'), '--web.listen-address', '127.0.0.1:9090'];
-const prometheus = spawn('prometheus', ['--config.file', join(scratch, 'prometheus.json'), ...storage], {
+const members = new Map(MEMBER_IDS.map((n) => [n, spawnMember(n)]));
+const storage = ['--storage.tsdb.path', join(scratchDir, 'prometheus'), '--web.listen-address', '127.0.0.1:9090'];
+const prometheus = spawn('prometheus', ['--config.file', join(scratchDir, 'prometheus.json'), ...storage], {
   stdio: 'ignore',
 });
 while (
@@ -136,14 +143,14 @@ console.log(JSON.stringify({ situation: 'healthy', alerts: await getActiveAlerts
 await reportEmptyDashboardQueries();
 
 await repeatUntilAlert('quota', 'quotaLow', true, () => put(1, 'big', 256 * 1024));
-const { header } = (await call(1, 'kv/range', { key: btoa('big') })) as { header: { revision: string } };
-await call(1, 'kv/compaction', { revision: header.revision, physical: true });
+const { header } = (await callEtcdApi(1, 'kv/range', { key: btoa('big') })) as { header: { revision: string } };
+await callEtcdApi(1, 'kv/compaction', { revision: header.revision, physical: true });
 await repeatUntilAlert('compacted', 'quotaLow', false, () => put(1, 'small', 10));
 
 const follower = members.get(2);
 await repeatUntilAlert('slow commits', 'etcdHighCommitDurations', true, async () => {
   // The member is paused in the middle of a commit, which begins by writing to the store's file.
-  const watcher = watch(join(scratch, 'm2'), (_, file) => {
+  const watcher = watch(join(scratchDir, 'm2'), (_, file) => {
     if (file?.startsWith('store-') !== true) return;
     follower?.kill('SIGSTOP');
     watcher.close();
@@ -154,12 +161,16 @@ await repeatUntilAlert('slow commits', 'etcdHighCommitDurations', true, async ()
 });
 
 await repeatUntilAlert('leader changes', 'leaderChanges', true, async () => {
-  const { leader } = await call(1, 'maintenance/status', {});
-  const { members: all } = (await call(1, 'cluster/member/list', {})) as { members: { ID: string; name: string }[] };
-  const from = all.find(({ ID }) => ID === leader);
-  const to = all.find(({ ID }) => ID !== leader);
-  if (from !== undefined)
-    await call(Number(from.name.slice(1)), 'maintenance/transfer-leadership', { targetID: to?.ID });
+  const { leader } = await callEtcdApi(1, 'maintenance/status', {});
+  const { members: memberList } = (await callEtcdApi(1, 'cluster/member/list', {})) as {
+    members: { ID: string; name: string }[];
+  };
+  const leaderMember = memberList.find(({ ID }) => ID === leader);
+  const transferee = memberList.find(({ ID }) => ID !== leader);
+  if (leaderMember !== undefined)
+    await callEtcdApi(Number(leaderMember.name.slice(1)), 'maintenance/transfer-leadership', {
+      targetID: transferee?.ID,
+    });
 });
 
 members.get(3)?.kill('SIGKILL');

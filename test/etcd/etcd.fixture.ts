@@ -22,9 +22,9 @@ const HEALTH_PORT_OFFSET = 3;
 const flags = new Map<string, string>();
 const rest = process.argv.slice(2);
 while (rest.length > 0) {
-  const [flag = '', inline] = (rest.shift() ?? '').split(/=(.*)/s);
+  const [flag = '', inlineValue] = (rest.shift() ?? '').split(/=(.*)/s);
   const isSwitch = rest.length === 0 || rest[0]?.startsWith('--') === true;
-  flags.set(flag, inline ?? (isSwitch ? '' : (rest.shift() ?? '')));
+  flags.set(flag, inlineValue ?? (isSwitch ? '' : (rest.shift() ?? '')));
 }
 
 function takeFlag(flag: string): string | undefined {
@@ -42,12 +42,12 @@ const members = (takeFlag('--initial-cluster') ?? `${name}=http://localhost:2380
   return `${member}=${index + 1}@${host}:${port}/${host}:${Number(port) - 1}`;
 });
 
-const translated = ['serve', '--name', name, '--members', members.join(',')];
-translated.push('--data', takeFlag('--data-dir') ?? `${name}.etcd`);
-translated.push('--listen-metrics-urls', [healthUrl, takeFlag('--listen-metrics-urls')].filter(Boolean).join(','));
-if (isJoining) translated.push('--join');
+const polderArgs = ['serve', '--name', name, '--members', members.join(',')];
+polderArgs.push('--data', takeFlag('--data-dir') ?? `${name}.etcd`);
+polderArgs.push('--listen-metrics-urls', [healthUrl, takeFlag('--listen-metrics-urls')].filter(Boolean).join(','));
+if (isJoining) polderArgs.push('--join');
 const quota = takeFlag('--quota-backend-bytes');
-if (quota !== undefined) translated.push('--quota-bytes', quota);
+if (quota !== undefined) polderArgs.push('--quota-bytes', quota);
 // In Polder a trusted CA alone requires client certificates; in etcd 3.4 only --client-cert-auth does.
 if (!flags.has('--client-cert-auth')) takeFlag('--trusted-ca-file');
 takeFlag('--initial-advertise-peer-urls');
@@ -61,10 +61,10 @@ for (const kind of ['', 'peer-']) {
 }
 for (const [flag, value] of flags) {
   if (IGNORED_FLAGS.has(flag)) continue;
-  translated.push(...(value === '' ? [flag] : [flag, value]));
+  polderArgs.push(...(value === '' ? [flag] : [flag, value]));
 }
 
-process.argv.splice(2, process.argv.length, ...translated);
+process.argv.splice(2, process.argv.length, ...polderArgs);
 // When its member is removed from the cluster, `polder serve` exits with code 4, whereas etcd exits with 0.
 process.on('exit', (code) => {
   if (code === 4) process.exitCode = 0;

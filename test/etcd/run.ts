@@ -18,21 +18,21 @@ const ETCD = '/usr/share/gocode/src/go.etcd.io/etcd';
 const SECONDS_PER_TEST = 180;
 const CONCURRENCY = 2;
 
-const scratch = temporaryDirectory();
-const testBinary = process.env['ETCD_TESTS'] ?? join(scratch, 'e2e.test');
+const scratchDir = temporaryDirectory();
+const testBinary = process.env['ETCD_TESTS'] ?? join(scratchDir, 'e2e.test');
 
 /** Compiles the tests and creates the directory layout that they expect. */
 function prepare(): void {
   if (!existsSync(testBinary)) {
-    const env = { ...process.env, GO111MODULE: 'off', GOPATH: '/usr/share/gocode', GOCACHE: join(scratch, 'cache') };
+    const env = { ...process.env, GO111MODULE: 'off', GOPATH: '/usr/share/gocode', GOCACHE: join(scratchDir, 'cache') };
     execFileSync('go', ['test', '-c', '-o', testBinary, '.'], { cwd: join(ETCD, 'tests/e2e'), env, stdio: 'inherit' });
   }
-  mkdirSync(join(scratch, 'bin'));
-  mkdirSync(join(scratch, 'tests/e2e'), { recursive: true });
-  symlinkSync(join(ETCD, 'integration'), join(scratch, 'integration'));
-  symlinkSync('/usr/bin/etcdctl', join(scratch, 'bin/etcdctl'));
+  mkdirSync(join(scratchDir, 'bin'));
+  mkdirSync(join(scratchDir, 'tests/e2e'), { recursive: true });
+  symlinkSync(join(ETCD, 'integration'), join(scratchDir, 'integration'));
+  symlinkSync('/usr/bin/etcdctl', join(scratchDir, 'bin/etcdctl'));
   const wrapper = fileURLToPath(new URL('etcd.fixture.ts', import.meta.url));
-  writeFileSync(join(scratch, 'bin/etcd'), `#!/bin/sh\nexec '${process.execPath}' '${wrapper}' "$@"\n`, {
+  writeFileSync(join(scratchDir, 'bin/etcd'), `#!/bin/sh\nexec '${process.execPath}' '${wrapper}' "$@"\n`, {
     mode: 0o755,
   });
 }
@@ -48,7 +48,7 @@ interface Result {
 }
 
 function runTest(name: string): Promise<Result> {
-  const certificates = join(scratch, 'integration/fixtures');
+  const certificates = join(scratchDir, 'integration/fixtures');
   const unshareArgs = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc', 'sh', '-c'];
   const test = [
     testBinary,
@@ -56,13 +56,13 @@ function runTest(name: string): Promise<Result> {
     '-test.run',
     `^${name}$`,
     '-bin-dir',
-    join(scratch, 'bin'),
+    join(scratchDir, 'bin'),
     '-cert-dir',
     certificates,
   ];
   const child = spawn('unshare', [...unshareArgs, 'ip link set lo up; exec "$@"', 'sh', ...test], {
-    cwd: join(scratch, 'tests/e2e'),
-    env: { ...process.env, ETCD_TEST_CERTIFICATES: certificates, TMPDIR: scratch },
+    cwd: join(scratchDir, 'tests/e2e'),
+    env: { ...process.env, ETCD_TEST_CERTIFICATES: certificates, TMPDIR: scratchDir },
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: SECONDS_PER_TEST * 1_000,
     killSignal: 'SIGKILL',
@@ -79,10 +79,10 @@ function runTest(name: string): Promise<Result> {
 
 prepare();
 const pattern = new RegExp(process.argv[2] ?? '.');
-const listed = execFileSync(testBinary, ['-test.list', '.'], { encoding: 'utf8', cwd: scratch }).split('\n');
+const listed = execFileSync(testBinary, ['-test.list', '.'], { encoding: 'utf8', cwd: scratchDir }).split('\n');
 const names = listed.filter((name) => name.startsWith('Test') && pattern.test(name));
 const counts = new Map<string, number>();
-const work = async (): Promise<void> => {
+const runWorker = async (): Promise<void> => {
   for (let name = names.shift(); name !== undefined; name = names.shift()) {
     const { outcome, output } = await runTest(name);
     counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
@@ -95,5 +95,5 @@ const work = async (): Promise<void> => {
     console.log(output.replace(/^/gm, '    ').trimEnd());
   }
 };
-await Promise.all(Array.from({ length: CONCURRENCY }, work));
+await Promise.all(Array.from({ length: CONCURRENCY }, runWorker));
 console.log([...counts].map(([outcome, count]) => `${count} ${outcome}`).join(', '));

@@ -42,13 +42,14 @@ export interface PaxosRules {
   readonly choose: (promises: readonly (AcceptedProposal | null)[], ownProposal: Proposal) => Proposal;
 }
 
-const compare = (a: Ballot, b: Ballot) => a[0] - b[0] || a[1] - b[1];
+const compareBallots = (a: Ballot, b: Ballot) => a[0] - b[0] || a[1] - b[1];
 
 export const PAXOS_RULES: PaxosRules = {
   choose: (promises, ownProposal) => {
     let highest: AcceptedProposal | null = null;
     for (const accepted of promises) {
-      if (accepted !== null && (highest === null || compare(accepted.ballot, highest.ballot) > 0)) highest = accepted;
+      if (accepted !== null && (highest === null || compareBallots(accepted.ballot, highest.ballot) > 0))
+        highest = accepted;
     }
     return highest?.proposal ?? ownProposal;
   },
@@ -68,7 +69,7 @@ export function paxos(servers: number, rules: PaxosRules = PAXOS_RULES): Registe
   return {
     start: () => ({ ballot: [0, 0], proposal: null, prepares: [], accepts: [], accepted: null, decided: false }),
     receive: (id, server, from, message) => {
-      if (server.decided) return onDecided(server, from, message);
+      if (server.decided) return receiveAfterDecision(server, from, message);
       if (message.type === 'internal') return onInternal(context, id, server, from, message.message);
       if (message.type !== 'put' || server.proposal !== null) return null;
       const ballot: Ballot = [server.ballot[0] + 1, id];
@@ -91,7 +92,7 @@ function broadcast({ servers }: Context, id: number, message: PaxosMessage) {
   return all.filter((server) => server !== id).map((server) => sendTo(server, message));
 }
 
-function onDecided(server: PaxosServer, from: number, message: Message): Step {
+function receiveAfterDecision(server: PaxosServer, from: number, message: Message): Step {
   if (message.type !== 'get') return null;
   const value = server.accepted?.proposal.value ?? INITIAL_VALUE;
   return { server, sends: [{ to: from, message: { type: 'getOk', request: message.request, value } }] };
@@ -99,7 +100,7 @@ function onDecided(server: PaxosServer, from: number, message: Message): Step {
 
 function onInternal(context: Context, id: number, server: PaxosServer, from: number, message: PaxosMessage): Step {
   const { ballot } = message;
-  const order = compare(server.ballot, ballot);
+  const order = compareBallots(server.ballot, ballot);
   switch (message.type) {
     case 'prepare': {
       if (order >= 0) return null;
@@ -129,8 +130,8 @@ function onPrepared(
   from: number,
   { ballot, accepted: lastAccepted }: Extract<PaxosMessage, { type: 'prepared' }>,
 ): Step {
-  const earlier = server.prepares.filter((each) => each.server !== from);
-  const prepares = [...earlier, { server: from, accepted: lastAccepted }].sort((a, b) => a.server - b.server);
+  const otherPromises = server.prepares.filter((each) => each.server !== from);
+  const prepares = [...otherPromises, { server: from, accepted: lastAccepted }].sort((a, b) => a.server - b.server);
   if (prepares.length !== context.majority || server.proposal === null) {
     return { server: { ...server, prepares }, sends: [] };
   }

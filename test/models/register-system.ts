@@ -68,7 +68,7 @@ export function registerSystem<Server, Internal>(
   clientCount: number,
 ): Model<RegisterState<Server>, Envelope<Internal>> {
   return {
-    initial: () => [start(protocol, serverCount, clientCount)],
+    initial: () => [createInitialState(protocol, serverCount, clientCount)],
     actions: ({ network }) => network.filter((text, i) => text !== network[i - 1]).map(parse<Internal>),
     next: (state, envelope) => {
       const index = state.network.indexOf(encode(envelope));
@@ -100,7 +100,7 @@ export function registerSystem<Server, Internal>(
 }
 
 /** Returns the initial state, in which every client has sent its write. */
-function start<Server, Internal>(
+function createInitialState<Server, Internal>(
   protocol: RegisterProtocol<Server, Internal>,
   serverCount: number,
   clientCount: number,
@@ -150,13 +150,14 @@ function deliverToClient<Server, Internal>(
   if (client.open === null || !('request' in message) || message.request !== client.awaits) return null;
   const answer = message.type === 'getOk' ? message.value : null;
   const idleClient: Client = { awaits: 0, open: null, completed: [...client.completed, { ...client.open, answer }] };
-  const replace = (replacement: Client) => state.clients.map((each, i) => (i === clientIndex ? replacement : each));
-  if (message.type === 'getOk') return { ...state, clients: replace(idleClient) };
-  const after = replace(idleClient).map((each) => each.completed.length);
+  const replaceClient = (replacement: Client) =>
+    state.clients.map((each, i) => (i === clientIndex ? replacement : each));
+  if (message.type === 'getOk') return { ...state, clients: replaceClient(idleClient) };
+  const after = replaceClient(idleClient).map((each) => each.completed.length);
   const readingClient: Client = { ...idleClient, awaits: 2 * to, open: { value: null, after } };
   const server = (to + 1) % state.servers.length;
   const get: Envelope<Internal> = { from: to, to: server, message: { type: 'get', request: 2 * to } };
-  return { ...state, clients: replace(readingClient), network: withMessages(state.network, [get]) };
+  return { ...state, clients: replaceClient(readingClient), network: withMessages(state.network, [get]) };
 }
 
 function withMessages<Internal>(network: readonly string[], envelopes: readonly Envelope<Internal>[]): string[] {

@@ -39,14 +39,14 @@ interface SharedServer extends TaggedValue {
   readonly phase: Phase | null;
 }
 
-const compare = (a: Tag, b: Tag) => a[0] - b[0] || a[1] - b[1];
+const compareTags = (a: Tag, b: Tag) => a[0] - b[0] || a[1] - b[1];
 
 export function sharedRegister(servers: number): RegisterProtocol<SharedServer, SharedMessage> {
   const majority = Math.floor(servers / 2) + 1;
   type Message = RegisterMessage<SharedMessage>;
-  const internal = (message: SharedMessage): Message => ({ type: 'internal', message });
+  const wrapInternal = (message: SharedMessage): Message => ({ type: 'internal', message });
   const broadcast = (id: number, message: SharedMessage) =>
-    Array.from({ length: servers }, (_, to) => ({ to, message: internal(message) })).filter(({ to }) => to !== id);
+    Array.from({ length: servers }, (_, to) => ({ to, message: wrapInternal(message) })).filter(({ to }) => to !== id);
 
   /**
    * Runs once a majority has answered the query. Stores the value with the highest tag, or a new value under a higher
@@ -54,11 +54,11 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
    */
   function startRecordPhase(id: number, server: SharedServer, phase: Extract<Phase, { type: 'query' }>) {
     const { request, client, write } = phase;
-    const highest = phase.answers.reduce((a, b) => (compare(b.tag, a.tag) > 0 ? b : a));
+    const highest = phase.answers.reduce((a, b) => (compareTags(b.tag, a.tag) > 0 ? b : a));
     const tag: Tag = write === null ? highest.tag : [highest.tag[0] + 1, id];
     const value = write ?? highest.value;
     const read = write === null ? value : null;
-    const stored = compare(tag, server.tag) > 0 ? { tag, value } : { tag: server.tag, value: server.value };
+    const stored = compareTags(tag, server.tag) > 0 ? { tag, value } : { tag: server.tag, value: server.value };
     return {
       server: { ...stored, phase: { type: 'record' as const, request, client, read, recorded: [id] } },
       sends: broadcast(id, { type: 'record', request, tag, value }),
@@ -70,20 +70,20 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
     const { request } = message;
     switch (message.type) {
       case 'query':
-        return { server, sends: [{ to: from, message: internal({ type: 'answer', request, tag, value }) }] };
+        return { server, sends: [{ to: from, message: wrapInternal({ type: 'answer', request, tag, value }) }] };
       case 'answer': {
         if (phase?.type !== 'query' || phase.request !== request) return null;
-        const rest = phase.answers.filter((each) => each.server !== from);
-        const answers = [...rest, { server: from, tag: message.tag, value: message.value }];
+        const otherAnswers = phase.answers.filter((each) => each.server !== from);
+        const answers = [...otherAnswers, { server: from, tag: message.tag, value: message.value }];
         const updatedPhase = { ...phase, answers: answers.sort((a, b) => a.server - b.server) };
         return answers.length === majority
           ? startRecordPhase(id, server, updatedPhase)
           : { server: { ...server, phase: updatedPhase }, sends: [] };
       }
       case 'record': {
-        const newer = compare(message.tag, tag) > 0 ? { tag: message.tag, value: message.value } : {};
-        const recorded = internal({ type: 'recorded', request });
-        return { server: { ...server, ...newer }, sends: [{ to: from, message: recorded }] };
+        const update = compareTags(message.tag, tag) > 0 ? { tag: message.tag, value: message.value } : {};
+        const recorded = wrapInternal({ type: 'recorded', request });
+        return { server: { ...server, ...update }, sends: [{ to: from, message: recorded }] };
       }
       case 'recorded': {
         if (phase?.type !== 'record' || phase.request !== request || phase.recorded.includes(from)) return null;

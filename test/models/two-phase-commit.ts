@@ -35,11 +35,11 @@ export interface TwoPhaseOptions {
 }
 
 export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, TwoPhaseAction> {
-  const working: Manager = { state: 'working', sentPrepared: false, isPreparedReceived: false };
+  const initialManager: Manager = { state: 'working', sentPrepared: false, isPreparedReceived: false };
   const areAllInState = (state: TwoPhaseState, expectedState: ManagerState) =>
     state.managers.every((manager) => manager.state === expectedState);
   return {
-    initial: () => [{ managers: Array.from({ length: options.managers }, () => working), decision: 'none' }],
+    initial: () => [{ managers: Array.from({ length: options.managers }, () => initialManager), decision: 'none' }],
     actions: (state) => enabledActions(state, options.commitsEarly === true),
     next,
     encode: ({ managers, decision }) =>

@@ -31,12 +31,12 @@ if (process.env['MEMBER'] !== undefined) {
 }
 
 function expectCalls(
-  first: unknown,
-  second: unknown,
+  callbackOrCount: unknown,
+  count: unknown,
   isSatisfied: (calls: number, expectedCalls: number) => boolean,
 ): Callback {
-  const callback = typeof first === 'function' ? first : () => {};
-  const expectedCalls = Number(typeof first === 'number' ? first : (second ?? 1));
+  const callback = typeof callbackOrCount === 'function' ? callbackOrCount : () => {};
+  const expectedCalls = Number(typeof callbackOrCount === 'number' ? callbackOrCount : (count ?? 1));
   let calls = 0;
   const error = new Error('A function was not called as often as expected');
   expectations.push({ error, isMet: () => isSatisfied(calls, expectedCalls) });

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { KNOWN_DIFFERENCES, SKIPPED } from './known-differences.ts';
-import { canIsolate, prepare, runTests } from './outcomes.ts';
+import { canIsolateNetwork, prepareBaseline, runTests } from './outcomes.ts';
 
 const TIMEOUT_MS = 1_800_000;
 const toFileNames = (reasons: typeof KNOWN_DIFFERENCES): string[] =>
@@ -14,8 +14,8 @@ it('each Node test passes, hits an unsupported API, or differs for a known reaso
 }) => {
   const folder = resolve(import.meta.dirname, '../../.cache/nodejs');
   if (!existsSync(folder)) return skip("Node's tests are missing. Run `bash .ci/install`.");
-  if (!canIsolate()) return skip('`unshare` and `ip` cannot give the tests their own network namespace');
-  const passingInNode = await prepare(folder);
+  if (!canIsolateNetwork()) return skip('`unshare` and `ip` cannot give the tests their own network namespace');
+  const passingInNode = await prepareBaseline(folder);
   const [expectedDifferences, skippedTests] = [toFileNames(KNOWN_DIFFERENCES), toFileNames(SKIPPED)];
   const selected = passingInNode.filter((name) => !skippedTests.includes(name));
   const outcomes = [...(await runTests('simulated', folder, selected))];

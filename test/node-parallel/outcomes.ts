@@ -5,14 +5,14 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { COMMON, selectTests } from './test-selection.ts';
+import { COMMON_HELPERS, selectTests } from './test-selection.ts';
 
 const UNSHARE_ARGS = ['--user', '--map-root-user', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 /** Processes are recycled because tests may change global state and the HTTP tests leak memory. */
 const TESTS_PER_PROCESS = 40;
 const IDLE_TIMEOUT_MS = 60_000;
 
-export function canIsolate(): boolean {
+export function canIsolateNetwork(): boolean {
   return spawnSync('unshare', [...UNSHARE_ARGS, 'true']).status === 0;
 }
 
@@ -20,27 +20,27 @@ export function canIsolate(): boolean {
  * Writes the replacement for Node's `common` test helpers, and returns the tests that pass in real Node. The results
  * are cached in `folder`.
  */
-export async function prepare(folder: string): Promise<string[]> {
+export async function prepareBaseline(folder: string): Promise<string[]> {
   const source = readFileSync(join(import.meta.dirname, 'common.fixture.ts'), 'utf8');
   mkdirSync(join(folder, 'common'), { recursive: true });
   writeFileSync(join(folder, 'package.json'), '{}');
   writeFileSync(join(folder, 'common/all.mjs'), stripTypeScriptTypes(source));
-  for (const name of COMMON) {
+  for (const name of COMMON_HELPERS) {
     writeFileSync(join(folder, `common/${name}.js`), `module.exports = require('./all.mjs').${name};`);
   }
   const file = join(folder, `real-${process.version}.json`);
   const cachedOutcomes = new Map<string, string>(existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : []);
   const selectedTests = selectTests(folder);
   const uncachedTests = selectedTests.filter((name) => !cachedOutcomes.has(name));
-  const all = new Map([...cachedOutcomes, ...(await runTests('real', folder, uncachedTests))]);
-  writeFileSync(file, JSON.stringify([...all]));
-  return selectedTests.filter((name) => all.get(name) === 'passes');
+  const outcomes = new Map([...cachedOutcomes, ...(await runTests('real', folder, uncachedTests))]);
+  writeFileSync(file, JSON.stringify([...outcomes]));
+  return selectedTests.filter((name) => outcomes.get(name) === 'passes');
 }
 
 export async function runTests(runtime: 'real' | 'simulated', folder: string, names: readonly string[]) {
   const outcomes = new Map<string, string>();
   const remaining = [...names];
-  const work = async (): Promise<void> => {
+  const runWorker = async (): Promise<void> => {
     while (remaining.length > 0) {
       const batch = remaining.splice(0, TESTS_PER_PROCESS);
       const command = [process.execPath, join(import.meta.dirname, `${runtime}.fixture.ts`), folder, ...batch];
@@ -58,6 +58,6 @@ export async function runTests(runtime: 'real' | 'simulated', folder: string, na
       remaining.unshift(...unstartedTests);
     }
   };
-  await Promise.all([work(), work()]);
+  await Promise.all([runWorker(), runWorker()]);
   return outcomes;
 }

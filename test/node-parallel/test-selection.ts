@@ -3,13 +3,13 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** The files of `common` that common.fixture.ts replaces. */
-export const COMMON = ['index', 'countdown', 'duplexpair', 'fixtures', 'tmpdir'];
+export const COMMON_HELPERS = ['index', 'countdown', 'duplexpair', 'fixtures', 'tmpdir'];
 
 const TEST_FILE_NAME = /^test-(?:async-local-storage|dgram|dns|fs|http|net|path|process|timers|zlib)(?:-.*)?\.js$/;
-const MODULES = new Set([
+const ALLOWED_MODULES = new Set([
   ...['assert', 'async_hooks', 'buffer', 'crypto', 'dgram', 'dns', 'dns/promises', 'events', 'fs', 'fs/promises'],
   ...['http', 'net', 'os', 'path', 'path/posix', 'path/win32', 'process', 'stream', 'stream/promises', 'timers'],
-  ...['timers/promises', 'url', 'util', 'zlib', '../common', ...COMMON.map((name) => `../common/${name}`)],
+  ...['timers/promises', 'url', 'util', 'zlib', '../common', ...COMMON_HELPERS.map((name) => `../common/${name}`)],
 ]);
 
 /** Tests that match any of these patterns are excluded. */
@@ -27,13 +27,13 @@ export function selectTests(folder: string): string[] {
     .filter((name) => {
       const text = readFileSync(join(folder, 'parallel', name), 'utf8');
       const code = text.replace(/^\s*(?:\/\/|\/?\*).*$/gm, '');
-      const required = [...code.matchAll(/\brequire\(([^)]*)\)/g)].map(([, specifier = '']) =>
+      const requiredModules = [...code.matchAll(/\brequire\(([^)]*)\)/g)].map(([, specifier = '']) =>
         specifier.replace(/'|node:/g, ''),
       );
-      const isPlain = !/^\/\/ Flags:/m.test(text) && required.includes('../common');
+      const usesStandardSetup = !/^\/\/ Flags:/m.test(text) && requiredModules.includes('../common');
       return (
-        isPlain &&
-        required.every((each) => MODULES.has(each)) &&
+        usesStandardSetup &&
+        requiredModules.every((each) => ALLOWED_MODULES.has(each)) &&
         !FORBIDDEN_PATTERNS.some((pattern) => pattern.test(code))
       );
     });

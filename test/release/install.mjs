@@ -2,9 +2,9 @@
 import { spawnSync } from 'node:child_process';
 
 /** Exit code of a script that could not install its packages because npm's registry did not answer. */
-export const NO_REGISTRY = 75;
+export const EXIT_NO_REGISTRY = 75;
 
-const UNREACHABLE = /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|ERR_SOCKET_TIMEOUT|code E50[234]/;
+const NETWORK_ERROR_PATTERN = /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|ERR_SOCKET_TIMEOUT|code E50[234]/;
 const TIMEOUT_MS = 180_000;
 
 export function install(folder, ...packages) {
@@ -24,7 +24,8 @@ export function install(folder, ...packages) {
   });
   if (status === 0) return;
   const hasTimedOut = error?.code === 'ETIMEDOUT';
-  if (!hasTimedOut && !UNREACHABLE.test(stderr)) throw new Error(`npm install failed: ${error?.message ?? stderr}`);
+  if (!hasTimedOut && !NETWORK_ERROR_PATTERN.test(stderr))
+    throw new Error(`npm install failed: ${error?.message ?? stderr}`);
   console.error(hasTimedOut ? `npm did not install ${packages.join(' ')} within ${TIMEOUT_MS / 1_000} s` : stderr);
-  process.exit(NO_REGISTRY);
+  process.exit(EXIT_NO_REGISTRY);
 }

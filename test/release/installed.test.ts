@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { root } from '@polder/test-support/tree';
 import { expect, type TestContext, test } from 'vitest';
-import { NO_REGISTRY } from './install.mjs';
+import { EXIT_NO_REGISTRY } from './install.mjs';
 
 /** npm provides other Node versions only for Linux. Elsewhere, only the current Node is tested. */
-const nodes =
+const nodePackages =
   process.platform === 'linux'
     ? ['22.23.3', '24.21.0', '26.10.0'].map((version) => `node-linux-${process.arch}@${version}`)
     : ['this'];
@@ -27,12 +27,12 @@ async function expectScriptSucceeds({ signal, skip }: TestContext, script: strin
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
   const [code] = await once(child, 'close');
-  if (code === NO_REGISTRY) registryFailure = `npm's registry did not answer: ${output}`;
+  if (code === EXIT_NO_REGISTRY) registryFailure = `npm's registry did not answer: ${output}`;
   skip(registryFailure !== '', registryFailure);
   expect(code, output).toBe(0);
 }
 
-test(`packed packages compile and run in an empty project, with ${nodes.join(', ')}`, (context) =>
-  expectScriptSucceeds(context, 'packages.mjs', ...nodes));
+test(`packed packages compile and run in an empty project, with ${nodePackages.join(', ')}`, (context) =>
+  expectScriptSucceeds(context, 'packages.mjs', ...nodePackages));
 
 test('embedded members run inside Bun and Deno', (context) => expectScriptSucceeds(context, 'runtimes.mjs'));

@@ -56,7 +56,7 @@ export const wrong = connect([7]);
 `;
 
 const testingTypes = `
-import { direct, scenario, type RunReport } from '@polder/core/simulation';
+import { directWorkload, scenario, type RunReport } from '@polder/core/simulation';
 import { nodes, record } from '@polder/testing';
 import { RpcError, type Node } from '@polder/testing/maelstrom';
 
@@ -68,7 +68,7 @@ export function echo(node: Node): void {
   });
 }
 const echoing = scenario({ replicas: nodes({ name: 'echo', members: 2, program: echo }) });
-export const report: Promise<RunReport> = record(echoing.workload(direct('echo', 'none', ({ fresh }) => ({ f: 'echo', key: '', value: fresh() }))), 1);
+export const report: Promise<RunReport> = record(echoing.workload(directWorkload('echo', 'none', ({ fresh }) => ({ f: 'echo', key: '', value: fresh() }))), 1);
 // @ts-expect-error: sleep takes a number of milliseconds
 export const wrong = (node: Node) => node.sleep('1s');
 `;
@@ -95,7 +95,7 @@ breaker({});
 export { BreakerCore, isResilienceError, prometheusText, simulateFleet, VirtualPlatform };
 `;
 
-const fromCommonJs = `
+const commonJsScript = `
 import { VectorClock } from '@polder/core/clocks';
 import { KvStateMachine } from '@polder/core/kv';
 import { connect } from '@polder/client';
@@ -113,7 +113,7 @@ const wrong: string = new KvStateMachine().revision();
 console.log('CommonJS: ok', typeof revision === typeof wrong);
 `;
 
-const runResilience = `
+const resilienceScript = `
 import { breaker, bulkhead, pipeline, retry, timeout } from '@polder/resilience';
 import { simulateContention } from '@polder/resilience/fleet';
 import { VirtualPlatform } from '@polder/resilience/testing';
@@ -130,7 +130,7 @@ console.log('resilience runs on', process.version);
 `;
 
 /** Checks that the installed package serves the lab without the repository. */
-const runLab = `
+const labScript = `
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 const lab = spawn(process.execPath, ['node_modules/polder/bin/polder.js', 'lab'], { stdio: ['ignore', 'pipe', 'ignore'] });
@@ -142,7 +142,7 @@ console.log('polder lab: ok');
 `;
 
 /** Checks that members start when the installation directory is read-only. */
-const runUp = `
+const upScript = `
 import { spawn, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -161,7 +161,7 @@ if (up.exitCode !== 0) throw new Error(lines.join('\\n'));
 console.log('polder up: ok');
 `;
 
-const runCoreAndServer = `
+const coreAndServerScript = `
 import * as core from '@polder/core';
 import { checkLinearizable, parseHistory } from '@polder/core/checkers';
 import { VectorClock } from '@polder/core/clocks';
@@ -194,8 +194,8 @@ await member.close();
 console.log('runs on', process.version);
 `;
 
-const runTesting = `
-import { crash, direct, scenario } from '@polder/core/simulation';
+const testingScript = `
+import { crash, directWorkload, scenario } from '@polder/core/simulation';
 import { nodes, record } from '@polder/testing';
 
 const program = (node) => node.on('echo', async ({ value }) => {
@@ -203,7 +203,7 @@ const program = (node) => node.on('echo', async ({ value }) => {
   return { value };
 });
 const echo = scenario({ replicas: nodes({ name: 'echo', members: 2, program }) })
-  .workload(direct('echo', 'none', ({ fresh }) => ({ f: 'echo', key: '', value: fresh() }))).faults(crash());
+  .workload(directWorkload('echo', 'none', ({ fresh }) => ({ f: 'echo', key: '', value: fresh() }))).faults(crash());
 const [first, second] = [await record(echo, 1), await record(echo, 1)];
 if (first.operations.ok < 100 || first.violation !== null) throw new Error('asynchronous members do not answer');
 if (first.hash !== second.hash) throw new Error('the same seed produced two different runs');
@@ -211,7 +211,7 @@ console.log('asynchronous members run on', process.version);
 `;
 
 /** Compiled and run after the optional peer dependencies are installed; everything else must work without them. */
-const orms = `
+const ormScript = `
 import { replicatedSqlite } from '@polder/server/sqlite';
 import { drizzle } from '@polder/server/sqlite/drizzle';
 import { kysely } from '@polder/server/sqlite/kysely';
@@ -239,10 +239,10 @@ function execute(command, parameters, options) {
 }
 
 const project = temporaryDirectory();
-const files = pack(join(project, 'tarballs'), readRepository(process.env));
+const tarballs = pack(join(project, 'tarballs'), readRepository(process.env));
 
 writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'empty', private: true, type: 'module' }));
-install(project, ...files, ...compilers);
+install(project, ...tarballs, ...compilers);
 
 function compile(compiler, config) {
   execute(process.execPath, [compiler, '-p', config], { cwd: project, stdio: ['ignore', 'inherit', 'inherit'] });
@@ -265,10 +265,10 @@ for (const [name, source, types, ...libs] of [
 }
 console.log('types: ok');
 
-const commonJs = join(project, 'commonjs');
-mkdirSync(commonJs);
-writeFileSync(join(commonJs, 'package.json'), JSON.stringify({ name: 'commonjs', private: true }));
-writeFileSync(join(commonJs, 'main.ts'), fromCommonJs);
+const commonJsDir = join(project, 'commonjs');
+mkdirSync(commonJsDir);
+writeFileSync(join(commonJsDir, 'package.json'), JSON.stringify({ name: 'commonjs', private: true }));
+writeFileSync(join(commonJsDir, 'main.ts'), commonJsScript);
 const olderCompiler = join(project, 'node_modules', 'typescript-5', 'bin', 'tsc');
 const resolutions = { commonjs: 'node10', node16: 'node16' };
 for (const [module, moduleResolution] of Object.entries(resolutions)) {
@@ -283,8 +283,8 @@ for (const [module, moduleResolution] of Object.entries(resolutions)) {
     skipLibCheck: true,
     types: ['node'],
   };
-  writeFileSync(join(commonJs, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['main.ts'] }));
-  compile(olderCompiler, commonJs);
+  writeFileSync(join(commonJsDir, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['main.ts'] }));
+  compile(olderCompiler, commonJsDir);
 }
 
 function installNode(nodePackage) {
@@ -301,14 +301,14 @@ function runPrograms(node, cwd) {
   symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'), 'junction');
   const execOptions = { cwd, env: { ...process.env, PATH: dirname(node) + delimiter + (process.env.PATH ?? '') } };
   for (const module of Object.keys(resolutions))
-    process.stdout.write(execute(node, [join(commonJs, module, 'main.js')], execOptions));
+    process.stdout.write(execute(node, [join(commonJsDir, module, 'main.js')], execOptions));
 
   for (const [name, source] of [
-    ['run-resilience.mjs', runResilience],
-    ['run-testing.mjs', runTesting],
-    ['run.mjs', runCoreAndServer],
-    ['run-lab.mjs', runLab],
-    ['run-up.mjs', runUp],
+    ['run-resilience.mjs', resilienceScript],
+    ['run-testing.mjs', testingScript],
+    ['run.mjs', coreAndServerScript],
+    ['run-lab.mjs', labScript],
+    ['run-up.mjs', upScript],
   ]) {
     writeFileSync(join(cwd, name), source);
     process.stdout.write(execute(node, [name], execOptions));
@@ -320,9 +320,9 @@ function runPrograms(node, cwd) {
     const [, sample] = /```js\n(.*?)```/s.exec(readme);
     const [, expectedOutput] = /console\.log.*\/\/ ([^:\n]+)/.exec(sample);
     writeFileSync(join(cwd, 'sample.mjs'), sample);
-    const printed = execute(node, ['sample.mjs'], execOptions).trim();
-    if (printed !== expectedOutput)
-      throw new Error(`The README of ${name} promises "${expectedOutput}", but prints "${printed}"`);
+    const output = execute(node, ['sample.mjs'], execOptions).trim();
+    if (output !== expectedOutput)
+      throw new Error(`The README of ${name} promises "${expectedOutput}", but prints "${output}"`);
   }
   console.log('READMEs: ok');
 
@@ -338,7 +338,7 @@ for (const nodePackage of nodePackages) {
 
 const { devDependencies } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
 install(project, ...['drizzle-orm', 'kysely'].map((name) => `${name}@${devDependencies[name]}`));
-writeFileSync(join(project, 'orms.ts'), orms);
+writeFileSync(join(project, 'orms.ts'), ormScript);
 // Drizzle's declarations refer to the drivers of other databases, which are not installed.
 const ormOptions = { ...options, noEmit: false, skipLibCheck: true, types: ['node'] };
 writeFileSync(join(project, 'tsconfig.orms.json'), JSON.stringify({ compilerOptions: ormOptions, files: ['orms.ts'] }));

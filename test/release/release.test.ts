@@ -36,9 +36,9 @@ test('packages, internal dependencies, the lock file and the changelog agree on 
       ([, requiredVersion]) => requiredVersion,
     ),
   );
-  const newest = /^## (\d.+)$/m.exec(readRepoFile('CHANGELOG.md'))?.[1];
+  const changelogVersion = /^## (\d.+)$/m.exec(readRepoFile('CHANGELOG.md'))?.[1];
   expect([
-    ...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, newest]),
+    ...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, changelogVersion]),
   ]).toEqual([version]);
 });
 
@@ -69,8 +69,8 @@ test('the changelog of a version has at most 500 words', () => {
 test('every package is published, after its dependencies', () => {
   expect(PACKAGES.toSorted()).toEqual(readdirSync(join(root, 'packages')).toSorted());
   for (const [index, { dependencies }] of packages.entries()) {
-    const earlier = packages.slice(0, index).map(({ name }) => name);
-    expect(internalDependencies(dependencies).filter(([name]) => !earlier.includes(name))).toEqual([]);
+    const earlierPackages = packages.slice(0, index).map(({ name }) => name);
+    expect(internalDependencies(dependencies).filter(([name]) => !earlierPackages.includes(name))).toEqual([]);
   }
 });
 

@@ -3,17 +3,17 @@
  * to the rules by id, so the ids must never change. `zoo-page.test.ts` generates the table in the bug zoo's README from
  * this list.
  */
-interface Family {
+interface RuleGroup {
   readonly title: string;
   /** For each rule, one of these folders must contain a test whose title includes the rule's id. */
-  readonly testedIn: readonly string[];
+  readonly testFolders: readonly string[];
   readonly rules: Readonly<Record<string, string>>;
 }
 
-export const PITFALLS: readonly Family[] = [
+export const PITFALLS: readonly RuleGroup[] = [
   {
     title: 'Simple replicated systems',
-    testedIn: ['packages/core/src/verification/protocols/zoo', 'packages/core/src/clocks', 'packages/resilience'],
+    testFolders: ['packages/core/src/verification/protocols/zoo', 'packages/core/src/clocks', 'packages/resilience'],
     rules: {
       S1: 'A majority is counted over the configured members. Counting only those that can be reached lets both halves of a split accept a write.',
       S2: 'A partition blocks messages in both directions. After it heals, the two sides must exchange data and converge.',
@@ -33,7 +33,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Raft',
-    testedIn: [
+    testFolders: [
       'packages/core/src/consensus/raft',
       'packages/core/src/verification/protocols/raft',
       'packages/core/src/verification/protocols/store',
@@ -72,7 +72,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Multi-Paxos',
-    testedIn: ['packages/core/src/consensus/paxos'],
+    testFolders: ['packages/core/src/consensus/paxos'],
     rules: {
       M1: 'A promise reports every accepted slot, including chosen and compacted slots.',
       M2: 'A new leader fills gaps with no-ops, or the log never moves on.',
@@ -87,7 +87,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'PBFT',
-    testedIn: ['packages/core/src/verification/protocols/pbft'],
+    testFolders: ['packages/core/src/verification/protocols/pbft'],
     rules: {
       B1: 'An equivocating primary gets nothing prepared.',
       B2: 'A new view carries over every prepared request and invents none.',
@@ -104,7 +104,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Leaderless registers',
-    testedIn: ['packages/core/src/registers', 'packages/core/src/verification/protocols/registers'],
+    testFolders: ['packages/core/src/registers', 'packages/core/src/verification/protocols/registers'],
     rules: {
       G1: 'A quorum consists of configured members; hints and fallback members do not count.',
       G2: 'A strong read writes back what it returns before it returns.',
@@ -126,7 +126,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Clocks and event logs',
-    testedIn: ['packages/core/src/clocks'],
+    testFolders: ['packages/core/src/clocks'],
     rules: {
       C1: 'Equal and concurrent are different answers.',
       C2: 'A component of zero equals an absent one.',
@@ -136,7 +136,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Resilience',
-    testedIn: ['packages/resilience'],
+    testFolders: ['packages/resilience'],
     rules: {
       P1: 'A hundred parallel calls of 100 ms take 100 ms.',
       P2: 'A call made from within a guarded call does not wait for itself.',
@@ -165,7 +165,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Determinism and the simulator',
-    testedIn: ['packages/core/src/verification', 'packages/core/src/base', 'packages/testing'],
+    testFolders: ['packages/core/src/verification', 'packages/core/src/base', 'packages/testing'],
     rules: {
       D1: 'Using an extra random value in one place changes nothing elsewhere: each value is keyed, not taken from one stream.',
       D2: 'No state at module level leaks from one seed into the next.',

@@ -3,8 +3,8 @@ import { dirname, join, posix } from 'node:path';
 import { extractTestTitles, listRepositoryPaths, mentionsId, readRepoFile, root } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
 
-const tree = listRepositoryPaths();
-const sources = tree.filter((path) => /\.(ts|mjs|js)$/.test(path));
+const repoPaths = listRepositoryPaths();
+const sources = repoPaths.filter((path) => /\.(ts|mjs|js)$/.test(path));
 const testFiles = sources.filter((path) => path.endsWith('.test.ts'));
 const allTitles = testFiles.flatMap((path) => extractTestTitles(readRepoFile(path)));
 
@@ -23,13 +23,13 @@ describe('the source tree', () => {
   });
 
   test('no folder has a generic name such as utils', () => {
-    expect(tree.filter((path) => /(^|\/)(utils?|helpers?|common|misc)\/$/.test(path))).toEqual([]);
+    expect(repoPaths.filter((path) => /(^|\/)(utils?|helpers?|common|misc)\/$/.test(path))).toEqual([]);
   });
 
   test('every package has a licence and a README, which npm publishes with it', () => {
-    const packages = tree.filter((path) => /^packages\/[^/]+\/package\.json$/.test(path)).map(dirname);
+    const packages = repoPaths.filter((path) => /^packages\/[^/]+\/package\.json$/.test(path)).map(dirname);
     const requiredFiles = packages.flatMap((folder) => [`${folder}/LICENSE`, `${folder}/README.md`]);
-    expect(requiredFiles.filter((path) => !tree.includes(path))).toEqual([]);
+    expect(requiredFiles.filter((path) => !repoPaths.includes(path))).toEqual([]);
   });
 
   test('file names are kebab-case', () => {
@@ -61,34 +61,34 @@ const LAYERS = {
   ],
 };
 
-describe.each(Object.entries(LAYERS))('the folders of %s', (name, rows) => {
+describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
   const source = `packages/${name}/src/`;
-  const findRow = (path: string) =>
-    rows.findIndex((row) => row.includes(path.slice(source.length).split('/')[0] ?? ''));
+  const findLayer = (path: string) =>
+    layers.findIndex((row) => row.includes(path.slice(source.length).split('/')[0] ?? ''));
   const topFolder = (path: string) => path.slice(source.length).split('/')[0];
-  const production = sources.filter(
+  const productionFiles = sources.filter(
     (path) =>
       path.startsWith(source) && path.slice(source.length).includes('/') && !/\/testing\/|\.test|\.fixture/.test(path),
   );
 
   test('each belong to a layer', () => {
-    expect(production.filter((path) => findRow(path) < 0)).toEqual([]);
+    expect(productionFiles.filter((path) => findLayer(path) < 0)).toEqual([]);
   });
 
   test('are listed in docs/ARCHITECTURE.md with their layers', () => {
     const [, table = ''] = readRepoFile('docs/ARCHITECTURE.md').split(`\`packages/${name}/src\`, highest row first:`);
     const listed = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `(\w+)` \|/gm)];
     expect(listed.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
-      rows.flatMap((row, index) => row.map((folder) => `${index + 1} ${folder}`)),
+      layers.flatMap((row, index) => row.map((folder) => `${index + 1} ${folder}`)),
     );
   });
 
   test('import only from layers below their own', () => {
-    const upwardImports = production.flatMap((path) =>
+    const upwardImports = productionFiles.flatMap((path) =>
       [...readRepoFile(path).matchAll(/^(?:import|export|\}) [^;]*?from '(\.[^']+)';$/gm)]
         .map((match) => join(dirname(path), match[1] ?? ''))
         .filter((target) => !target.includes('/generated/') && topFolder(target) !== topFolder(path))
-        .filter((target) => findRow(target) <= findRow(path))
+        .filter((target) => findLayer(target) <= findLayer(path))
         .map((target) => `${path} imports ${target}`),
     );
     expect(upwardImports).toEqual([]);
@@ -96,7 +96,7 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, rows) => {
 });
 
 describe('the SPECs', () => {
-  const specs = tree.filter((path) => path.endsWith('/SPEC.md'));
+  const specs = repoPaths.filter((path) => path.endsWith('/SPEC.md'));
 
   test('each state machine in core has a SPEC.md', () => {
     for (const folder of ['consensus/raft', 'consensus/paxos', 'log', 'kv'])
@@ -112,15 +112,15 @@ describe('the SPECs', () => {
       invariants.length,
       'a SPEC has numbered invariants, each on a line that opens with **X1** or | X1 |',
     ).toBeGreaterThan(0);
-    const orphans = invariants.filter(
+    const untestedInvariants = invariants.filter(
       ({ line, id }) => !line.includes('awaits') && !allTitles.some((title) => mentionsId(title, id ?? '')),
     );
-    expect(orphans.map(({ id }) => id)).toEqual([]);
+    expect(untestedInvariants.map(({ id }) => id)).toEqual([]);
   });
 });
 
 describe('dependencies', () => {
-  const manifests = tree.filter((path) => /^(packages\/[^/]+\/|scripts\/node\/)?package\.json$/.test(path));
+  const manifests = repoPaths.filter((path) => /^(packages\/[^/]+\/|scripts\/node\/)?package\.json$/.test(path));
 
   test('every dependency of every package is listed in docs/DEPENDENCIES.md', () => {
     const documentation = readRepoFile('docs/DEPENDENCIES.md');
@@ -183,7 +183,7 @@ describe('dependencies', () => {
 });
 
 describe('Markdown files', () => {
-  const markdownFiles = tree.filter((path) => path.endsWith('.md'));
+  const markdownFiles = repoPaths.filter((path) => path.endsWith('.md'));
 
   test.each(markdownFiles)('every relative link in %s points to an existing file', (path) => {
     const links = [...readRepoFile(path).matchAll(/\]\(([^)\s]+)\)/g)].map((match) => match[1] ?? '');
@@ -195,8 +195,8 @@ describe('Markdown files', () => {
 });
 
 describe('imports across packages', () => {
-  const code = tree.filter((path) => /\.(tsx?|[cm]?js)$/.test(path));
-  const commands = sources.filter(
+  const code = repoPaths.filter((path) => /\.(tsx?|[cm]?js)$/.test(path));
+  const commandSources = sources.filter(
     (path) => /^packages\/(server|cli)\/src\//.test(path) && !/\.(test|fixture)\.ts$/.test(path),
   );
 
@@ -218,14 +218,16 @@ describe('imports across packages', () => {
 
   // loaded-modules.test.ts observes what a running member loads. These two rules cover all other commands.
   test('only simulate, plan and chaos import the simulator', () => {
-    const importers = commands.filter((path) => /from '@polder\/core\/(simulation|explore)'/.test(readRepoFile(path)));
+    const importers = commandSources.filter((path) =>
+      /from '@polder\/core\/(simulation|explore)'/.test(readRepoFile(path)),
+    );
     expect(importers.filter((path) => !/^packages\/cli\/src\/(simulate|plan|chaos(?!\/member))\//.test(path))).toEqual(
       [],
     );
   });
 
   test('only the chaos command imports the member executable that injects disk and clock faults', () => {
-    const importers = commands.filter((path) =>
+    const importers = commandSources.filter((path) =>
       listRelativeImports(path).some((target) => target.includes('/chaos/member/')),
     );
     expect(importers.filter((path) => !path.startsWith('packages/cli/src/chaos/'))).toEqual([]);

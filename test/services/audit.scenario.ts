@@ -1,4 +1,4 @@
-import { check, crash, direct, disk, scenario, seconds } from '@polder/core/simulation';
+import { check, crash, directWorkload, disk, scenario, seconds } from '@polder/core/simulation';
 import { program } from '@polder/testing';
 import { call, invalid, VALID } from './scenario-parts.ts';
 
@@ -12,6 +12,6 @@ const acceptedCheck = check('Accepted', (history) =>
 );
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 20_000 })
-  .workload(direct('audit', 'none', ({ fresh }) => ({ f: 'note', key: '', value: `user-${fresh()}` })))
+  .workload(directWorkload('audit', 'none', ({ fresh }) => ({ f: 'note', key: '', value: `user-${fresh()}` })))
   .faults(crash(), disk.slow())
   .check(acceptedCheck);

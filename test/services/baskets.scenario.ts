@@ -1,4 +1,4 @@
-import { check, direct, disk, scenario, seconds } from '@polder/core/simulation';
+import { check, directWorkload, disk, scenario, seconds } from '@polder/core/simulation';
 import { program } from '@polder/testing';
 import { call, invalid, VALID } from './scenario-parts.ts';
 
@@ -27,7 +27,7 @@ const completenessCheck = check('Complete', (history) => {
 
 export default scenario({ replicas, faultPhaseUs: seconds(0.3), thinkUs: 10_000 })
   .workload(
-    direct('baskets', 'none', ({ draw, fresh }) =>
+    directWorkload('baskets', 'none', ({ draw, fresh }) =>
       draw(3) === 0 ? { f: 'list', key: 'b1', value: null } : { f: 'add', key: 'b1', value: `item-${fresh()}` },
     ),
   )

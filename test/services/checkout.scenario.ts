@@ -1,4 +1,4 @@
-import { direct, network, partition, scenario, seconds, swarm } from '@polder/core/simulation';
+import { directWorkload, network, partition, scenario, seconds, swarm } from '@polder/core/simulation';
 import { program } from '@polder/testing';
 import { call } from './scenario-parts.ts';
 
@@ -18,5 +18,5 @@ const replicas = await program<{ charged: Record<string, number> }>(new URL('che
 });
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
-  .workload(direct('orders', 'none', ({ fresh }) => ({ f: 'order', key: `o${fresh()}`, value: null })))
+  .workload(directWorkload('orders', 'none', ({ fresh }) => ({ f: 'order', key: `o${fresh()}`, value: null })))
   .faults(swarm(partition(), network.any()));

@@ -1,4 +1,4 @@
-import { check, crash, direct, scenario, seconds } from '@polder/core/simulation';
+import { check, crash, directWorkload, scenario, seconds } from '@polder/core/simulation';
 import { program } from '@polder/testing';
 import { call, invalid, VALID } from './scenario-parts.ts';
 
@@ -7,13 +7,13 @@ const replicas = await program(new URL('invoices.mjs', import.meta.url), {
   operation: async (_operation, client) => (await call<{ number: number }>(client, 'POST /invoices')).body.number,
 });
 
-const unique = check('Unique', (history) => {
+const uniqueNumbersCheck = check('Unique', (history) => {
   const numbers = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
   const duplicate = numbers.find((number, i) => numbers.indexOf(number) < i);
   return duplicate === undefined ? VALID : invalid(`two invoices have the number ${JSON.stringify(duplicate)}`);
 });
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
-  .workload(direct('invoices', 'none', () => ({ f: 'create', key: '', value: null })))
+  .workload(directWorkload('invoices', 'none', () => ({ f: 'create', key: '', value: null })))
   .faults(crash())
-  .check(unique);
+  .check(uniqueNumbersCheck);

@@ -1,4 +1,4 @@
-import { direct, partition, scenario, seconds } from '@polder/core/simulation';
+import { directWorkload, partition, scenario, seconds } from '@polder/core/simulation';
 import { program } from '@polder/testing';
 
 const replicas = await program<{ role: string }>(new URL('mailer.mjs', import.meta.url), {
@@ -13,5 +13,5 @@ const replicas = await program<{ role: string }>(new URL('mailer.mjs', import.me
 });
 
 export default scenario({ replicas, faultPhaseUs: seconds(2), thinkUs: 300_000 })
-  .workload(direct('mails', 'none', () => ({ f: 'send', key: '', value: null })))
+  .workload(directWorkload('mails', 'none', () => ({ f: 'send', key: '', value: null })))
   .faults(partition());

@@ -1,4 +1,4 @@
-import { direct, linearizable, network, scenario, seconds } from '@polder/core/simulation';
+import { directWorkload, linearizable, network, scenario, seconds } from '@polder/core/simulation';
 import { program } from '@polder/testing';
 import { call } from './scenario-parts.ts';
 
@@ -13,7 +13,7 @@ const replicas = await program(new URL('profiles.mjs', import.meta.url), {
 
 export default scenario({ replicas, clients: 1, faultPhaseUs: seconds(1), thinkUs: 20_000 })
   .workload(
-    direct('profiles', 'register', ({ draw, fresh }) =>
+    directWorkload('profiles', 'register', ({ draw, fresh }) =>
       draw(2) === 0 ? { f: 'read', key: 'u1', value: null } : { f: 'write', key: 'u1', value: `name-${fresh()}` },
     ),
   )

@@ -1,4 +1,4 @@
-import { check, direct, scenario, seconds } from '@polder/core/simulation';
+import { check, directWorkload, scenario, seconds } from '@polder/core/simulation';
 import { program } from '@polder/testing';
 import { call, invalid, VALID } from './scenario-parts.ts';
 
@@ -19,5 +19,5 @@ const holdDurationCheck = check('Kept', (history) =>
 );
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
-  .workload(direct('rooms', 'none', ({ fresh }) => ({ f: 'hold', key: 'r1', value: `guest-${fresh()}` })))
+  .workload(directWorkload('rooms', 'none', ({ fresh }) => ({ f: 'hold', key: 'r1', value: `guest-${fresh()}` })))
   .check(holdDurationCheck);

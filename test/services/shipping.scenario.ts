@@ -1,4 +1,4 @@
-import { counted, direct, network, partition, scenario, seconds, swarm } from '@polder/core/simulation';
+import { directWorkload, hasOccurred, network, partition, scenario, seconds, swarm } from '@polder/core/simulation';
 import { program } from '@polder/testing';
 import { call } from './scenario-parts.ts';
 
@@ -10,7 +10,7 @@ const replicas = await program<{ outbox: string[] }>(new URL('shipping.mjs', imp
 });
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
-  .workload(direct('parcels', 'none', ({ fresh }) => ({ f: 'ship', key: `p-${fresh()}`, value: null })))
+  .workload(directWorkload('parcels', 'none', ({ fresh }) => ({ f: 'ship', key: `p-${fresh()}`, value: null })))
   .faults(swarm(partition(), network.any()))
-  .sometimes('a second attempt', counted('a second attempt'))
+  .sometimes('a second attempt', hasOccurred('a second attempt'))
   .eventually('the outbox is empty', { withinUs: seconds(10) });

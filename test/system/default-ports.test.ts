@@ -20,42 +20,45 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
     await terminal.close();
   });
 
-  async function up(data: string): Promise<RunningCommand> {
+  async function startCluster(data: string): Promise<RunningCommand> {
     const cluster = terminal.start(`${POLDER} up --members 1 --data ${data}`);
     await cluster.waitForOutput(/stays up/);
     return cluster;
   }
 
-  async function polder(args: string): Promise<{ code: number | null; output: string }> {
+  async function runPolder(args: string): Promise<{ code: number | null; output: string }> {
     const { ended, output } = terminal.start(`${POLDER} ${args}`);
     return { code: await ended, output: output() };
   }
 
   test('when several clusters start together, one gets port 2379 and the others print a notice', async () => {
-    const outputs = (await Promise.all(['a', 'b', 'c'].map(up))).map(({ output }) => output());
+    const outputs = (await Promise.all(['a', 'b', 'c'].map(startCluster))).map(({ output }) => output());
     expect(outputs.filter((output) => /http:\/\/127\.0\.0\.1:2379 +127\.0\.0\.1:2380 /.test(output))).toHaveLength(1);
     expect(outputs.filter((output) => output.includes('does not use the default port 2379'))).toHaveLength(2);
   });
 
   test('uses other ports if another program listens on 2380', async () => {
     await terminal.start(`exec node -e "net.createServer().listen(2380, () => console.log('up'))"`).waitForOutput(/up/);
-    expect((await up('a')).output()).toContain('does not use the default port 2379');
+    expect((await startCluster('a')).output()).toContain('does not use the default port 2379');
   });
 
   test.each(['SIGTERM', 'SIGKILL'] as const)(
     'after %s stops a cluster, writes meant for it do not reach a new cluster on the same ports',
     async (signal) => {
-      const first = await up('first');
+      const first = await startCluster('first');
       first.signal(signal);
       await first.ended;
-      await expect.poll(async () => (await polder('status --endpoints 127.0.0.1:2379')).output).toContain('refused');
-      expect((await up('second')).output()).toContain('127.0.0.1:2379');
-      expect(await polder('put key value --data first')).toMatchObject({
+      await expect.poll(async () => (await runPolder('status --endpoints 127.0.0.1:2379')).output).toContain('refused');
+      expect((await startCluster('second')).output()).toContain('127.0.0.1:2379');
+      expect(await runPolder('put key value --data first')).toMatchObject({
         code: 3,
         output: expect.stringContaining('The cluster is not running'),
       });
-      expect((await polder('get key --data second')).output).not.toContain('value');
-      expect(await polder('up --data first')).toMatchObject({ code: 1, output: expect.stringContaining('is taken') });
+      expect((await runPolder('get key --data second')).output).not.toContain('value');
+      expect(await runPolder('up --data first')).toMatchObject({
+        code: 1,
+        output: expect.stringContaining('is taken'),
+      });
     },
   );
 });

@@ -19,10 +19,10 @@ process.exit();
 async function deployOnHosts([first, , third]: readonly [Shell, Shell, Shell]): Promise<void> {
   for (const { where, commands } of readDocSteps('DEPLOY.md', '\n## Three hosts', '\n## Containers')) {
     console.log(`${where}\n`);
-    const printed = /every host/i.test(where)
+    const outputs = /every host/i.test(where)
       ? await runOnAllHosts((name) => commands.replace('NAME=m1', `NAME=${name}`))
       : [await first.run(`cd /root\n${commands}`)];
-    console.log(printed.join(''));
+    console.log(outputs.join(''));
   }
   await third.run('systemctl stop polder');
   console.log(await first.run('polder get hello --user root --password-file /etc/polder/root-password'));

@@ -5,10 +5,9 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
 const UNSHARE_FLAGS = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const canIsolate =
+const canRun =
   spawnSync('unshare', [...UNSHARE_FLAGS, 'ip', 'link']).status === 0 && spawnSync('etcdctl', ['version']).status === 0;
-if (!canIsolate)
-  console.warn('SKIPPED: docs/DEPLOY.md is tested only on Linux, as root, with iproute2 and etcd-client');
+if (!canRun) console.warn('SKIPPED: docs/DEPLOY.md is tested only on Linux, as root, with iproute2 and etcd-client');
 
 function run(target: 'hosts' | 'containers'): string {
   const scratch = temporaryDirectory();
@@ -17,10 +16,10 @@ function run(target: 'hosts' | 'containers'): string {
   return execFileSync('unshare', command, { encoding: 'utf8', timeout: 600_000, killSignal: 'SIGKILL' });
 }
 
-test.runIf(canIsolate)('the commands in docs/DEPLOY.md set up a cluster with TLS, a user and a backup', () => {
+test.runIf(canRun)('the commands in docs/DEPLOY.md set up a cluster with TLS, a user and a backup', () => {
   expect(run('hosts')).toMatch(/Authentication Enabled[^]*valid\n[^]*world\n[^]*all steps passed/);
 });
 
-test.runIf(canIsolate)('members in containers find each other despite delayed DNS and an address change', () => {
+test.runIf(canRun)('members in containers find each other despite delayed DNS and an address change', () => {
   expect(run('containers')).toContain('all steps passed');
 });

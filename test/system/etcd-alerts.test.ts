@@ -11,9 +11,9 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
 const UNSHARE_FLAGS = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const documentation = fileURLToPath(new URL('../../.cache/etcd', import.meta.url));
+const etcdDocsDir = fileURLToPath(new URL('../../.cache/etcd', import.meta.url));
 const canRun =
-  existsSync(join(documentation, 'etcd-mixin/mixin.libsonnet')) &&
+  existsSync(join(etcdDocsDir, 'etcd-mixin/mixin.libsonnet')) &&
   spawnSync('unshare', [...UNSHARE_FLAGS, 'ip', 'link']).status === 0 &&
   ['jsonnet', 'prometheus'].every((program) => spawnSync(program, ['--version']).status === 0);
 if (!canRun) console.warn('SKIPPED: etcd’s alerts run only on Linux, as root, after `bash .ci/install`');
@@ -24,26 +24,26 @@ const LATENCY_ALERTS = /Slow|Duration/;
 test.runIf(canRun)('etcd’s alerts are quiet on a healthy cluster, fire on a fault, and resolve after it', () => {
   const scratch = temporaryDirectory();
   const fixture = fileURLToPath(new URL('../etcd/alerts.fixture.ts', import.meta.url));
-  const network = ['sh', '-c', 'ip link set lo up; exec "$@"', 'sh'];
-  const command = [...UNSHARE_FLAGS, ...network, process.execPath, fixture, scratch, documentation];
+  const withLoopback = ['sh', '-c', 'ip link set lo up; exec "$@"', 'sh'];
+  const command = [...UNSHARE_FLAGS, ...withLoopback, process.execPath, fixture, scratch, etcdDocsDir];
   const output = execFileSync('unshare', command, { encoding: 'utf8', timeout: 540_000, killSignal: 'SIGKILL' });
   const lines = output
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line));
-  const alerts = (situation) => lines.find((line) => line.situation === situation)?.alerts;
+  const getAlerts = (situation) => lines.find((line) => line.situation === situation)?.alerts;
 
-  expect(alerts('healthy').filter((name) => !LATENCY_ALERTS.test(name))).toEqual([]);
+  expect(getAlerts('healthy').filter((name) => !LATENCY_ALERTS.test(name))).toEqual([]);
   // Only the query for failed calls finds nothing.
   const { queries, empty } = lines.find((line) => line.situation === 'dashboard');
   expect(queries).toBeGreaterThan(10);
   expect(empty.filter((query) => !query.includes('grpc_code!="OK"'))).toEqual([]);
 
-  expect(alerts('quota')).toContain('quotaLow');
-  expect(alerts('compacted')).not.toContain('quotaLow');
-  expect(alerts('compacted')).not.toContain('fragmented');
-  expect(alerts('slow commits')).toContain('etcdHighCommitDurations');
-  expect(alerts('leader changes')).toContain('leaderChanges');
-  expect(alerts('one member down')).toContain('etcdMembersDown');
-  expect(alerts('two members down')).toEqual(expect.arrayContaining(['etcdInsufficientMembers', 'etcdNoLeader']));
+  expect(getAlerts('quota')).toContain('quotaLow');
+  expect(getAlerts('compacted')).not.toContain('quotaLow');
+  expect(getAlerts('compacted')).not.toContain('fragmented');
+  expect(getAlerts('slow commits')).toContain('etcdHighCommitDurations');
+  expect(getAlerts('leader changes')).toContain('leaderChanges');
+  expect(getAlerts('one member down')).toContain('etcdMembersDown');
+  expect(getAlerts('two members down')).toEqual(expect.arrayContaining(['etcdInsufficientMembers', 'etcdNoLeader']));
 });

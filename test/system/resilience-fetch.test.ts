@@ -6,14 +6,14 @@ import { buffer } from 'node:stream/consumers';
 import { bulkhead, hedge, isTransient, retry, service } from '@polder/resilience';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-type Call = (input?: unknown, init?: unknown) => Promise<Response>;
+type FetchLike = (input?: unknown, init?: unknown) => Promise<Response>;
 /** One way to call `fetch`. It may mutate its arguments after the call. */
-type CallStyle = (call: Call, url: string) => Promise<Response>;
+type CallStyle = (call: FetchLike, url: string) => Promise<Response>;
 
 let server: Server;
 let origin = '';
 let closedOrigin = '';
-let received: unknown[] = [];
+let receivedRequests: unknown[] = [];
 /** What the server does with the first request of a test. */
 let firstRequestAction: 'answer' | 'fail' | 'hang' = 'answer';
 
@@ -24,15 +24,15 @@ async function listen(httpServer: Server): Promise<string> {
 
 async function describeRequest(request: IncomingMessage): Promise<unknown> {
   const { method, url, headers } = request;
-  const all = JSON.stringify({ method, url, headers, body: (await buffer(request)).toString('latin1') });
-  const boundary = /boundary=([\w-]+)/.exec(all)?.[1];
-  return JSON.parse(boundary === undefined ? all : all.replaceAll(boundary, 'BOUNDARY'));
+  const json = JSON.stringify({ method, url, headers, body: (await buffer(request)).toString('latin1') });
+  const boundary = /boundary=([\w-]+)/.exec(json)?.[1];
+  return JSON.parse(boundary === undefined ? json : json.replaceAll(boundary, 'BOUNDARY'));
 }
 
 beforeAll(async () => {
   server = createServer((request, response) => {
-    const answer = (description: unknown): void => {
-      const action = received.push(description) === 1 ? firstRequestAction : 'answer';
+    const respond = (description: unknown): void => {
+      const action = receivedRequests.push(description) === 1 ? firstRequestAction : 'answer';
       const query = new URL(request.url ?? '', origin).searchParams;
       if (action === 'hang') return;
       response.statusCode = action === 'fail' ? 503 : Number(query.get('status') ?? 200);
@@ -41,12 +41,12 @@ beforeAll(async () => {
         .setHeader('retry-after', '0')
         .end('done');
     };
-    describeRequest(request).then(answer, () => {});
+    describeRequest(request).then(respond, () => {});
   });
   origin = await listen(server);
-  const closed = createServer();
-  closedOrigin = await listen(closed);
-  closed.close();
+  const closedServer = createServer();
+  closedOrigin = await listen(closedServer);
+  closedServer.close();
 });
 
 afterAll(() => server.close().closeAllConnections());
@@ -75,7 +75,7 @@ const withInit =
   (call, url) =>
     call(url, init);
 
-class Init {
+class InitWithGetters {
   get method(): string {
     return 'DELETE';
   }
@@ -85,7 +85,7 @@ class Init {
   }
 }
 
-function form(): FormData {
+function createFormData(): FormData {
   const data = new FormData();
   data.append('name', 'ann');
   data.append('photo', new Blob(['x'], { type: 'image/png' }), 'ann.png');
@@ -114,7 +114,7 @@ const REPLAYABLE: Record<string, CallStyle> = {
   'a Request whose signal is removed': (call, url) =>
     call(new Request(url, { signal: AbortSignal.abort() }), { signal: null }),
   'a Request as init': (call, url) => call(url, new Request(`${url}/other`, DELETE)),
-  'an init with getters': withInit(new Init()),
+  'an init with getters': withInit(new InitWithGetters()),
   'an init that inherits': withInit(Object.create(DELETE)),
   'a null init': withInit(null),
   'undefined members': withInit({ method: undefined, headers: undefined, body: undefined }),
@@ -170,7 +170,7 @@ const REPLAYABLE: Record<string, CallStyle> = {
     () => new URLSearchParams('a=1'),
     (query) => query.set('a', '2'),
   ),
-  FormData: withBody(form, (data) => data.delete('name')),
+  FormData: withBody(createFormData, (data) => data.delete('name')),
 };
 
 const STREAMED: Record<string, CallStyle> = {
@@ -207,20 +207,20 @@ const REJECTED: Record<string, CallStyle> = {
   },
 };
 
-async function observe(callStyle: CallStyle, call: Call, action: typeof firstRequestAction = 'answer') {
-  [received, firstRequestAction] = [[], action];
+async function observe(callStyle: CallStyle, call: FetchLike, action: typeof firstRequestAction = 'answer') {
+  [receivedRequests, firstRequestAction] = [[], action];
   const result = await callStyle(call, `${origin}/users`).then(
     async (response) => `${response.status} ${await response.text()}`,
     (error: Error) => error.name,
   );
-  return { result, requests: received };
+  return { result, requests: receivedRequests };
 }
 
 /** Declares the request idempotent without changing the form of `init`. */
-function markIdempotent(call: unknown): Call {
+function markIdempotent(call: unknown): FetchLike {
   return (input, init) => {
     const target = (init ?? {}) as object;
-    return (call as Call)(
+    return (call as FetchLike)(
       input,
       new Proxy(target, { get: (_, name) => name === 'idempotent' || Reflect.get(target, name) }),
     );
@@ -232,52 +232,52 @@ const LONG_TIMEOUT = { timeout: '60s' } as const;
 
 describe('service().fetch sends what the global fetch sends', () => {
   test.each(Object.entries({ ...REPLAYABLE, ...STREAMED }))('after waiting for a slot: %s', async (_, callStyle) => {
-    const expected = await observe(callStyle, fetch as Call);
+    const expected = await observe(callStyle, fetch as FetchLike);
     expect(expected.result).toBe('200 done');
     const users = service('users', { ...LONG_TIMEOUT, limit: bulkhead({ limit: 1, queue: 1 }) });
     const slot = users.tryAcquire();
-    const observation = observe(callStyle, users.fetch as Call);
+    const observation = observe(callStyle, users.fetch as FetchLike);
     slot[Symbol.dispose]();
     expect(await observation).toEqual(expected);
   });
 
   test.each(Object.entries(REPLAYABLE))('in retries and hedges: %s', async (_, callStyle) => {
-    const { result, requests } = await observe(callStyle, fetch as Call);
+    const { result, requests } = await observe(callStyle, fetch as FetchLike);
     const sentTwice = { result, requests: [...requests, ...requests] };
-    const retrying = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
-    expect(await observe(callStyle, markIdempotent(retrying.fetch), 'fail')).toEqual(sentTwice);
-    const hedging = service('users', { ...LONG_TIMEOUT, perAttempt: [hedge({ after: 1, idempotent: true })] });
-    expect(await observe(callStyle, markIdempotent(hedging.fetch), 'hang')).toEqual(sentTwice);
+    const retryingService = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
+    expect(await observe(callStyle, markIdempotent(retryingService.fetch), 'fail')).toEqual(sentTwice);
+    const hedgingService = service('users', { ...LONG_TIMEOUT, perAttempt: [hedge({ after: 1, idempotent: true })] });
+    expect(await observe(callStyle, markIdempotent(hedgingService.fetch), 'hang')).toEqual(sentTwice);
   });
 
   test.each(Object.entries(STREAMED))('a streamed body is sent only once: %s', async (_, callStyle) => {
-    const { requests } = await observe(callStyle, fetch as Call);
+    const { requests } = await observe(callStyle, fetch as FetchLike);
     const users = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
     expect(await observe(callStyle, markIdempotent(users.fetch), 'fail')).toEqual({ result: '503 done', requests });
   });
 
   test.each(Object.entries(REJECTED))('invalid calls reject without a request or a retry: %s', async (_, callStyle) => {
-    const expected = await observe(callStyle, fetch as Call);
+    const expected = await observe(callStyle, fetch as FetchLike);
     expect(expected).toEqual({ result: expect.stringMatching(/Error$/), requests: [] });
     const users = service('users', LONG_TIMEOUT);
-    expect(await observe(callStyle, users.fetch as Call)).toEqual(expected);
+    expect(await observe(callStyle, users.fetch as FetchLike)).toEqual(expected);
     expect(users.counters().retries).toBe(0);
   });
 
   test('using a dispatcher set on the init, on its prototype or on a Request', async () => {
-    let dispatched = 0;
+    let dispatchCount = 0;
     const dispatcher = {
       dispatch: () => {
-        dispatched++;
+        dispatchCount++;
         throw new Error('no route');
       },
     };
     const users = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
-    const inRequest: CallStyle = (call, url) => call(new Request(url, { dispatcher } as object));
-    for (const callStyle of [withInit({ dispatcher }), withInit(Object.create({ dispatcher })), inRequest]) {
-      expect(await observe(callStyle, users.fetch as Call)).toEqual(await observe(callStyle, fetch as Call));
+    const dispatcherInRequest: CallStyle = (call, url) => call(new Request(url, { dispatcher } as object));
+    for (const callStyle of [withInit({ dispatcher }), withInit(Object.create({ dispatcher })), dispatcherInRequest]) {
+      expect(await observe(callStyle, users.fetch as FetchLike)).toEqual(await observe(callStyle, fetch as FetchLike));
     }
-    expect(dispatched).toBe(3 * (4 + 1));
+    expect(dispatchCount).toBe(3 * (4 + 1));
   });
 });
 
@@ -315,9 +315,9 @@ describe('retries after a redirect', () => {
           ['POST', 1],
           ['GET', 4],
         ] as const) {
-          [received, firstRequestAction] = [[], 'answer'];
+          [receivedRequests, firstRequestAction] = [[], 'answer'];
           await send(`${origin}/charges?status=${status}&to=${encodeURIComponent(target)}`, method).catch(() => {});
-          const charges = received.filter((each) => (each as { url: string }).url.startsWith('/charges'));
+          const charges = receivedRequests.filter((each) => (each as { url: string }).url.startsWith('/charges'));
           expect(charges, `${method}, ${status}, ${target}`).toHaveLength(count);
         }
       }

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatStory, type ProtocolTypes, type Scenario, type Trace } from '@polder/core/simulation';
 import { root } from '@polder/test-support/tree';
-import { record, run, shrink, tellRun } from '@polder/testing';
+import { narrateRun, record, run, shrink } from '@polder/testing';
 import { expect } from 'vitest';
 
 export type AnyScenario = Scenario<ProtocolTypes>;
@@ -21,20 +21,21 @@ export async function loadScenario(service: string): Promise<AnyScenario> {
 }
 
 /** Returns the failure report of the first failing seed, without line wrapping. */
-export async function firstStory(scenario: AnyScenario, maxRuns = 300): Promise<string> {
-  const [found] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null })).violations;
-  if (found === undefined) throw new Error('None of the 100 seeds violates an invariant.');
-  const { trace } = await shrink(scenario, (await record(scenario, found.seed)).trace as Trace, { maxRuns });
-  const output = await tellRun(scenario, trace.seed, trace);
+export async function findFirstFailureReport(scenario: AnyScenario, maxRuns = 300): Promise<string> {
+  const [firstViolation] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null }))
+    .violations;
+  if (firstViolation === undefined) throw new Error('None of the 100 seeds violates an invariant.');
+  const { trace } = await shrink(scenario, (await record(scenario, firstViolation.seed)).trace as Trace, { maxRuns });
+  const output = await narrateRun(scenario, trace.seed, trace);
   const story = formatStory(output.story, { members: trace.members, widthColumns: 2_000 });
-  return `seed ${found.seed}\n${story}`;
+  return `seed ${firstViolation.seed}\n${story}`;
 }
 
 /**
  * Expects the failure report (`story`) to have a sentence that matches `pattern` and cites the source line containing
  * `code`. The report must also quote that line.
  */
-export function expectLine(story: string, file: string, code: string, pattern: RegExp): void {
+export function expectCitesLine(story: string, file: string, code: string, pattern: RegExp): void {
   const lines = readFileSync(file, 'utf8').split('\n');
   const line = lines.findIndex((each) => each.includes(code)) + 1;
   const name = file.replace(/.*\//, '');
@@ -47,7 +48,7 @@ export function expectLine(story: string, file: string, code: string, pattern: R
   expect(story).not.toMatch(/node_modules|HTTP\/1|sends (?:data|ack|open) /);
 }
 
-export async function expectStory([, service, code, pattern]: Bug, maxRuns?: number): Promise<void> {
-  const story = await firstStory(await loadScenario(service), maxRuns);
-  expectLine(story, join(root, `test/services/${service}.mjs`), code, pattern);
+export async function expectBugReported([, service, code, pattern]: Bug, maxRuns?: number): Promise<void> {
+  const story = await findFirstFailureReport(await loadScenario(service), maxRuns);
+  expectCitesLine(story, join(root, `test/services/${service}.mjs`), code, pattern);
 }

@@ -4,7 +4,7 @@
  */
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { check, crash, direct, StoryRecorder, scenario, seconds } from '@polder/core/simulation';
+import { check, crash, directWorkload, StoryRecorder, scenario, seconds } from '@polder/core/simulation';
 import { root } from '@polder/test-support/tree';
 import { play, program, run } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -12,9 +12,9 @@ import { call, invalid, VALID } from '../services/scenario-parts.ts';
 import {
   type AnyScenario,
   type Bug,
-  expectLine,
-  expectStory,
-  firstStory,
+  expectBugReported,
+  expectCitesLine,
+  findFirstFailureReport,
   loadScenario,
 } from './stories.test-support.ts';
 
@@ -29,7 +29,7 @@ const BUGS: readonly Bug[] = [
   ['an endless retry', 'shipping', 'await announce(', /gets 409 `known parcel`.* The same \d+ more times/],
 ];
 
-test.each(BUGS)('the failure report for %s cites the faulty source line', (...bug) => expectStory(bug));
+test.each(BUGS)('the failure report for %s cites the faulty source line', (...bug) => expectBugReported(bug));
 
 test.each(BUGS)('recording the failure report for %s does not change the run', async (_name, service) => {
   const serviceScenario = await loadScenario(service);
@@ -39,7 +39,9 @@ test.each(BUGS)('recording the failure report for %s does not change the run', a
 });
 
 test('a failure report quotes a multi-line call in full', async () => {
-  expect(await firstStory(await loadScenario('checkout'), 1)).toMatch(/return fetch\(.*\n.*method.*\n.*\n.*randomUUID/);
+  expect(await findFirstFailureReport(await loadScenario('checkout'), 1)).toMatch(
+    /return fetch\(.*\n.*method.*\n.*\n.*randomUUID/,
+  );
 });
 
 describe('an Express service that knows nothing of the simulator', () => {
@@ -61,7 +63,7 @@ describe('an Express service that knows nothing of the simulator', () => {
         return status === 201 ? value : client.fail(status);
       },
     });
-    const loans = direct('loans', 'none', ({ fresh }) => {
+    const loans = directWorkload('loans', 'none', ({ fresh }) => {
       const reader = fresh();
       return { f: 'borrow', key: `book-${reader >> 3}`, value: reader };
     });
@@ -79,7 +81,7 @@ describe('an Express service that knows nothing of the simulator', () => {
     await cp(originalDirectory, modifiedDirectory, { recursive: true });
     const routes = join(modifiedDirectory, 'routes.cjs');
     await writeFile(routes, (await readFile(routes, 'utf8')).replace('await store.save(', 'store.save('));
-    const story = await firstStory(await createLendingScenario(modifiedDirectory));
-    expectLine(story, routes, 'store.save(', /writes .* to loans\.json/);
+    const story = await findFirstFailureReport(await createLendingScenario(modifiedDirectory));
+    expectCitesLine(story, routes, 'store.save(', /writes .* to loans\.json/);
   });
 });

@@ -3,9 +3,9 @@ import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:chil
 import { once } from 'node:events';
 import { delimiter, dirname, join } from 'node:path';
 
-const NEW_NETWORK = ['--user', '--map-root-user', '--net'];
+const UNSHARE_FLAGS = ['--user', '--map-root-user', '--net'];
 
-export const canIsolateNetwork = spawnSync('unshare', [...NEW_NETWORK, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
+export const canIsolateNetwork = spawnSync('unshare', [...UNSHARE_FLAGS, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
 
 export interface RunningCommand {
   /** Everything printed so far, on both streams. */
@@ -21,12 +21,12 @@ export interface RunningCommand {
 export class Terminal {
   directory: string;
   readonly #env: NodeJS.ProcessEnv;
-  readonly #network: ChildProcessWithoutNullStreams;
-  readonly #running = new Set<RunningCommand>();
+  readonly #namespaceHolder: ChildProcessWithoutNullStreams;
+  readonly #runningCommands = new Set<RunningCommand>();
 
-  private constructor(scratch: string, network: ChildProcessWithoutNullStreams) {
+  private constructor(scratch: string, namespaceHolder: ChildProcessWithoutNullStreams) {
     this.directory = scratch;
-    this.#network = network;
+    this.#namespaceHolder = namespaceHolder;
     // Drop the variables and PATH entries that npm and Vitest add, because a user's shell would not have them.
     const inherited = Object.entries(process.env).filter(
       ([name]) => !/^(npm_(?!config_registry)|VITEST|POLDER_)/.test(name),
@@ -39,16 +39,27 @@ export class Terminal {
 
   static async open(scratch: string): Promise<Terminal> {
     // `cat` keeps the namespace alive until its stdin closes, so the namespace cannot outlive this process.
-    const network = spawn('unshare', [...NEW_NETWORK, 'sh', '-c', 'ip link set lo up && echo up && exec cat']);
-    await once(network.stdout, 'data');
-    return new Terminal(scratch, network);
+    const namespaceHolder = spawn('unshare', [
+      ...UNSHARE_FLAGS,
+      'sh',
+      '-c',
+      'ip link set lo up && echo up && exec cat',
+    ]);
+    await once(namespaceHolder.stdout, 'data');
+    return new Terminal(scratch, namespaceHolder);
   }
 
   /** Starts a command in the terminal's network namespace, or in the machine's network if `needsRegistry` is set. */
   start(command: string, { needsRegistry = false } = {}): RunningCommand {
-    const enter = ['nsenter', `--target=${this.#network.pid}`, '--user', '--net', '--preserve-credentials'];
+    const nsenterPrefix = [
+      'nsenter',
+      `--target=${this.#namespaceHolder.pid}`,
+      '--user',
+      '--net',
+      '--preserve-credentials',
+    ];
     // Merge stderr into stdout, as a terminal does. With two streams, lines could be read out of order.
-    const [program, ...args] = [...(needsRegistry ? [] : enter), 'sh', '-c', `exec 2>&1; ${command}`];
+    const [program, ...args] = [...(needsRegistry ? [] : nsenterPrefix), 'sh', '-c', `exec 2>&1; ${command}`];
     const child = spawn(program, args, { cwd: this.directory, env: this.#env, detached: true });
     child.stdin.end();
     let output = '';
@@ -60,7 +71,7 @@ export class Terminal {
       });
     }
     const ended = once(child, 'close').then(([code]) => {
-      this.#running.delete(running);
+      this.#runningCommands.delete(running);
       return code as number | null;
     });
     const running: RunningCommand = {
@@ -74,7 +85,7 @@ export class Terminal {
         }),
       signal: (name) => void process.kill(-(child.pid as number), name),
     };
-    this.#running.add(running);
+    this.#runningCommands.add(running);
     return running;
   }
 
@@ -87,13 +98,13 @@ export class Terminal {
 
   /** Sends Ctrl-C to each running command, and waits for them all to exit. */
   async interruptAll(): Promise<void> {
-    const running = [...this.#running];
+    const running = [...this.#runningCommands];
     for (const { signal } of running) signal('SIGINT');
     await Promise.all(running.map(({ ended }) => ended));
   }
 
   async close(): Promise<void> {
     await this.interruptAll();
-    this.#network.stdin.end();
+    this.#namespaceHolder.stdin.end();
   }
 }

@@ -1,7 +1,7 @@
 /** Scenarios for the fixed bugs in docs/GALLERY.md. The same scenario runs before and after each fix. */
 import {
   crash,
-  direct,
+  directWorkload,
   disk,
   network,
   type ProgramOptions,
@@ -102,7 +102,7 @@ export async function createBugScenario(name: string, version: Version) {
     always: [{ name: 'Guarantee', holds: (states) => states.find((state) => state?.violation)?.violation ?? true }],
     settled: (states) => states.find((state) => state?.unmet)?.unmet ?? null,
   });
-  const workload = direct('requests', 'none', ({ draw, fresh }) => ({
+  const workload = directWorkload('requests', 'none', ({ draw, fresh }) => ({
     f: routes[draw(routes.length)] as string,
     key: `member-${1 + draw(members)}`,
     value: fresh(),

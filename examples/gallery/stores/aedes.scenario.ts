@@ -1,4 +1,14 @@
-import { counted, direct, network, partition, pause, program, scenario, seconds, swarm } from '@polder/testing';
+import {
+  directWorkload,
+  hasOccurred,
+  network,
+  partition,
+  pause,
+  program,
+  scenario,
+  seconds,
+  swarm,
+} from '@polder/testing';
 import { checkAllReceived, checkExactlyOnce, type Messages } from '../guarantees.ts';
 import { write } from './scenario.ts';
 
@@ -14,7 +24,7 @@ const replicas = await program<Messages>(new URL('aedes-client.mjs', import.meta
 
 // No member crashes, since both packages keep sessions in memory by default.
 export default scenario({ replicas, clients: 1, paceUs: seconds(1), faultPhaseUs: seconds(10), thinkUs: seconds(1) })
-  .workload(direct('messages', 'none', ({ fresh }) => ({ f: 'publish', key: 'to', value: fresh() })))
+  .workload(directWorkload('messages', 'none', ({ fresh }) => ({ f: 'publish', key: 'to', value: fresh() })))
   .faults(swarm(partition(), pause(), network.any()))
-  .sometimes('a connection ends', counted('a connection ends'))
+  .sometimes('a connection ends', hasOccurred('a connection ends'))
   .eventually('all messages arrive', { withinUs: seconds(60) });

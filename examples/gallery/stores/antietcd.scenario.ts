@@ -1,7 +1,7 @@
 /** Three members of antietcd serve reads and writes. */
 import {
   crash,
-  direct,
+  directWorkload,
   linearizable,
   network,
   partition,
@@ -28,7 +28,7 @@ const replicas = await program(new URL('antietcd.mjs', import.meta.url), {
   },
 });
 
-const registers = direct('registers', 'cas-register', ({ draw, fresh }) =>
+const registers = directWorkload('registers', 'cas-register', ({ draw, fresh }) =>
   draw(2) === 0 ? { f: 'read', key: 'k', value: null } : { f: 'write', key: 'k', value: fresh() },
 );
 

@@ -1,6 +1,6 @@
 import {
   crash,
-  direct,
+  directWorkload,
   network,
   type ProgramOptions,
   partition,
@@ -26,7 +26,9 @@ export async function createConvergenceScenario(name: string) {
     settled: checkConvergence,
   });
   return scenario({ replicas, paceUs: 500_000, faultPhaseUs: seconds(6), thinkUs: seconds(1) })
-    .workload(direct('writes', 'none', ({ draw, fresh }) => ({ f: 'write', key: `k${draw(20)}`, value: fresh() })))
+    .workload(
+      directWorkload('writes', 'none', ({ draw, fresh }) => ({ f: 'write', key: `k${draw(20)}`, value: fresh() })),
+    )
     .faults(swarm(crash(), partition(), pause(), network.any()))
     .eventually('all members agree', { withinUs: seconds(120) });
 }

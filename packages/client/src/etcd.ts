@@ -17,7 +17,7 @@ import type { ConnectOptions } from './transport/remote/connect-options.ts';
 import { watchChanges } from './transport/remote/watch.ts';
 import { protobufMessages } from './transport/remote/wire.ts';
 
-export { afterPrefix } from './store/operations.ts';
+export { prefixRangeEnd } from './store/operations.ts';
 export { ClientError } from './support/error.ts';
 
 interface Method<Request, Response> {
@@ -92,7 +92,7 @@ export class EtcdClient {
       request: requestCodec,
       response,
     } = METHODS[name] as unknown as Method<EtcdRequest<Name>, EtcdResponse<Name>>;
-    const message = requestCodec.encode(messageOf(requestCodec, request)).finish();
+    const message = requestCodec.encode(createMessage(requestCodec, request)).finish();
     return response.decode(await this.#calls.call(type, `/etcdserverpb.${path}`, message, options));
   }
 
@@ -128,7 +128,7 @@ export class EtcdClient {
 }
 
 /** Builds a message, with defaults for missing fields. */
-export function messageOf<Message>(type: rpc.MessageFns<Message>, fields: Partial<Message>): Message {
+export function createMessage<Message>(type: rpc.MessageFns<Message>, fields: Partial<Message>): Message {
   return { ...type.decode(new Uint8Array(0)), ...fields };
 }
 
@@ -139,3 +139,12 @@ function defineMethod<Request, Response>(
 ): Method<Request, Response> {
   return { path, request, response };
 }
+
+export {
+  /** @deprecated Use `prefixRangeEnd`. */
+  prefixRangeEnd as afterPrefix,
+} from './store/operations.ts';
+export {
+  /** @deprecated Use `createMessage`. */
+  createMessage as messageOf,
+};

@@ -1,7 +1,7 @@
 /** Membership change requests, shared by the client and the server. */
 
 /** A change to one member, identified by its number in the configuration. */
-export type NumberedChange = {
+export type MemberChangeById = {
   readonly type: 'promote' | 'demote' | 'remove';
   readonly member: number;
 };
@@ -19,7 +19,7 @@ export type MembershipRequest =
       readonly keepsPlaceFor?: 'voter' | 'learner';
     }
   /** Applies all changes atomically. If `waits` is true, the learners must catch up first. */
-  | { readonly type: 'change'; readonly changes: readonly NumberedChange[]; readonly waits: boolean }
+  | { readonly type: 'change'; readonly changes: readonly MemberChangeById[]; readonly waits: boolean }
   /** Changes the address at which a member listens for peers. */
   | {
       readonly type: 'readdress';
@@ -42,6 +42,12 @@ export const MEMBERSHIP_PATH = '/polder/members';
  * Shell-quotes a word if necessary. Used for commands that are printed for the user to copy, such as `polder member
  * add`.
  */
-export function shellWord(word: string): string {
+export function shellQuote(word: string): string {
   return /^[\w./:@=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
+export {
+  /** @deprecated Use `MemberChangeById`. */
+  type MemberChangeById as NumberedChange,
+  /** @deprecated Use `shellQuote`. */
+  shellQuote as shellWord,
+};

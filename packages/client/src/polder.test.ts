@@ -17,9 +17,9 @@ beforeAll(async () => {
 afterAll(() => member.close());
 
 it('writes and reads a register', async () => {
-  const written = await client.askRegisters('write', { key: 'a', value: '1', level: 'eventual' }, TIMEOUT_MS);
+  const written = await client.sendRegisterRequest('write', { key: 'a', value: '1', level: 'eventual' }, TIMEOUT_MS);
   expect(written).toMatchObject({ type: 'answered', answer: { level: 'eventual', reached: [1] } });
-  const read = await client.askRegisters('read', { key: 'a' }, TIMEOUT_MS);
+  const read = await client.sendRegisterRequest('read', { key: 'a' }, TIMEOUT_MS);
   expect(read).toMatchObject({ type: 'answered', answer: { value: '1' } });
 });
 
@@ -35,7 +35,8 @@ it('reports whether a request without a response may have had an effect', async 
   const server = createServer((request) => request.socket.destroy());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const unresponsiveMember = new PolderMember(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  const write = (): Promise<unknown> => unresponsiveMember.askRegisters('write', { key: 'a', value: '2' }, TIMEOUT_MS);
+  const write = (): Promise<unknown> =>
+    unresponsiveMember.sendRegisterRequest('write', { key: 'a', value: '2' }, TIMEOUT_MS);
   expect(await failureOf(write())).toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
   await new Promise((resolve) => server.close(resolve));
   expect(await failureOf(write())).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });

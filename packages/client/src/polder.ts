@@ -3,13 +3,13 @@ import { request as requestTls } from 'node:https';
 import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
-import { MAY_DISTRUST, whyNotTrusted } from './grpc/reasons.ts';
+import { explainTlsFailure, TLS_CLOSED_HINT } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
 import { ClientError, misuseError, redactAddress } from './support/error.ts';
 import { checkOptions, requireType } from './support/options.ts';
 import type { Certificates, User } from './transport/remote/connect-options.ts';
 
-export type { MembershipRequest, NumberedChange } from './membership.ts';
+export type { MemberChangeById, MembershipRequest } from './membership.ts';
 export { ClientError } from './support/error.ts';
 
 /** Added to a request's timeout, so that the member reports the timeout before the client gives up. */
@@ -32,7 +32,7 @@ export interface HttpRequest {
 }
 
 /** The error with which a member rejected a request. */
-export interface Refusal {
+export interface RequestRejection {
   /** Polder's error code, such as `NoMajority`. */
   readonly code: string;
   readonly outcome: 'notApplied' | 'unknown';
@@ -41,7 +41,7 @@ export interface Refusal {
 
 export type RegisterOperation = 'read' | 'write' | 'siblings';
 
-export interface RegisterAnswer {
+export interface RegisterResponse {
   readonly level: string;
   /** The ids of the members that the request reached. */
   readonly reached: readonly number[];
@@ -53,7 +53,7 @@ export interface RegisterAnswer {
   readonly value?: string | null;
   readonly valueBase64?: string;
   /** The concurrent values of a multi-value register, newest first. */
-  readonly siblings?: readonly Pick<RegisterAnswer, 'value' | 'valueBase64'>[];
+  readonly siblings?: readonly Pick<RegisterResponse, 'value' | 'valueBase64'>[];
   /** The causal context of a siblings read. Pass it to the write that replaces those siblings. */
   readonly context?: string;
   /** If the register is missing, whether the key-value store has a key of that name. */
@@ -62,7 +62,7 @@ export interface RegisterAnswer {
 
 export type Reply<Answer> =
   | { readonly type: 'answered'; readonly answer: Answer }
-  | { readonly type: 'refused'; readonly refusal: Refusal };
+  | { readonly type: 'refused'; readonly refusal: RequestRejection };
 
 /** Sends requests to one member and no other. */
 export class PolderMember {
@@ -77,16 +77,20 @@ export class PolderMember {
   }
 
   /** Reads or writes a register. Throws a ClientError if the member does not respond. */
-  async askRegisters(operation: RegisterOperation, request: object, timeoutMs: number): Promise<Reply<RegisterAnswer>> {
+  async sendRegisterRequest(
+    operation: RegisterOperation,
+    request: object,
+    timeoutMs: number,
+  ): Promise<Reply<RegisterResponse>> {
     const { ok, body } = await this.#post(`/polder/registers/${operation}`, { ...request, timeoutMs }, timeoutMs);
-    if (ok) return { type: 'answered', answer: body as RegisterAnswer };
-    return { type: 'refused', refusal: (body as { error: Refusal }).error };
+    if (ok) return { type: 'answered', answer: body as RegisterResponse };
+    return { type: 'refused', refusal: (body as { error: RequestRejection }).error };
   }
 
-  /** Resolves with the id of the changed member, or of the new leader. Throws like `askRegisters`. */
+  /** Resolves with the id of the changed member, or of the new leader. Throws like `sendRegisterRequest`. */
   async changeMembership(request: MembershipRequest, timeoutMs: number): Promise<Reply<number>> {
     const { ok, body } = await this.#post(MEMBERSHIP_PATH, { request, timeoutMs }, timeoutMs);
-    const { member, error } = body as { member?: number; error?: Partial<Refusal> };
+    const { member, error } = body as { member?: number; error?: Partial<RequestRejection> };
     if (ok && member !== undefined) return { type: 'answered', answer: member };
     const [code, message] = [String(error?.code), String(error?.message)];
     const outcome = ['Unknown', 'Timeout', 'Aborted'].includes(code) ? 'unknown' : 'notApplied';
@@ -167,16 +171,32 @@ export class PolderMember {
     if (user === undefined) return {};
     return { authorization: `Basic ${Buffer.from(`${user.name}:${user.password}`).toString('base64')}` };
   }
+
+  /** @deprecated Use `sendRegisterRequest`. */
+  askRegisters(operation: RegisterOperation, request: object, timeoutMs: number): Promise<Reply<RegisterResponse>> {
+    return this.sendRegisterRequest(operation, request, timeoutMs);
+  }
 }
 
 function noResponseError(error: unknown, hasCertificate = false): ClientError {
   // `fetch` puts the reason into the cause. A failure to connect to several addresses has a code, but no message.
   const reason = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
-  const tlsProblem = whyNotTrusted(reason);
+  const tlsProblem = explainTlsFailure(reason);
   if (tlsProblem !== null) return new ClientError('NotTrusted', 'notApplied', tlsProblem, { cause: error });
   const outcome = reason.code === 'ECONNREFUSED' ? 'notApplied' : 'unknown';
   // A member verifies the client certificate after the handshake, so it can reject it only by closing the connection.
   const isDropped = hasCertificate && (reason.code === 'ECONNRESET' || reason.code === 'EPIPE');
-  const text = isDropped ? `the connection was closed: ${MAY_DISTRUST}` : reason.message || String(reason.code);
+  const text = isDropped ? `the connection was closed: ${TLS_CLOSED_HINT}` : reason.message || String(reason.code);
   return new ClientError('NoAnswer', outcome, text, { cause: error });
 }
+
+export type {
+  /** @deprecated Use `MemberChangeById`. */
+  MemberChangeById as NumberedChange,
+} from './membership.ts';
+export type {
+  /** @deprecated Use `RegisterResponse`. */
+  RegisterResponse as RegisterAnswer,
+  /** @deprecated Use `RequestRejection`. */
+  RequestRejection as Refusal,
+};

@@ -1,17 +1,26 @@
 /** Aliases for the names that earlier releases exported. */
+
+export {
+  /** @deprecated Use `randomAt`. */
+  randomAt as draw,
+  /** @deprecated Use `scaleRandom`. */
+  scaleRandom as scaled,
+} from './base/random.ts';
 export {
   /** @deprecated Use `areDifferentClusters`. */
   areDifferentClusters as areApart,
-  /** @deprecated Use `CLUSTER_ID_UNREAD`. */
-  CLUSTER_ID_UNREAD as UNREAD,
   /** @deprecated Use `describeOtherCluster`. */
   describeOtherCluster as otherCluster,
   /** @deprecated Use `fixedClusterId`. */
   fixedClusterId as clusterOf,
+  /** @deprecated Use `UNKNOWN_CLUSTER_ID`. */
+  UNKNOWN_CLUSTER_ID as UNREAD,
 } from './consensus/cluster-identity.ts';
 export {
   /** @deprecated Use `applyChanges`. */
   applyChanges as changed,
+  /** @deprecated Use `findConfiguredMember`. */
+  findConfiguredMember as memberOf,
   /** @deprecated Use `RESERVED_FOR_LEARNER`. */
   RESERVED_FOR_LEARNER as KEPT_FOR_LEARNER,
   /** @deprecated Use `RESERVED_FOR_VOTER`. */
@@ -29,10 +38,26 @@ export {
   /** @deprecated Use `Signer`. */
   type Signer as Seals,
 } from './consensus/pbft/index.ts';
+export type {
+  /** @deprecated Use `PbftSizes`. */
+  PbftSizes as PbftShape,
+} from './consensus/pbft/options.ts';
+export type {
+  /** @deprecated Use `AcceptedProposal`. */
+  AcceptedProposal as Accepted,
+  /** @deprecated Use `RecoveredState`. */
+  RecoveredState as Recovered,
+  /** @deprecated Use `WriteSequenceNumber`. */
+  WriteSequenceNumber as Mark,
+} from './consensus/replica.ts';
 export {
   /** @deprecated Use `encodeVersionUpgrade`. */
   encodeVersionUpgrade as encodeRaise,
 } from './consensus/rules-version.ts';
+export {
+  /** @deprecated Use `toFrameBuffers`. */
+  toFrameBuffers as framePieces,
+} from './driver/frame.ts';
 export {
   /** @deprecated Use `BYZANTINE_FAULTS`. */
   BYZANTINE_FAULTS as PBFT_LIES,

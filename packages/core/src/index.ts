@@ -8,20 +8,20 @@ export { LOG_DAMAGE, STATE_DAMAGE } from './base/damage-codes.ts';
 export { decodeText } from './base/decode-text.ts';
 export { PolderError } from './base/error.ts';
 export { isExactNumber, parseExactJson } from './base/exact-json.ts';
-export { draw, type Random, scaled } from './base/random.ts';
+export { type Random, randomAt, scaleRandom } from './base/random.ts';
 export * from './clocks/index.ts';
 export {
   areDifferentClusters,
-  CLUSTER_ID_UNREAD,
   describeOtherCluster,
   fixedClusterId,
+  UNKNOWN_CLUSTER_ID,
 } from './consensus/cluster-identity.ts';
 export {
   applyChanges,
   CONFIGURED_MEMBERS_MAX,
+  findConfiguredMember,
   isUnclaimed,
   mayVote,
-  memberOf,
   RESERVED_FOR_LEARNER,
   RESERVED_FOR_VOTER,
   votingSets,
@@ -33,7 +33,7 @@ export {
   nextMembership,
 } from './consensus/epochs.ts';
 export { Paxos, type PaxosMessage, type PaxosOptions, paxosCodec } from './consensus/paxos/index.ts';
-export type { PbftShape, Signer } from './consensus/pbft/index.ts';
+export type { PbftSizes, Signer } from './consensus/pbft/index.ts';
 export * from './consensus/raft/index.ts';
 export {
   interpretNotice,

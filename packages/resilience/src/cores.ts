@@ -5,7 +5,11 @@
 export type { Verdict } from './base/classify.ts';
 export { BreakerCore, type BreakerRules, NO_PERMIT } from './breaker/breaker-core.ts';
 export { CountWindow, TimeWindow, type Window } from './breaker/window.ts';
-export { BulkheadCore, type BulkheadDecision, type Waiting } from './bulkhead/bulkhead-core.ts';
+export type {
+  /** @deprecated Use `BulkheadWaiter`. */
+  BulkheadWaiter as Waiting,
+} from './bulkhead/bulkhead-core.ts';
+export { BulkheadCore, type BulkheadDecision, type BulkheadWaiter } from './bulkhead/bulkhead-core.ts';
 export { AimdLimit, GradientLimit, type LimitAlgorithm, type LimitSample } from './limits/limit-algorithm.ts';
 export { RateLimitCore } from './limits/rate-limit-core.ts';
 export { ThrottleCore } from './limits/throttle-core.ts';

@@ -52,13 +52,13 @@ function unwrapComment(comment: string): string {
   return comment.replace(/\s*\n\s*\*?\s*/g, ' ').trim();
 }
 
-function parseOptions(source: string, declaration: string): Option[] {
-  const [, body = ''] = new RegExp(`interface ${declaration}\\b[^{]*\\{\\n(.*?)\\n\\}`, 's').exec(source) ?? [];
-  const current = body.replace(/\/\*\* @deprecated .*\n.*/g, '');
-  return [...current.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(
+function parseOptions(source: string, interfaceName: string): Option[] {
+  const [, body = ''] = new RegExp(`interface ${interfaceName}\\b[^{]*\\{\\n(.*?)\\n\\}`, 's').exec(source) ?? [];
+  const withoutDeprecated = body.replace(/\/\*\* @deprecated .*\n.*/g, '');
+  return [...withoutDeprecated.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(
     ([, comment = '', name = '', optional]) => {
-      const [meaning = '', byDefault = 'none'] = unwrapComment(comment).split(/ Default: (.*)\.$/);
-      return { name, meaning, defaultText: optional === '?' ? byDefault : null };
+      const [meaning = '', statedDefault = 'none'] = unwrapComment(comment).split(/ Default: (.*)\.$/);
+      return { name, meaning, defaultText: optional === '?' ? statedDefault : null };
     },
   );
 }

@@ -30,14 +30,14 @@ describe('types', () => {
 
   test('a fallback adds its value to the result type, through any number of policies', async () => {
     const policies = [timeout(1), timeout(2), timeout(3), timeout(4), timeout(5), timeout(6), timeout(7)] as const;
-    const long = pipeline(
+    const longPipeline = pipeline(
       'long',
       ...policies,
       fallback(() => null),
       retry(),
       fallback(async () => 'none' as const),
     );
-    expectTypeOf(await long.run(() => 7)).toEqualTypeOf<number | 'none' | null>();
+    expectTypeOf(await longPipeline.run(() => 7)).toEqualTypeOf<number | 'none' | null>();
   });
 
   test('a key is required if a policy needs one', () => {

@@ -30,14 +30,14 @@ const FUNCTIONS = Object.keys(ENTRY_POINTS).filter(
 );
 const MISCONFIGURED = { code: 'MISCONFIGURED', message: expect.stringMatching(/Usage: |\. (Use|Set|Pass) /) };
 
-function call(name: string, ...args: unknown[]): unknown {
+function callExport(name: string, ...args: unknown[]): unknown {
   const entry = ENTRY_POINTS[name] as () => unknown;
   return /^[A-Z]/.test(name) ? Reflect.construct(entry, args) : Reflect.apply(entry, undefined, args);
 }
 
 test.each(FUNCTIONS)('%s rejects invalid arguments with a usage hint', (name) => {
   for (const input of [null, true, [], { unknown: 1 }, 'five']) {
-    expect(() => call(name, input, input), JSON.stringify(input)).toThrow(expect.objectContaining(MISCONFIGURED));
+    expect(() => callExport(name, input, input), JSON.stringify(input)).toThrow(expect.objectContaining(MISCONFIGURED));
   }
 });
 
@@ -47,7 +47,7 @@ const CALLABLE_WITHOUT_ARGUMENTS =
 test.each(FUNCTIONS.filter((name) => !CALLABLE_WITHOUT_ARGUMENTS.test(name)))(
   '%s rejects a call without arguments',
   (name) => {
-    expect(() => call(name)).toThrow(expect.objectContaining(MISCONFIGURED));
+    expect(() => callExport(name)).toThrow(expect.objectContaining(MISCONFIGURED));
   },
 );
 

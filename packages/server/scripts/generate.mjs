@@ -11,9 +11,9 @@ import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/pr
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const require = createRequire(import.meta.url);
 const buf = join(dirname(require.resolve('@bufbuild/buf/package.json')), 'bin', 'buf');
-const out = join(root, 'src', 'generated');
+const outputDirectory = join(root, 'src', 'generated');
 
-function run(...args) {
+function runBuf(...args) {
   return execFileSync(process.execPath, [buf, ...args], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] });
 }
 
@@ -35,16 +35,16 @@ function listSymbols(file) {
   return symbols;
 }
 
-rmSync(out, { recursive: true, force: true });
-mkdirSync(out, { recursive: true });
+rmSync(outputDirectory, { recursive: true, force: true });
+mkdirSync(outputDirectory, { recursive: true });
 
 // On Windows buf cannot write to a pipe, so the descriptors go through a file.
-const scratch = mkdtempSync(join(tmpdir(), 'polder-generate-'));
+const tempDirectory = mkdtempSync(join(tmpdir(), 'polder-generate-'));
 try {
-  const target = join(scratch, 'descriptors.binpb');
-  run('build', 'proto', '--as-file-descriptor-set', '-o', target);
-  const set = fromBinary(FileDescriptorSetSchema, readFileSync(target));
-  const files = set.file.map((file) => ({
+  const target = join(tempDirectory, 'descriptors.binpb');
+  runBuf('build', 'proto', '--as-file-descriptor-set', '-o', target);
+  const descriptorSet = fromBinary(FileDescriptorSetSchema, readFileSync(target));
+  const files = descriptorSet.file.map((file) => ({
     name: file.name,
     dependencies: file.dependency,
     services: file.service.map((service) => `${file.package}.${service.name}`),
@@ -53,9 +53,9 @@ try {
   }));
   const type = '{ name: string; dependencies: string[]; services: string[]; symbols: string[]; base64: string }[]';
   writeFileSync(
-    join(out, 'descriptors.ts'),
+    join(outputDirectory, 'descriptors.ts'),
     `/** Descriptors for gRPC reflection. Generated. */\nexport const descriptors: ${type} = ${JSON.stringify(files, null, 2)};\n`,
   );
 } finally {
-  rmSync(scratch, { recursive: true, force: true });
+  rmSync(tempDirectory, { recursive: true, force: true });
 }

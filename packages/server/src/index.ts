@@ -3,7 +3,7 @@
 export * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 export { Event_EventType as EventType } from '@polder/client/generated/mvccpb/kv';
 export { type ClientCredentials, GrpcClient } from '@polder/client/grpc/client';
-export { whyNotTrusted } from '@polder/client/grpc/reasons';
+export { explainTlsFailure } from '@polder/client/grpc/reasons';
 export { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 export { text, utf8 } from '@polder/core';
 export { type ErrorOutcome, NotLeaderError, OperationError } from './base/errors.ts';
@@ -16,6 +16,7 @@ export {
   logEvent,
 } from './causality/causal-service.ts';
 export { type EventLogOptions, MemberEventLog } from './causality/member-event-log.ts';
+export * from './deprecated.ts';
 export {
   Member,
   type MemberConfig,
@@ -31,7 +32,7 @@ export { type OnDiskOptions, startReplicatedOnDisk } from './embed/state-machine
 export type { Health } from './embed/state-machine/health.ts';
 export {
   type CommandOptions,
-  type Proposed,
+  type ProposalResult,
   type ReplicaStatus,
   type Replicated,
   type ReplicatedOptions,
@@ -50,7 +51,7 @@ export type { ProposeOptions } from './host/host.ts';
 export type { CloseOptions } from './host/leadership.ts';
 export { LocalNetwork } from './host/local-network.ts';
 export type { MemberEventMap, MemberEvents } from './host/member-event-emitter.ts';
-export { MEMBERSHIP_PATH, type MembershipRequest, type NumberedChange } from './host/membership/request.ts';
+export { MEMBERSHIP_PATH, type MemberChangeById, type MembershipRequest } from './host/membership/request.ts';
 export { optionsToRejoin } from './host/membership/self-replacement.ts';
 export type { MembershipClient, MemberView } from './host/membership-client.ts';
 export type { EmbeddedOptions, MemberEnvironment, Placement } from './host/options.ts';
@@ -59,12 +60,12 @@ export { RegisterError, type RegisterErrorCode } from './registers/error.ts';
 export type {
   RegisterRange,
   RegisterRangeOptions,
-  RegisterRead,
   RegisterReadOptions,
+  RegisterReadResult,
   RegisterSiblings,
   RegistersClient,
   RegisterWriteOptions,
-  RegisterWritten,
+  RegisterWriteResult,
   SiblingReadOptions,
   SiblingWriteOptions,
 } from './registers/registers-client.ts';
@@ -90,7 +91,7 @@ export type {
   WatchInput,
   WriteOptions,
 } from './store/store-client.ts';
-export { type OnceResult, SESSION_PREFIX, type StoreSession } from './store/store-session.ts';
+export { SESSION_PREFIX, type SessionResult, type StoreSession } from './store/store-session.ts';
 export { CompactedError, type WatchedEvents } from './store/watched-events.ts';
 export type { LinkRule } from './transport/link-faults.ts';
 export type { ClientTlsFiles, PeerTlsFiles, TlsFiles } from './transport/tls/certificates.ts';

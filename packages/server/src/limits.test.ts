@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseLinkRules } from './api/http/faults.ts';
 import { JsonSplitter } from './api/http/gateway/json-objects.ts';
 import { SessionRecords } from './embed/sessions/session-records.ts';
-import { CopyReceiver, CopySource } from './embed/state-machine/disk/disk-copy.ts';
+import { DiskSnapshotReceiver, DiskSnapshotSource } from './embed/state-machine/disk/disk-copy.ts';
 import { PendingTransactions } from './sqlite/write/calls.ts';
 import { FaultyLink } from './transport/link-faults.ts';
 
@@ -16,7 +16,7 @@ const split = (json: string, maxBytes: number) => [...new JsonSplitter(maxBytes)
 function sendChunkLength(bytes: number): void {
   const length = Buffer.alloc(4);
   length.writeUInt32LE(bytes);
-  new CopyReceiver().write(new Uint8Array(length));
+  new DiskSnapshotReceiver().write(new Uint8Array(length));
 }
 
 test.each<[name: string, max: number, attempt: (size: number) => unknown, error: RegExp]>([
@@ -25,7 +25,7 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
   ['the drop rate of a link', 1, (dropRate) => parseRules([{ ...RULE, mode: 'drop', dropRate }]), /dropRate/],
   ['bytes of a JSON request', 100, (bytes) => split(`{${' '.repeat(bytes - 2)}}`, 100), /100 bytes/],
   ['values in a JSON request', 50_000, (count) => split(`{"a":[${'0,'.repeat(count - 2)}0]}`, MIB), /50000 values/],
-  ['bytes of a sent chunk', 64 * MIB, (bytes) => new CopySource(1, [new Uint8Array(bytes)]), /failed to copy/],
+  ['bytes of a sent chunk', 64 * MIB, (bytes) => new DiskSnapshotSource(1, [new Uint8Array(bytes)]), /failed to copy/],
   ['bytes of a received chunk', 64 * MIB, sendChunkLength, /too long/],
 ])('%s: %i is accepted, and one more is rejected', (_, max, attempt, error) => {
   expect(() => attempt(max)).not.toThrow();
@@ -33,9 +33,9 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
 });
 
 test('a state snapshot is rejected if any byte has changed', () => {
-  const bytes = new CopySource(1, [utf8('state')]).read(MIB);
+  const bytes = new DiskSnapshotSource(1, [utf8('state')]).read(MIB);
   const isAccepted = (received: Uint8Array): boolean => {
-    const receiver = new CopyReceiver();
+    const receiver = new DiskSnapshotReceiver();
     try {
       receiver.write(received);
       return receiver.whole;
@@ -52,7 +52,7 @@ test('a state snapshot is rejected if any byte has changed', () => {
 test('a delayed link buffers 16 MiB, and drops anything beyond that', () => {
   const link = new FaultyLink(() => 0);
   onTestFinished(() => link.close());
-  link.set({ type: 'delay', delayMs: 60_000 });
+  link.setFault({ type: 'delay', delayMs: 60_000 });
   expect([16 * MIB - 1, 1, 1].map((bytes) => link.forward(bytes, () => undefined))).toEqual([true, true, false]);
 });
 
@@ -91,7 +91,7 @@ describe('SQLite transactions that wait for a leader', () => {
   async function callAndAbort(argumentBytes: readonly number[]): Promise<unknown[]> {
     const calls = new PendingTransactions({
       member: 1,
-      boot: async () => 1,
+      acquireIncarnation: async () => 1,
       send: () => undefined,
       hasOutcome: () => false,
     });

@@ -6,7 +6,7 @@ import { expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts'
 describe.skipIf(lacksChromium)('the dare', () => {
   const lab = serveLab();
   const stopLeader = (page: Page) => page.getByRole('button', { name: /^Stop ., which leads/ }).click();
-  const counters = (page: Page) => page.locator('.score strong').allInnerTexts();
+  const readCounters = (page: Page) => page.locator('.score strong').allInnerTexts();
 
   test('loses a write only with the bug, fits on a phone, and offers a new run from a shared link', async () => {
     const page = await lab.open('', { viewport: PHONE, colorScheme: 'dark' });
@@ -32,7 +32,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await page.getByRole('button', { name: 'Pause' }).click();
     await expect.poll(() => new URL(page.url()).hash).toMatch(/^#dare\?.*at=\d+/);
     await expectAccessible(page);
-    const [confirmed, lost] = await counters(page);
+    const [confirmed, lost] = await readCounters(page);
     expect(lost).toBe('1');
     const { hash } = new URL(page.url());
     await page.close();
@@ -42,7 +42,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await expectAccessible(otherPage);
     await otherPage.getByRole('button', { name: 'Try it in a new run' }).click();
     await otherPage.getByText('Ann and Ben write the next number').waitFor();
-    expect((await counters(otherPage))[1]).toBe('0');
+    expect((await readCounters(otherPage))[1]).toBe('0');
     await otherPage.close();
   });
 
@@ -54,7 +54,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await page.getByRole('button', { name: 'Cut the network' }).click();
     await page.getByText('No side of the water has a majority').waitFor();
     await page.getByRole('button', { name: /^Give them a bug/ }).waitFor();
-    const [confirmedBefore] = await counters(page);
+    const [confirmedBefore] = await readCounters(page);
     await page.locator('.act.main', { hasText: 'Heal the network' }).click();
     await page.locator('.score .kept strong', { hasText: new RegExp(`^(?!${confirmedBefore}$)`) }).waitFor();
     await page.close();

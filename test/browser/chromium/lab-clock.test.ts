@@ -6,7 +6,7 @@ const WIDTHS = [320, 360, 390, 600, 760, 761, 900, 1100, 1101, 1280, 1440, 1920]
 const TIMES = ['0.282 s', '282.073 ms', '9999.999 ms', '3600.000 s', '123456.789 ms'];
 
 /** A page script that shows each of `TIMES` in the clock and lists the elements that overlap or overflow the window. */
-const OVERLAPS = `${JSON.stringify(TIMES)}.flatMap((time) => {
+const FIND_OVERLAPS_SCRIPT = `${JSON.stringify(TIMES)}.flatMap((time) => {
   const clock = document.querySelector('.clock');
   clock.firstChild.data = time;
   const text = document.createRange();
@@ -25,14 +25,19 @@ const OVERLAPS = `${JSON.stringify(TIMES)}.flatMap((time) => {
 describe.skipIf(lacksChromium)('the clock', () => {
   const lab = serveLab();
 
-  test.each(['playing', 'paused'])('overlaps nothing while %s, for any window width and displayed time', async (state) => {
-    const page = await lab.open('#cluster');
-    await page.getByRole('button', { name: 'Pause' }).waitFor();
-    if (state === 'paused') await page.getByRole('button', { name: 'Pause' }).click();
-    for (const width of WIDTHS) {
-      await page.setViewportSize({ width, height: 900 });
-      await expect.poll(() => page.evaluate(OVERLAPS), { message: `${width} pixels`, timeout: 20_000 }).toEqual([]);
-    }
-    await page.close();
-  });
+  test.each(['playing', 'paused'])(
+    'overlaps nothing while %s, for any window width and displayed time',
+    async (state) => {
+      const page = await lab.open('#cluster');
+      await page.getByRole('button', { name: 'Pause' }).waitFor();
+      if (state === 'paused') await page.getByRole('button', { name: 'Pause' }).click();
+      for (const width of WIDTHS) {
+        await page.setViewportSize({ width, height: 900 });
+        await expect
+          .poll(() => page.evaluate(FIND_OVERLAPS_SCRIPT), { message: `${width} pixels`, timeout: 20_000 })
+          .toEqual([]);
+      }
+      await page.close();
+    },
+  );
 });

@@ -8,7 +8,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
-import { expectAccessible, lacksChromium, PHONE, WIDE } from './lab-page.ts';
+import { DESKTOP, expectAccessible, lacksChromium, PHONE } from './lab-page.ts';
 
 const resolvePath = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 const COMMAND = resolvePath('../../../packages/cli/bin/polder.js');
@@ -39,7 +39,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
 
   /** Opens a page. The test fails if the page throws, shows a dialog or makes a cross-origin request. */
   async function open(address: string, colorScheme: 'light' | 'dark' = 'light'): Promise<Page> {
-    const context = await browser.newContext({ viewport: WIDE, colorScheme, acceptDownloads: true });
+    const context = await browser.newContext({ viewport: DESKTOP, colorScheme, acceptDownloads: true });
     const page = await context.newPage();
     page.setDefaultTimeout(120_000);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
@@ -69,9 +69,9 @@ describe.skipIf(lacksChromium)('the lab', () => {
 
   async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
     for (const [colorScheme, viewport] of [
-      ['light', WIDE],
+      ['light', DESKTOP],
       ['dark', PHONE],
-      ['dark', WIDE],
+      ['dark', DESKTOP],
       ['light', PHONE],
     ] as const) {
       await page.emulateMedia({ colorScheme });
@@ -80,7 +80,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
       const overflowsHorizontally = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
       expect(overflowsHorizontally, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
     }
-    await page.setViewportSize(WIDE);
+    await page.setViewportSize(DESKTOP);
   }
 
   test('shows a custom protocol, finds a failing run and explains it', async () => {

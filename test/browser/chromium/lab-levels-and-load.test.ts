@@ -1,7 +1,7 @@
 /** Tests the lab's Consistency and Load views with the mouse and with the keyboard. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
   const lab = serveLab();
@@ -73,8 +73,8 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
   });
 
   test.each([
-    { colorScheme: 'light', viewport: WIDE },
-    { colorScheme: 'dark', viewport: WIDE },
+    { colorScheme: 'light', viewport: DESKTOP },
+    { colorScheme: 'dark', viewport: DESKTOP },
     { colorScheme: 'light', viewport: PHONE },
     { colorScheme: 'dark', viewport: PHONE },
   ] as const)('are accessible: $colorScheme, $viewport.width pixels wide', async (options) => {

@@ -7,7 +7,7 @@ import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
 
-export const WIDE = { width: 1440, height: 900 };
+export const DESKTOP = { width: 1440, height: 900 };
 export const PHONE = { width: 390, height: 844 };
 
 const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
@@ -15,7 +15,7 @@ const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', imp
 const ACTION_TIMEOUT_MS = 120_000;
 
 /** Speeds up the clocks that the lab's animations follow. Playwright's own clock can jump, but not run faster. */
-const FAST_FORWARD = `{
+const FAST_FORWARD_SCRIPT = `{
   const SPEED = 15;
   const [now, onFrame, every] = [performance.now.bind(performance), requestAnimationFrame, setInterval];
   performance.now = () => now() * SPEED;
@@ -23,11 +23,11 @@ const FAST_FORWARD = `{
   window.setInterval = (act, ms) => every(act, ms / SPEED);
 }`;
 
-const path = chromiumPath();
-if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
+const executablePath = chromiumPath();
+if (executablePath === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
 /** Whether Chromium is missing. Pass it to `describe.skipIf`. */
-export const lacksChromium = path === null;
+export const lacksChromium = executablePath === null;
 
 export interface ServedLab {
   readonly browser: Browser;
@@ -48,7 +48,7 @@ export function serveLab(): ServedLab {
     server = spawn(process.execPath, [COMMAND, 'lab'], { stdio: ['ignore', 'pipe', 'inherit'] });
     const [line] = (await once(server.stdout as NodeJS.ReadableStream, 'data')) as [Buffer];
     url = line.toString().split('\n', 1)[0] ?? '';
-    browser = await launch(path as string);
+    browser = await launch(executablePath as string);
   });
 
   afterAll(async () => {
@@ -57,7 +57,7 @@ export function serveLab(): ServedLab {
   });
 
   async function open(hash = '', options: BrowserContextOptions = {}, initScript?: string): Promise<Page> {
-    const page = await browser.newPage({ viewport: WIDE, ...options });
+    const page = await browser.newPage({ viewport: DESKTOP, ...options });
     page.setDefaultTimeout(ACTION_TIMEOUT_MS);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
     page.on('request', (request) => expect(new URL(request.url()).origin).toBe(new URL(url).origin));
@@ -74,7 +74,7 @@ export function serveLab(): ServedLab {
       return url;
     },
     open: (hash, options) => open(hash, options),
-    openFastForwarded: (hash, options) => open(hash, options, FAST_FORWARD),
+    openFastForwarded: (hash, options) => open(hash, options, FAST_FORWARD_SCRIPT),
   };
 }
 
@@ -91,9 +91,9 @@ export async function expectAccessible(page: Page): Promise<void> {
 }
 
 const LAYOUTS = [
-  ['light', WIDE],
+  ['light', DESKTOP],
   ['dark', PHONE],
-  ['dark', WIDE],
+  ['dark', DESKTOP],
   ['light', PHONE],
 ] as const;
 
@@ -106,5 +106,5 @@ export async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
     const overflowsHorizontally = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
     expect(overflowsHorizontally, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
   }
-  await page.setViewportSize(WIDE);
+  await page.setViewportSize(DESKTOP);
 }

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 const read = (file: string): string => readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
 const TRACE = read('test/traces/no-room-for-a-peers-snapshot.trace.json');
@@ -27,10 +27,10 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
   const waitForSelectedEvent = (page: Page, text: RegExp) =>
     page.locator('.event-text').filter({ hasText: text }).waitFor();
 
-  async function drop(page: Page, name: string, text: string): Promise<void> {
+  async function dropFile(page: Page, name: string, text: string): Promise<void> {
     const file = `new File([${JSON.stringify(text)}], ${JSON.stringify(name)})`;
-    const create = `(() => { const data = new DataTransfer(); data.items.add(${file}); return data; })()`;
-    const dataTransfer = await page.evaluateHandle(create);
+    const dataTransferScript = `(() => { const data = new DataTransfer(); data.items.add(${file}); return data; })()`;
+    const dataTransfer = await page.evaluateHandle(dataTransferScript);
     await page.dispatchEvent('main', 'drop', { dataTransfer });
   }
 
@@ -39,16 +39,16 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     await page.getByText('C answered from its own copy').waitFor();
     await page.getByRole('button', { name: 'write x = 2' }).click();
     await waitForSelectedEvent(page, /^Client 2: write x = 2/);
-    await drop(page, 'old.trace.json', TRACE);
+    await dropFile(page, 'old.trace.json', TRACE);
     await waitForTitle(page, /^This run no longer breaks "No stop"/);
-    await drop(page, 'history.edn', HISTORY);
+    await dropFile(page, 'history.edn', HISTORY);
     await waitForTitle(page, /^Process 1 read nothing, but 3 was already written/);
     await waitForSelectedEvent(page, /^Process 1: read → nothing/);
-    await drop(page, 'shop.log', LOG);
+    await dropFile(page, 'shop.log', LOG);
     await waitForTitle(page, /^16 events of 4 processes/);
     await page.getByRole('button', { name: 'Next event' }).click();
     await waitForSelectedEvent(page, /^shop, event 1: order 17 arrives/);
-    await drop(page, '<b>notes</b>.txt', 'Dear diary');
+    await dropFile(page, '<b>notes</b>.txt', 'Dear diary');
     await page.getByRole('alert').filter({ hasText: 'none of the known formats' }).waitFor();
     await waitForTitle(page, /^16 events/);
     await page.close();
@@ -59,10 +59,10 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     await page.keyboard.press('e');
     const downloadStarted = page.waitForEvent('download');
     await page.getByRole('button', { name: 'The run, as a page' }).click();
-    const saved = readFileSync(await (await downloadStarted).path(), 'utf8');
-    await drop(page, 'shop.log', LOG);
+    const savedHtml = readFileSync(await (await downloadStarted).path(), 'utf8');
+    await dropFile(page, 'shop.log', LOG);
     await waitForTitle(page, /^16 events/);
-    await drop(page, 'run.html', saved);
+    await dropFile(page, 'run.html', savedHtml);
     await waitForTitle(page, /^Client 3 read x\s=\s1/);
     await page.getByRole('button', { name: 'Watch it on the cluster' }).click();
     await page.getByRole('button', { name: /^Replica C, lead/ }).waitFor();
@@ -74,7 +74,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     page.setDefaultTimeout(120_000);
     await page.goto(lab.url);
     await page.getByRole('button', { name: /^Replica A/ }).waitFor();
-    await drop(page, 'history.edn', HISTORY);
+    await dropFile(page, 'history.edn', HISTORY);
     await waitForTitle(page, /^Process 1 read nothing, but 3 was already written/);
     await page.close();
   });
@@ -94,8 +94,8 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
   });
 
   test.each([
-    { colorScheme: 'light', viewport: WIDE },
-    { colorScheme: 'dark', viewport: WIDE },
+    { colorScheme: 'light', viewport: DESKTOP },
+    { colorScheme: 'dark', viewport: DESKTOP },
     { colorScheme: 'light', viewport: PHONE },
     { colorScheme: 'dark', viewport: PHONE },
   ] as const)('the view is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {

@@ -10,9 +10,9 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeSite } from '../../../scripts/site.ts';
-import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
-const TYPES: Record<string, string> = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' };
+const MIME_TYPES: Record<string, string> = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' };
 const BASE_PATH = '/some/where/';
 const TOUCH = { viewport: PHONE, isMobile: true, hasTouch: true };
 const CLIPBOARD = { permissions: ['clipboard-read', 'clipboard-write'] };
@@ -20,12 +20,12 @@ const CLIPBOARD = { permissions: ['clipboard-read', 'clipboard-write'] };
 describe.skipIf(lacksChromium)('sharing the lab', () => {
   const lab = serveLab();
   let folder = '';
-  let home = '';
+  let siteUrl = '';
   const notFoundUrls: string[] = [];
   const staticServer = createServer(({ url = '' }, response) => {
     const path = url.replace(/\?.*/, '').replace(/\/$/, '/index.html');
     readFile(join(folder, path)).then(
-      (content) => response.writeHead(200, { 'content-type': TYPES[extname(path)] ?? 'image/png' }).end(content),
+      (content) => response.writeHead(200, { 'content-type': MIME_TYPES[extname(path)] ?? 'image/png' }).end(content),
       () => response.writeHead(404).end(void notFoundUrls.push(url)),
     );
   });
@@ -33,7 +33,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   beforeAll(async () => {
     folder = temporaryDirectory();
     await once(staticServer.listen(0, '127.0.0.1'), 'listening');
-    home = `http://127.0.0.1:${(staticServer.address() as AddressInfo).port}${BASE_PATH}`;
+    siteUrl = `http://127.0.0.1:${(staticServer.address() as AddressInfo).port}${BASE_PATH}`;
     await makeSite(lab.browser, lab.url, join(folder, BASE_PATH), ['lessons/elections.html']);
   });
 
@@ -42,7 +42,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   });
 
   async function visit(url: string, options: BrowserContextOptions = {}): Promise<Page> {
-    const page = await lab.browser.newPage({ viewport: WIDE, ...options });
+    const page = await lab.browser.newPage({ viewport: DESKTOP, ...options });
     page.setDefaultTimeout(120_000);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
     await page.goto(url);
@@ -64,7 +64,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   }
 
   test('each view opens on a static host under a subpath, and the Live view is not offered', async () => {
-    const page = await visit(home);
+    const page = await visit(siteUrl);
     await page.locator('.replica').first().waitFor();
     // A public build also links to the manual, so select only the links to views.
     const names = await page.locator('nav a[href^="#"]').allTextContents();
@@ -80,13 +80,13 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
 
   test('a link copied from a local lab uses the public URL, omits the secret, and opens the run', async () => {
     const page = await visit(`${new URL(lab.url).origin}/?secret=hidden#cluster?paxos=3&seed=9`, CLIPBOARD);
-    await setCanonicalUrl(page, home);
+    await setCanonicalUrl(page, siteUrl);
     const link = await copyLink(page);
     await page.close();
-    expect(link).toMatch(`${home}#cluster?paxos=3&seed=9&`);
-    const other = await visit(link);
-    await other.getByRole('button', { name: 'Paxos, 3 replicas, seed 9' }).waitFor();
-    await other.close();
+    expect(link).toMatch(`${siteUrl}#cluster?paxos=3&seed=9&`);
+    const otherPage = await visit(link);
+    await otherPage.getByRole('button', { name: 'Paxos, 3 replicas, seed 9' }).waitFor();
+    await otherPage.close();
   });
 
   test('without a public address, the page warns that the link works only on this computer', async () => {
@@ -98,25 +98,25 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   });
 
   test('a shared lesson link points to the lesson’s static page, which opens the same step', async () => {
-    const page = await visit(`${home}#lessons/elections/2`, CLIPBOARD);
-    await setCanonicalUrl(page, home);
+    const page = await visit(`${siteUrl}#lessons/elections/2`, CLIPBOARD);
+    await setCanonicalUrl(page, siteUrl);
     const link = await copyLink(page);
     await page.close();
-    expect(link).toBe(`${home}lessons/elections.html#2`);
-    const other = await visit(link);
-    await other.getByText('step 2 of').waitFor();
-    await other.close();
+    expect(link).toBe(`${siteUrl}lessons/elections.html#2`);
+    const otherPage = await visit(link);
+    await otherPage.getByText('step 2 of').waitFor();
+    await otherPage.close();
   });
 
   test('a lesson’s page shows its text and picture with JavaScript disabled', async () => {
-    const page = await visit(`${home}lessons/elections.html`, { javaScriptEnabled: false });
+    const page = await visit(`${siteUrl}lessons/elections.html`, { javaScriptEnabled: false });
     expect(await page.title()).toMatch(/^Elections: leader election in Raft – /);
     await page.getByRole('heading', { name: 'What to remember' }).waitFor();
     expect(await page.locator('[property="og:image"]').getAttribute('content')).toMatch(/elections\.png$/);
     await page.close();
     const png = readFileSync(join(folder, BASE_PATH, 'lessons/elections.png'));
     expect(png.readUInt32BE(16) / png.readUInt32BE(20)).toBeCloseTo(1200 / 630, 1);
-    const phone = await visit(`${home}lessons/elections.html`, { ...TOUCH, colorScheme: 'dark' });
+    const phone = await visit(`${siteUrl}lessons/elections.html`, { ...TOUCH, colorScheme: 'dark' });
     expect(await phone.evaluate('document.querySelector("img").naturalWidth')).toBe(2400);
     await expectAccessible(phone);
     await phone.getByRole('link', { name: 'Guess, then watch' }).click();
@@ -127,10 +127,10 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   test('on a phone, Share opens the share sheet, and the view and protocol can be chosen', async () => {
     const page = await visit('about:blank', TOUCH);
     await page.addInitScript('navigator.share = async (data) => { globalThis.shared = data; }');
-    await page.goto(`${home}#cluster`);
-    await setCanonicalUrl(page, home);
+    await page.goto(`${siteUrl}#cluster`);
+    await setCanonicalUrl(page, siteUrl);
     await page.getByRole('button', { name: 'Share' }).tap();
-    await expect.poll(() => page.evaluate('globalThis.shared?.url')).toMatch(`${home}#cluster?raft=5`);
+    await expect.poll(() => page.evaluate('globalThis.shared?.url')).toMatch(`${siteUrl}#cluster?raft=5`);
     await page.getByRole('button', { name: 'Cluster' }).tap();
     await expectAccessible(page);
     await page.getByRole('link', { name: 'Lessons' }).tap();
@@ -143,7 +143,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   });
 
   test('the header fits at every width, even with the Live link and a long run name', async () => {
-    const page = await visit(`${home}?secret=any#levels?raft=5&seed=4000000000&bug=r1-commits-by-counting`);
+    const page = await visit(`${siteUrl}?secret=any#levels?raft=5&seed=4000000000&bug=r1-commits-by-counting`);
     await page.getByRole('link', { name: 'Live' }).waitFor();
     for (const width of [1440, 1361, 1101, 1024, 1000, 999, 761, 390, 320]) {
       await page.setViewportSize({ width, height: 768 });
@@ -155,7 +155,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   });
 
   test('the partition graphic (water) covers neither the header nor the title of an exported image', async () => {
-    const page = await visit(`${home}#cluster`);
+    const page = await visit(`${siteUrl}#cluster`);
     await page.getByRole('heading', { name: /Its messages keep/ }).waitFor();
     await page.keyboard.press('p');
     await page.locator('.water').waitFor({ state: 'attached' });

@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, expectAccessibleInAllLayouts, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { DESKTOP, expectAccessible, expectAccessibleInAllLayouts, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 /** A caption that names a leader. */
 const LEADER_CAPTION = /^[A-E] leads/;
@@ -17,7 +17,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
   }
 
   /** Returns the state of each replica, as listed in the screen-reader-only table. */
-  const rows = (page: Page): Promise<string[]> => page.locator('table.unseen tbody tr').allInnerTexts();
+  const readReplicaRows = (page: Page): Promise<string[]> => page.locator('table.unseen tbody tr').allInnerTexts();
   const waitForCaption = (page: Page, text: RegExp) => page.locator('.caption h1').filter({ hasText: text }).waitFor();
   const currentLeader = async (page: Page): Promise<string> => {
     const row = page.locator('table.unseen tbody tr').filter({ has: page.locator('td', { hasText: /^leader$/ }) });
@@ -32,7 +32,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
   }
 
   test('loads at most 175 kB, compressed, for its first run', async () => {
-    const page = await lab.browser.newPage({ viewport: WIDE });
+    const page = await lab.browser.newPage({ viewport: DESKTOP });
     const bodies: Promise<Buffer>[] = [];
     page.on('response', (response) => void bodies.push(response.body()));
     await page.goto(lab.url);
@@ -102,10 +102,10 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await waitForCaption(page, /^The network is cut/);
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play' }).waitFor();
-    const before = await rows(page);
+    const rowsBefore = await readReplicaRows(page);
     await page.keyboard.press('Shift+ArrowLeft');
     await page.keyboard.press('Shift+ArrowLeft');
-    expect(await rows(page)).not.toEqual(before);
+    expect(await readReplicaRows(page)).not.toEqual(rowsBefore);
     await page.keyboard.press('Shift+ArrowRight');
     await page.keyboard.press('Shift+ArrowRight');
     await page.keyboard.press('f');
@@ -128,16 +128,16 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.getByRole('button', { name: 'Play' }).waitFor();
     await expect.poll(() => new URL(page.url()).hash).toMatch(/at=\d+/);
     const { hash } = new URL(page.url());
-    const other = await open({}, hash);
-    expect(await rows(other)).toEqual(await rows(page));
-    await expect(other.getByRole('status').innerText()).resolves.toBe('');
-    await other.close();
+    const otherPage = await open({}, hash);
+    expect(await readReplicaRows(otherPage)).toEqual(await readReplicaRows(page));
+    await expect(otherPage.getByRole('status').innerText()).resolves.toBe('');
+    await otherPage.close();
     await page.close();
   });
 
   test.each([
-    { colorScheme: 'light', viewport: WIDE },
-    { colorScheme: 'dark', viewport: WIDE },
+    { colorScheme: 'light', viewport: DESKTOP },
+    { colorScheme: 'dark', viewport: DESKTOP },
     { colorScheme: 'light', viewport: PHONE },
     { colorScheme: 'dark', viewport: PHONE },
   ] as const)('is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
@@ -161,7 +161,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
   describe('the bug zoo', () => {
     /** Opens the list of injected bugs. */
     async function openZoo(): Promise<Page> {
-      const page = await lab.browser.newPage({ viewport: WIDE, reducedMotion: 'reduce' });
+      const page = await lab.browser.newPage({ viewport: DESKTOP, reducedMotion: 'reduce' });
       page.setDefaultTimeout(120_000);
       page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
       await page.goto(`${lab.url}#zoo`);
@@ -193,10 +193,10 @@ describe.skipIf(lacksChromium)('the lab', () => {
       await waitForCaption(page, /^A replica that does not lead asks the leader/);
       await expectAccessibleInAllLayouts(page);
       await page.close();
-      const other = await lab.browser.newPage({ viewport: WIDE });
-      await other.goto(lab.url + hash);
-      await waitForCaption(other, /Now a client asks [A-E] for x/);
-      await other.close();
+      const otherPage = await lab.browser.newPage({ viewport: DESKTOP });
+      await otherPage.goto(lab.url + hash);
+      await waitForCaption(otherPage, /Now a client asks [A-E] for x/);
+      await otherPage.close();
     });
 
     test('finds bugs in other protocols, and links the violated rule to its paper', async () => {

@@ -1,23 +1,23 @@
 /** Tests where each lesson links to at its end, and what a phone shows at the end of a step. */
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
-const CLUSTER = /Write x = \d/;
-const LOG = /Example: orders\.shiviz/;
+const CLUSTER_VIEW_TEXT = /Write x = \d/;
+const LOG_VIEW_TEXT = /Example: orders\.shiviz/;
 
 /** For each lesson, text that must appear in the view that its last step links to. */
 const ENDINGS: Readonly<Record<string, RegExp>> = {
-  quorums: CLUSTER,
-  elections: CLUSTER,
-  replication: CLUSTER,
-  partition: CLUSTER,
-  figure8: CLUSTER,
-  reads: CLUSTER,
-  membership: CLUSTER,
-  paxos: CLUSTER,
-  pbft: CLUSTER,
-  clocks: LOG,
-  causality: LOG,
+  quorums: CLUSTER_VIEW_TEXT,
+  elections: CLUSTER_VIEW_TEXT,
+  replication: CLUSTER_VIEW_TEXT,
+  partition: CLUSTER_VIEW_TEXT,
+  figure8: CLUSTER_VIEW_TEXT,
+  reads: CLUSTER_VIEW_TEXT,
+  membership: CLUSTER_VIEW_TEXT,
+  paxos: CLUSTER_VIEW_TEXT,
+  pbft: CLUSTER_VIEW_TEXT,
+  clocks: LOG_VIEW_TEXT,
+  causality: LOG_VIEW_TEXT,
   levels: /eventual/,
   retries: /Each call is tried up to four times/,
   backoff: /Each client waits a random part/,
@@ -37,16 +37,16 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
     await page.close();
   });
 
-  test.each(Object.entries(ENDINGS))('"%s" links to a view on the same topic', async (lesson, subject) => {
+  test.each(Object.entries(ENDINGS))('"%s" links to a view on the same topic', async (lesson, expectedText) => {
     const page = await lab.open(`#lessons/${lesson}/99`);
     await page.locator('.lesson a[aria-keyshortcuts="B"]').click();
-    await page.locator('.view:not(.view-lessons) .words').getByText(subject).first().waitFor();
+    await page.locator('.view:not(.view-lessons) .words').getByText(expectedText).first().waitFor();
     expect(await page.locator('.notice').innerText()).toBe('');
     await page.close();
   });
 
   test.each([
-    { colorScheme: 'light', viewport: WIDE },
+    { colorScheme: 'light', viewport: DESKTOP },
     { colorScheme: 'dark', viewport: PHONE },
   ] as const)('lets the user enable jitter and a bulkhead: $colorScheme, $viewport.width pixels', async (options) => {
     const page = await lab.open('#load?view=herd', options);
@@ -68,7 +68,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
 
 describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
   const lab = serveLab();
-  const HIDDEN_PX = `(() => {
+  const OFFSCREEN_PX_SCRIPT = `(() => {
     const { top, bottom, height } = document.querySelector('.stage').getBoundingClientRect();
     return Math.min(height, innerHeight) - (Math.min(bottom, innerHeight) - Math.max(top, 0));
   })()`;
@@ -82,7 +82,7 @@ describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
       await page.locator('.stage > *').first().waitFor();
       await page.locator('.option').last().tap();
       await page.locator('.act.main:focus').waitFor();
-      expect(await page.evaluate(HIDDEN_PX)).toBeLessThan(1);
+      expect(await page.evaluate(OFFSCREEN_PX_SCRIPT)).toBeLessThan(1);
       await page.locator('.act.main').tap();
       await page.getByText('Guess first').waitFor();
       await expect.poll(() => page.evaluate('scrollY')).toBe(0);

@@ -25,14 +25,14 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
   test('PBFT tolerates one Byzantine replica, but not two', async () => {
     const page = await open('#lessons/pbft');
     expect(await collectCorrectAnswers(page)).toEqual([
-      'Each what it has heard',
+      'Whatever each was told',
       'Nothing',
       'They follow another leader',
       'One that two replicas give',
       'Different values',
     ]);
     await page.locator('.act.main').click();
-    await page.getByRole('link', { name: 'Break a cluster of PBFT yourself' }).click();
+    await page.getByRole('link', { name: 'Break a PBFT cluster yourself' }).click();
     await page.getByRole('button', { name: 'Write x = 1' }).click();
     await page
       .locator('.caption h1')

@@ -1,9 +1,9 @@
 /** Plays the lab's first lesson to the end, with the mouse and with the keyboard. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
-const STEPS = 6;
+const STEP_COUNT = 6;
 
 describe.skipIf(lacksChromium)('the lessons', () => {
   const lab = serveLab();
@@ -14,7 +14,7 @@ describe.skipIf(lacksChromium)('the lessons', () => {
   test('the first lesson can be completed with the mouse, and Back returns to its last step', async () => {
     const page = await open('#lessons');
     await page.getByRole('link', { name: /Majorities/ }).click();
-    for (let step = 1; step <= STEPS; step++) {
+    for (let step = 1; step <= STEP_COUNT; step++) {
       await page.getByText(`step ${step} of`).waitFor();
       await page.locator('.option').first().click();
       await waitForSolution(page);
@@ -22,7 +22,7 @@ describe.skipIf(lacksChromium)('the lessons', () => {
     }
     await page.getByRole('link', { name: 'Next lesson: Elections' }).waitFor();
     await page.goBack();
-    await page.getByText(`step ${STEPS} of`).waitFor();
+    await page.getByText(`step ${STEP_COUNT} of`).waitFor();
     await page.getByText('Guess first').waitFor();
     await page.goto(`${lab.url}#lessons`);
     await page.reload();
@@ -49,7 +49,7 @@ describe.skipIf(lacksChromium)('the lessons', () => {
     const page = await open('#lessons');
     await page.getByRole('link', { name: /Majorities/ }).focus();
     await page.keyboard.press('Enter');
-    for (let step = 1; step <= STEPS; step++) {
+    for (let step = 1; step <= STEP_COUNT; step++) {
       await page.getByText(`step ${step} of`).waitFor();
       await page.getByText('Guess first').waitFor();
       // On a slow machine the step may still be loading and ask the question again, so retry the key press.
@@ -85,8 +85,8 @@ describe.skipIf(lacksChromium)('the lessons', () => {
   });
 
   test.each([
-    { colorScheme: 'light', viewport: WIDE },
-    { colorScheme: 'dark', viewport: WIDE },
+    { colorScheme: 'light', viewport: DESKTOP },
+    { colorScheme: 'dark', viewport: DESKTOP },
     { colorScheme: 'light', viewport: PHONE },
     { colorScheme: 'dark', viewport: PHONE },
   ] as const)('are accessible: $colorScheme, $viewport.width pixels wide', async (options) => {

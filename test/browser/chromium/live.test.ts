@@ -11,15 +11,15 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
 
 const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
-const SIZES = [
+const VIEWPORTS = [
   { width: 1440, height: 900 },
   { width: 390, height: 844 },
 ];
 
-const path = chromiumPath();
-if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
+const executablePath = chromiumPath();
+if (executablePath === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
-describe.skipIf(path === null)('a real cluster in the lab', () => {
+describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
   let browser: Browser;
   let directory: string;
   let cluster: ChildProcess;
@@ -45,7 +45,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
       if (line.startsWith('The cluster stays up')) break;
     }
     cluster.stderr?.resume();
-    browser = await launch(path as string);
+    browser = await launch(executablePath as string);
   });
 
   afterAll(async () => {
@@ -58,14 +58,14 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
   });
 
   /** Calls a member's etcd JSON API. */
-  async function call(method: string, body: object): Promise<void> {
+  async function callEtcdApi(method: string, body: object): Promise<void> {
     const response = await fetch(`${memberUrl}/v3/${method}`, { method: 'POST', body: JSON.stringify(body) });
     expect(response.ok, await response.text()).toBe(true);
   }
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
   async function open(): Promise<Page> {
-    const page = await browser.newPage({ viewport: SIZES[0] ?? null });
+    const page = await browser.newPage({ viewport: VIEWPORTS[0] ?? null });
     page.setDefaultTimeout(120_000);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
     const { origin } = new URL(url);
@@ -78,7 +78,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     await page.evaluate(axe.source);
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });
-      for (const size of SIZES) {
+      for (const size of VIEWPORTS) {
         await page.setViewportSize(size);
         const { violations } = await page.evaluate(() => (globalThis as unknown as { axe: typeof axe }).axe.run());
         const problems = violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
@@ -86,11 +86,11 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
         expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(size.width);
       }
     }
-    await page.setViewportSize(SIZES[0] ?? { width: 0, height: 0 });
+    await page.setViewportSize(VIEWPORTS[0] ?? { width: 0, height: 0 });
   }
 
   test('can stop a member and browse keys, and requires a login once auth is enabled', async () => {
-    await call('kv/put', { key: base64('shop/greeting'), value: base64('<b>hello</b>') });
+    await callEtcdApi('kv/put', { key: base64('shop/greeting'), value: base64('<b>hello</b>') });
     const page = await open();
     const leader = page.getByRole('button', { name: /^Replica ., leader/ });
     await leader.waitFor();
@@ -111,9 +111,9 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     await page.getByText('<b>hello</b>').waitFor();
     await expectAccessible(page);
 
-    await call('auth/user/add', { name: 'root', password: 'secret' });
-    await call('auth/user/grant', { user: 'root', role: 'root' });
-    await call('auth/enable', {});
+    await callEtcdApi('auth/user/add', { name: 'root', password: 'secret' });
+    await callEtcdApi('auth/user/grant', { user: 'root', role: 'root' });
+    await callEtcdApi('auth/enable', {});
     await page.getByRole('heading', { name: 'This cluster requires a login.' }).waitFor();
     expect(await page.getByText('hello').count()).toBe(0);
     expect(await page.getByRole('button', { name: /^Replica/ }).count()).toBe(0);

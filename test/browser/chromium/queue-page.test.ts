@@ -11,8 +11,8 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
 
-const path = chromiumPath();
-if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
+const executablePath = chromiumPath();
+if (executablePath === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
 const servers: Server[] = [];
 let member: Member;
@@ -29,12 +29,12 @@ async function serve(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}/admin/jobs`;
 }
 
-describe.skipIf(path === null)('the queue page in a browser', () => {
+describe.skipIf(executablePath === null)('the queue page in a browser', () => {
   beforeAll(async () => {
     member = await startMember();
     store = inProcess(member);
     url = await serve(queuePage(store, { allow: () => isAllowed }));
-    browser = await launch(path ?? '');
+    browser = await launch(executablePath ?? '');
     page = await browser.newPage();
     page.setDefaultTimeout(120_000);
   });
@@ -75,10 +75,10 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     };
     const failAll = async (): Promise<void> => {
       const stop = new AbortController();
-      const working = queue.work(() => Promise.reject(new Error('declined')), { attempts: 1, signal: stop.signal });
+      const workerDone = queue.work(() => Promise.reject(new Error('declined')), { attempts: 1, signal: stop.signal });
       await page.getByRole('link', { name: '2 Failed' }).waitFor();
       stop.abort();
-      await working;
+      await workerDone;
       await page.getByRole('link', { name: '2 Failed' }).click();
     };
     await queue.addAll(['a&b', 'c d'].map((id) => ({ id, value: id })));

@@ -6,7 +6,7 @@ import { twoPhaseCommit } from '../../../examples/simulation/two-phase-commit.ts
 
 export type ScenarioName = 'raft' | 'two-phase commit';
 
-export interface Run {
+export interface RunSummary {
   readonly hash: string;
   readonly hashes: readonly number[];
   readonly events: number;
@@ -14,15 +14,20 @@ export interface Run {
   readonly violation: RunReport['violation'];
 }
 
-export function run(name: ScenarioName, seed: number): Run {
+export function run(name: ScenarioName, seed: number): RunSummary {
   const { hash, hashes, events, operations, violation } = createScenario(name).record(seed);
   return { hash, hashes, events, operations, violation };
 }
 
 /** Returns the hashed steps of each event from `startEvent` (exclusive) to `endEvent` (inclusive). */
-export function stepsOf(name: ScenarioName, seed: number, after: number, upTo: number): readonly (readonly Step[])[] {
+export function stepsOf(
+  name: ScenarioName,
+  seed: number,
+  startEvent: number,
+  endEvent: number,
+): readonly (readonly Step[])[] {
   const timeline = createScenario(name).timeline(seed);
-  return Array.from({ length: upTo - after }, (_, i) => timeline.stepsAt(after + 1 + i));
+  return Array.from({ length: endEvent - startEvent }, (_, i) => timeline.stepsAt(startEvent + 1 + i));
 }
 
 function createScenario(name: ScenarioName): Scenario<ProtocolTypes> {

@@ -1,9 +1,9 @@
 /** A typical user-written scenario with a bug: members respond before their write is durable. */
 import {
+  type ClientOperation,
   check,
   crash,
-  direct,
-  type Intent,
+  directWorkload,
   type Json,
   type Participant,
   participants,
@@ -30,7 +30,7 @@ class Dispenser implements Participant<Message> {
     this.state.last = Number(stored['last'] ?? 0);
   }
 
-  onOperation(id: number, _operation: Intent): void {
+  onOperation(id: number, _operation: ClientOperation): void {
     if (this.#self.member === 1) this.#self.ok(id, this.#issueTicket());
     else this.#self.send(1, { type: 'want', id, note: MARKUP });
   }
@@ -47,7 +47,7 @@ class Dispenser implements Participant<Message> {
   }
 }
 
-const unique = check('Unique', (history) => {
+const uniqueTicketsCheck = check('Unique', (history) => {
   const issuedTickets = new Set<unknown>();
   for (const { type, value } of history) {
     if (type !== 'ok') continue;
@@ -66,6 +66,6 @@ export const tickets = scenario({
     create: (self) => new Dispenser(self),
   }),
 })
-  .workload(direct('tickets', 'none', () => ({ f: 'take', key: MARKUP, value: null })))
+  .workload(directWorkload('tickets', 'none', () => ({ f: 'take', key: MARKUP, value: null })))
   .faults(crash())
-  .check(unique);
+  .check(uniqueTicketsCheck);

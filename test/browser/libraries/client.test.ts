@@ -17,7 +17,7 @@ declare const page: typeof client;
 const executablePath = findChromium();
 
 /** Runs in the page. */
-async function useStore([url, noCorsUrl, user]: readonly [string, string, typeof ROOT]) {
+async function exerciseStore([url, noCorsUrl, user]: readonly [string, string, typeof ROOT]) {
   const store: WebStore = await page.connect([url], { user, prefix: 'page/' });
   const changes = store.watch({ prefix: 'a' })[Symbol.asyncIterator]();
   const firstChange = changes.next();
@@ -72,7 +72,7 @@ test.skipIf(executablePath === null)(
       await enableAuth(corsUrl);
       const tab = await browser.newPage();
       await tab.goto(url, { timeout: LAUNCH_TIMEOUT_MS });
-      const report = await tab.evaluate(useStore, [corsUrl, noCorsUrl, ROOT] as const);
+      const report = await tab.evaluate(exerciseStore, [corsUrl, noCorsUrl, ROOT] as const);
       expect(report).toEqual({
         newCount: 1,
         watchedText: 'größer',

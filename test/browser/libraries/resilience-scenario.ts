@@ -4,17 +4,17 @@ import { breaker, bulkhead, isResilienceError, isTransient, pipeline, retry, tim
 import { BROWNOUT, simulateFleet } from '@polder/resilience/fleet';
 
 export interface PageReport {
-  readonly retried: { readonly status: number; readonly attempts: number };
-  readonly hung: { readonly code: unknown; readonly signalAborted: boolean };
+  readonly retriedCall: { readonly status: number; readonly attempts: number };
+  readonly timedOutCall: { readonly code: unknown; readonly signalAborted: boolean };
   /** The error code of a call that the open circuit breaker rejects. */
-  readonly open: unknown;
+  readonly breakerErrorCode: unknown;
   /** The error with which an aborted call fails. */
-  readonly aborted: unknown;
-  readonly slotTaken: boolean;
+  readonly abortReason: unknown;
+  readonly wasSlotAcquired: boolean;
   readonly samples: string;
 }
 
-export function fleetSamples(): string {
+export function simulateFleetSamples(): string {
   const policies = {
     maxRetries: 3,
     jitter: 'full',
@@ -27,37 +27,37 @@ export function fleetSamples(): string {
 }
 
 export async function runInPage(): Promise<PageReport> {
-  const users = pipeline('users', timeout('5s'), retry({ on: isTransient, baseDelay: 10 }), bulkhead(5));
+  const usersPipeline = pipeline('users', timeout('5s'), retry({ on: isTransient, baseDelay: 10 }), bulkhead(5));
   let attempts = 0;
-  const response = await users.run((context) => {
+  const response = await usersPipeline.run((context) => {
     attempts = context.attempt;
     return fetch('/flaky', { signal: context.signal });
   });
   let signal: AbortSignal | undefined;
-  const hung = await timeout(100).tryRun((context) => {
+  const timeoutResult = await timeout(100).tryRun((context) => {
     signal = context.signal;
     return fetch('/hang', { signal: context.signal });
   });
   const circuitBreaker = breaker({ consecutiveFailures: 1, on: isTransient });
   await circuitBreaker.run(() => fetch('/down'));
-  const open = await circuitBreaker.tryRun(() => fetch('/down'));
+  const breakerResult = await circuitBreaker.tryRun(() => fetch('/down'));
   const controller = new AbortController();
-  const pendingCall = users.tryRun((context) => fetch('/hang', { signal: context.signal }), {
+  const pendingCall = usersPipeline.tryRun((context) => fetch('/hang', { signal: context.signal }), {
     signal: controller.signal,
   });
   controller.abort('the user left');
-  const aborted = await pendingCall;
-  const slot = users.tryAcquire();
+  const abortResult = await pendingCall;
+  const slot = usersPipeline.tryAcquire();
   if (slot.ok) slot.release();
   return {
-    retried: { status: response.status, attempts },
-    hung: {
-      code: !hung.ok && isResilienceError(hung.error) ? hung.error.code : null,
+    retriedCall: { status: response.status, attempts },
+    timedOutCall: {
+      code: !timeoutResult.ok && isResilienceError(timeoutResult.error) ? timeoutResult.error.code : null,
       signalAborted: signal?.aborted ?? false,
     },
-    open: !open.ok && isResilienceError(open.error) ? open.error.code : null,
-    aborted: aborted.ok ? null : aborted.error,
-    slotTaken: slot.ok,
-    samples: fleetSamples(),
+    breakerErrorCode: !breakerResult.ok && isResilienceError(breakerResult.error) ? breakerResult.error.code : null,
+    abortReason: abortResult.ok ? null : abortResult.error,
+    wasSlotAcquired: slot.ok,
+    samples: simulateFleetSamples(),
   };
 }

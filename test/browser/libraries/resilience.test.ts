@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { chromium } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { bundle, findChromium, serve } from './browser.ts';
-import { fleetSamples, type PageReport } from './resilience-scenario.ts';
+import { type PageReport, simulateFleetSamples } from './resilience-scenario.ts';
 
 /** Launch timeout. It is generous because Chromium starts slowly on a busy machine. */
 const LAUNCH_TIMEOUT_MS = 120_000;
@@ -26,14 +26,14 @@ test.skipIf(executablePath === null)('@polder/resilience works in a page as it d
     await page.goto(url, { timeout: LAUNCH_TIMEOUT_MS });
     const report = (await page.evaluate('page.runInPage()')) as PageReport;
     expect(report).toMatchObject({
-      retried: { status: 200, attempts: 3 },
-      hung: { code: 'TIMEOUT', signalAborted: true },
-      open: 'CIRCUIT_OPEN',
-      aborted: 'the user left',
-      slotTaken: true,
+      retriedCall: { status: 200, attempts: 3 },
+      timedOutCall: { code: 'TIMEOUT', signalAborted: true },
+      breakerErrorCode: 'CIRCUIT_OPEN',
+      abortReason: 'the user left',
+      wasSlotAcquired: true,
     });
     // The same seed must give the same samples in Chromium and in Node.
-    expect(report.samples === fleetSamples()).toBe(true);
+    expect(report.samples === simulateFleetSamples()).toBe(true);
   } finally {
     await browser.close();
     server.closeAllConnections();

@@ -19,7 +19,7 @@ export const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, pr
 /** Timing that avoids spurious elections. New clusters and broken TCP connections still trigger a quick election. */
 export const STABLE_TIMING = { electionTimeoutUs: 2_000_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
 
-const MAX_EXPERIMENTS = 10;
+const MAX_ATTEMPTS = 10;
 
 interface Closable {
   close(options: { readonly handOver: boolean }): Promise<void>;
@@ -61,9 +61,9 @@ const trackedMembers = new Set<Closable>();
 
 /** Registers a member for `closeMembers`. */
 export async function track<MemberType extends Closable>(
-  starting: MemberType | Promise<MemberType>,
+  pendingMember: MemberType | Promise<MemberType>,
 ): Promise<MemberType> {
-  const member = await starting;
+  const member = await pendingMember;
   trackedMembers.add(member);
   return member;
 }
@@ -83,10 +83,10 @@ export function startTrackedMember(options?: MemberOptions, environment?: Member
 /** Starts three store members. `warmUp` defaults to writing an empty value to the key `ready`. */
 export function startCluster(
   { transport, directory, ...options }: ClusterLayout & Partial<MemberOptions> = {},
-  ready: (member: Member) => Promise<unknown> = (member) => member.put('ready', '', { timeoutMs: 60_000 }),
+  warmUp: (member: Member) => Promise<unknown> = (member) => member.put('ready', '', { timeoutMs: 60_000 }),
 ): Promise<Cluster> {
   const layout = { ...(transport && { transport }), ...(directory && { directory }) };
-  return startClusterOf((placement) => startMember({ ...placement, ...options } as MemberOptions), ready, layout);
+  return startClusterOf((placement) => startMember({ ...placement, ...options } as MemberOptions), warmUp, layout);
 }
 
 /**
@@ -95,19 +95,19 @@ export function startCluster(
  */
 export async function startClusterOf<MemberType extends Replica>(
   start: (placement: MemberPlacement) => Promise<MemberType>,
-  ready: (member: MemberType) => Promise<unknown>,
+  warmUp: (member: MemberType) => Promise<unknown>,
   { transport = 'memory', directory }: ClusterLayout = {},
 ): Promise<Cluster<MemberType>> {
   const network = new LocalNetwork();
   const addresses = await addressesFor(transport);
-  const shared = { members: addresses, timing: FAST_TIMING, ...(transport !== 'tcp' && { network }) };
-  const starting = addresses.map(({ name }) =>
-    track(start({ ...shared, name, ...(directory !== undefined && { dataDirectory: join(directory, name) }) })),
+  const sharedOptions = { members: addresses, timing: FAST_TIMING, ...(transport !== 'tcp' && { network }) };
+  const pendingMembers = addresses.map(({ name }) =>
+    track(start({ ...sharedOptions, name, ...(directory !== undefined && { dataDirectory: join(directory, name) }) })),
   );
   // If one member fails to start, the others must be tracked before the test's cleanup runs.
-  await Promise.allSettled(starting);
-  const members = (await Promise.all(starting)) as MemberType[] as [MemberType, MemberType, MemberType];
-  await Promise.all(members.map(ready));
+  await Promise.allSettled(pendingMembers);
+  const members = (await Promise.all(pendingMembers)) as MemberType[] as [MemberType, MemberType, MemberType];
+  await Promise.all(members.map(warmUp));
   return withCurrentRoles({ members, network });
 }
 
@@ -131,7 +131,7 @@ export async function withCurrentRoles<MemberType extends Replica>({
  * attempt is always accepted.
  */
 export async function withElections<MemberType extends Replica, Result>(
-  elections: number,
+  expectedElections: number,
   prepare: () => Promise<Cluster<MemberType>>,
   experiment: (cluster: Cluster<MemberType>) => Promise<Result>,
 ): Promise<Result> {
@@ -140,7 +140,7 @@ export async function withElections<MemberType extends Replica, Result>(
     const initialTerm = latestTerm(cluster);
     const outcome = experiment(cluster);
     await Promise.allSettled([outcome]);
-    if (latestTerm(cluster) - initialTerm <= elections || attempt === MAX_EXPERIMENTS) return outcome;
+    if (latestTerm(cluster) - initialTerm <= expectedElections || attempt === MAX_ATTEMPTS) return outcome;
   }
 }
 

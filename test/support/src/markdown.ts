@@ -48,7 +48,7 @@ export function tableRows(page: string): string[][] {
  * Returns table rows that have no header or a different cell count than their header. A pipe ends a cell even inside
  * code.
  */
-export function brokenRows(page: string): string[] {
+export function findBrokenRows(page: string): string[] {
   const countCells = (row: string) =>
     row
       .trim()
@@ -56,8 +56,8 @@ export function brokenRows(page: string): string[] {
       .split(/(?<!\\)\|/).length;
   return (withoutCodeBlocks(page).match(/(?:^ *\|.*(?:\n|$))+/gm) ?? []).flatMap((table) => {
     const rows = table.trimEnd().split('\n');
-    const [head = '', line = ''] = rows;
-    return /^[ |:-]+$/.test(line) ? rows.filter((row) => countCells(row) !== countCells(head)) : rows;
+    const [header = '', separator = ''] = rows;
+    return /^[ |:-]+$/.test(separator) ? rows.filter((row) => countCells(row) !== countCells(header)) : rows;
   });
 }
 

@@ -8,9 +8,9 @@ import type { MemberAddresses } from '@polder/server';
  */
 const LOWEST_PORT = 10_000;
 const PORTS_PER_RANGE = 200;
-const RANGES = 24;
+const RANGE_COUNT = 24;
 
-let range: Promise<number> | undefined;
+let rangeStart: Promise<number> | undefined;
 let offset = 0;
 
 function tryListen(port: number): Promise<Server | null> {
@@ -26,34 +26,36 @@ function tryListen(port: number): Promise<Server | null> {
  * runs do not collide.
  */
 async function claimRange(): Promise<number> {
-  for (let index = 0; index < RANGES; index++) {
-    const first = LOWEST_PORT + ((process.pid + index) % RANGES) * PORTS_PER_RANGE;
-    const lock = await tryListen(first);
+  for (let index = 0; index < RANGE_COUNT; index++) {
+    const firstPort = LOWEST_PORT + ((process.pid + index) % RANGE_COUNT) * PORTS_PER_RANGE;
+    const lock = await tryListen(firstPort);
     if (lock === null) continue;
     lock.unref();
-    return first;
+    return firstPort;
   }
-  throw noFreePort(`All ${RANGES} port ranges from ${LOWEST_PORT} are in use. Run fewer test processes.`);
+  throw createNoFreePortError(
+    `All ${RANGE_COUNT} port ranges from ${LOWEST_PORT} are in use. Run fewer test processes.`,
+  );
 }
 
-function noFreePort(message: string): Error {
+function createNoFreePortError(message: string): Error {
   return Object.assign(new Error(message), { code: 'NoFreePort' });
 }
 
 /** Returns the next free port of this process's range. Ports are reused round robin. */
 export async function freePort(): Promise<number> {
-  range ??= claimRange();
-  const first = await range;
+  rangeStart ??= claimRange();
+  const firstPort = await rangeStart;
   for (let attempt = 1; attempt < PORTS_PER_RANGE; attempt++) {
     offset = (offset % (PORTS_PER_RANGE - 1)) + 1;
-    const port = first + offset;
+    const port = firstPort + offset;
     const server = await tryListen(port);
     if (server === null) continue;
     await new Promise((resolve) => server.close(resolve));
     return port;
   }
-  throw noFreePort(
-    `All ${PORTS_PER_RANGE} ports from ${first} are in use. Stop the servers that earlier tests started.`,
+  throw createNoFreePortError(
+    `All ${PORTS_PER_RANGE} ports from ${firstPort} are in use. Stop the servers that earlier tests started.`,
   );
 }
 

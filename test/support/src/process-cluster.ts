@@ -53,7 +53,7 @@ export class ProcessCluster {
   readonly directory = temporaryDirectory();
   readonly #program: ServerProgram;
   readonly #isolatedMembers = new Set<ProcessMember>();
-  readonly #killAll = (): void => this.signal('SIGKILL');
+  readonly #killAll = (): void => this.signalAll('SIGKILL');
   #output = '';
 
   /** Call `launch` to start the processes. */
@@ -111,9 +111,9 @@ export class ProcessCluster {
     const { child } = member;
     if (child === null || !isAlive(member)) return;
     const exited = once(child, 'exit');
-    const escalation = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS);
+    const forceKillTimer = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS);
     child.kill(signal);
-    await exited.finally(() => clearTimeout(escalation));
+    await exited.finally(() => clearTimeout(forceKillTimer));
   }
 
   /** Freezes the process until `repair`. Its connections stay open. */
@@ -136,13 +136,13 @@ export class ProcessCluster {
     await this.#program.setIsolated(member, true);
   }
 
-  signal(signal: NodeJS.Signals): void {
+  signalAll(signal: NodeJS.Signals): void {
     for (const { child } of this.members) child?.kill(signal);
   }
 
   /** Resumes paused members, heals partitions, starts members that are down, and waits for a leader. */
   async repair(): Promise<void> {
-    this.signal('SIGCONT');
+    this.signalAll('SIGCONT');
     for (const member of this.members) if (!isAlive(member)) this.startMember(member);
     for (const member of this.#isolatedMembers) {
       // Healing the partition sends a request to the member, which may just have restarted, so wait until it responds.

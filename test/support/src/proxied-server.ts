@@ -53,10 +53,10 @@ interface Runner {
 /** `cluster` is a name from which the server derives its cluster id. */
 type CreateRunner = (members: readonly Required<MemberAddresses>[], cluster: string) => Runner;
 
-export const startPolder = (): Promise<ProxiedServer> => serve(createPolderRunner);
-export const startEtcd = (): Promise<ProxiedServer> => serve(createEtcdRunner);
+export const startPolder = (): Promise<ProxiedServer> => startBehindProxy(createPolderRunner);
+export const startEtcd = (): Promise<ProxiedServer> => startBehindProxy(createEtcdRunner);
 
-async function serve(createRunner: CreateRunner): Promise<ProxiedServer> {
+async function startBehindProxy(createRunner: CreateRunner): Promise<ProxiedServer> {
   const members = await loopbackMembers(1);
   const port = members[0]?.clientPort ?? 0;
   let generation = 1;
@@ -91,8 +91,8 @@ async function serve(createRunner: CreateRunner): Promise<ProxiedServer> {
       await call('Auth/AuthEnable', AuthEnableRequest.encode({}).finish());
     },
     invalidateTokens: async () => {
-      const root = AuthenticateRequest.encode({ name: 'root', password: 'root' }).finish();
-      const { token } = AuthenticateResponse.decode(await call('Auth/Authenticate', root));
+      const rootLogin = AuthenticateRequest.encode({ name: 'root', password: 'root' }).finish();
+      const { token } = AuthenticateResponse.decode(await call('Auth/Authenticate', rootLogin));
       // A password change invalidates the user's tokens even if the password stays the same.
       const change = AuthUserChangePasswordRequest.encode({ name: 'ann', password: 'ann' }).finish();
       await call('Auth/UserChangePassword', change, { token });

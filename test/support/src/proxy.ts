@@ -10,7 +10,7 @@ interface Link {
   isBlackholed: boolean;
 }
 
-const MAX_CONTROL_BYTES = 30;
+const MAX_CONTROL_FRAME_BYTES = 30;
 
 export class FaultyProxy {
   /** The port to which new connections are forwarded. */
@@ -85,7 +85,7 @@ export class FaultyProxy {
     });
     server.on('data', (bytes: Buffer) => {
       // Use the length to distinguish the response from HTTP/2 SETTINGS and PING acknowledgements.
-      if (isDroppingResponse && bytes.length > MAX_CONTROL_BYTES) return void client.destroy();
+      if (isDroppingResponse && bytes.length > MAX_CONTROL_FRAME_BYTES) return void client.destroy();
       if (link.isBlackholed || isDroppingResponse) return;
       this.bytesToClients += bytes.length;
       if (!client.write(bytes)) pauseUntilDrained(server, client);

@@ -5,7 +5,7 @@ interface Request {
   readonly f: string;
   readonly key: string;
   readonly value: unknown;
-  applied: boolean;
+  isApplied: boolean;
 }
 
 /**
@@ -31,19 +31,19 @@ export function generateStringHistory(
     const roll = randomBelow(100);
     const f = roll < 40 ? 'get' : roll < 47 ? 'put' : 'append';
     const value = f === 'get' ? null : `x ${process} ${nextValueId++} y`;
-    const request = { process, f, key: `${randomBelow(keys)}`, value, applied: false, answer: '' };
+    const request = { process, f, key: `${randomBelow(keys)}`, value, isApplied: false, answer: '' };
     record(request, 'invoke', value);
     inFlight.push(request);
   };
   const apply = (request: Request & { answer: string }): void => {
-    if (request.applied) return;
-    request.applied = true;
-    const before = values.get(request.key) ?? '';
-    if (request.f === 'get') request.answer = before;
-    else values.set(request.key, request.f === 'put' ? `${request.value}` : `${before}${request.value}`);
+    if (request.isApplied) return;
+    request.isApplied = true;
+    const currentValue = values.get(request.key) ?? '';
+    if (request.f === 'get') request.answer = currentValue;
+    else values.set(request.key, request.f === 'put' ? `${request.value}` : `${currentValue}${request.value}`);
   };
   for (let process = 0; process < clients; process++) invoke(process);
-  for (let answered = 0; inFlight.length > 0; ) {
+  for (let responseCount = 0; inFlight.length > 0; ) {
     if (randomBelow(30) === 0) fastClient = randomBelow(clients);
     if (randomBelow(20) === 0) {
       apply(inFlight[randomBelow(inFlight.length)] as Request & { answer: string });
@@ -55,7 +55,7 @@ export function generateStringHistory(
     ];
     apply(request);
     record(request, 'ok', request.f === 'get' ? request.answer : request.value);
-    if (++answered <= requests - clients) invoke(request.process);
+    if (++responseCount <= requests - clients) invoke(request.process);
   }
   return events;
 }

@@ -5,7 +5,7 @@ const TIMEOUT_MS = 60_000;
 const POLL_MS = 5;
 const MAX_ATTEMPTS = 10;
 /** etcd's message for a request with an unknown outcome. */
-const TIMED_OUT = 'etcdserver: request timed out';
+const ETCD_TIMEOUT_MESSAGE = 'etcdserver: request timed out';
 
 export interface WaitOptions {
   /** Default: one minute. */
@@ -55,5 +55,5 @@ export async function retryOn<Value>(
 
 /** Reruns a test in which a request had an unknown outcome: on a busy machine a leader may be deposed at any time. */
 export function retryOnUnknownOutcome(test: () => Promise<void>, reset: () => Promise<void>): Promise<void> {
-  return retryOn(test, ({ code, message }) => code === 'Unknown' || message === TIMED_OUT, reset);
+  return retryOn(test, ({ code, message }) => code === 'Unknown' || message === ETCD_TIMEOUT_MESSAGE, reset);
 }

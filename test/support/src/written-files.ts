@@ -21,8 +21,8 @@ class DurabilityRecorder {
   readonly #syncedContent = new Map<bigint, string>();
   /** The inode that each path referred to at the last fsync of its directory. */
   readonly #syncedNames = new Map<string, bigint>();
-  readonly #earlyRenames: string[] = [];
-  readonly #undo: (() => void)[] = [];
+  readonly #unsyncedRenames: string[] = [];
+  readonly #restoreCallbacks: (() => void)[] = [];
 
   constructor(root: string, fileHandlePrototype: object) {
     this.#root = root;
@@ -35,9 +35,9 @@ class DurabilityRecorder {
     syncBuiltinESMExports();
   }
 
-  violations(ignored: RegExp | undefined): string[] {
-    const problems = [...this.#earlyRenames];
-    for (const [path, stats] of this.#entries()) {
+  listViolations(ignored: RegExp | undefined): string[] {
+    const problems = [...this.#unsyncedRenames];
+    for (const [path, stats] of this.#statAll()) {
       const name = relative(this.#root, path);
       if (name === '' || ignored?.test(name) === true) continue;
       if (this.#syncedNames.get(path) !== stats.ino) problems.push(`${name}: its directory was not synced`);
@@ -47,26 +47,30 @@ class DurabilityRecorder {
   }
 
   stop(): void {
-    for (const undo of this.#undo.splice(0)) undo();
+    for (const undo of this.#restoreCallbacks.splice(0)) undo();
     syncBuiltinESMExports();
   }
 
-  #intercept(owner: object, name: string, before: (self: { readonly fd: number }, first: unknown) => void): void {
+  #intercept(
+    owner: object,
+    name: string,
+    beforeCall: (self: { readonly fd: number }, firstArg: unknown) => void,
+  ): void {
     const original = Reflect.get(owner, name) as Call;
     const intercepted: Call = function (...args) {
-      before(this, args[0]);
+      beforeCall(this, args[0]);
       return original.apply(this, args);
     };
     Reflect.set(owner, name, intercepted);
-    this.#undo.push(() => void Reflect.set(owner, name, original));
+    this.#restoreCallbacks.push(() => void Reflect.set(owner, name, original));
   }
 
   #onSync(fd: number): void {
-    const synced = fs.fstatSync(fd, { bigint: true });
-    if (!synced.isDirectory()) return void this.#syncedContent.set(synced.ino, contentVersion(synced));
-    const entries = this.#entries();
+    const stats = fs.fstatSync(fd, { bigint: true });
+    if (!stats.isDirectory()) return void this.#syncedContent.set(stats.ino, contentVersion(stats));
+    const entries = this.#statAll();
     for (const [path, { ino }] of entries) {
-      if (entries.get(dirname(path))?.ino === synced.ino) this.#syncedNames.set(path, ino);
+      if (entries.get(dirname(path))?.ino === stats.ino) this.#syncedNames.set(path, ino);
     }
   }
 
@@ -74,14 +78,14 @@ class DurabilityRecorder {
   #onRename(from: string): void {
     const stats = tryStat(from);
     if (stats === undefined || !from.startsWith(this.#root) || this.#isContentSynced(stats)) return;
-    this.#earlyRenames.push(`${relative(this.#root, from)}: renamed before its content was synced`);
+    this.#unsyncedRenames.push(`${relative(this.#root, from)}: renamed before its content was synced`);
   }
 
   #isContentSynced(stats: BigIntStats): boolean {
     return !stats.isFile() || stats.size === 0n || this.#syncedContent.get(stats.ino) === contentVersion(stats);
   }
 
-  #entries(): Map<string, BigIntStats> {
+  #statAll(): Map<string, BigIntStats> {
     const names = ['', ...fs.readdirSync(this.#root, { recursive: true, encoding: 'utf8' })];
     return new Map(
       names.flatMap((name) => {
@@ -103,14 +107,14 @@ export async function unsyncedAfter(root: string, write: () => unknown, ignored?
   const recorder = new DurabilityRecorder(root, Object.getPrototypeOf(handle) as object);
   try {
     await write();
-    return recorder.violations(ignored);
+    return recorder.listViolations(ignored);
   } finally {
     recorder.stop();
   }
 }
 
 /** Lists the files below `root` whose mode grants anything to the group or to others. */
-export function exposedFiles(root: string): string[] {
+export function listExposedFiles(root: string): string[] {
   return fs.readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => {
     const stats = fs.statSync(join(root, name));
     return !stats.isDirectory() && (stats.mode & 0o077) !== 0;

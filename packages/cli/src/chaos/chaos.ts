@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { basename, join } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import { formatDuration, pluralize } from '../simulate/duration.ts';
 import type { Terminal } from '../terminal.ts';
 import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
@@ -74,7 +74,7 @@ export async function chaos(
       `Timeline: ${timelinePath}`,
       workload === null ? `History: ${historyPath}` : `Events of the processes: ${eventsPath}`,
       `To see ${workload === null ? 'them, open these files' : 'the timeline, open it'} in the lab: ${polderCommand()} lab`,
-      `To reproduce the faults: ${polderCommand()} chaos ${shellWord(faults)}${workload === null ? '' : ` --workload ${shellWord(workload.name)}`}`,
+      `To reproduce the faults: ${polderCommand()} chaos ${shellQuote(faults)}${workload === null ? '' : ` --workload ${shellQuote(workload.name)}`}`,
     ].join('\n'),
   );
   return exitCode;

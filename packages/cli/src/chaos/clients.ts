@@ -1,7 +1,7 @@
 /** Clients that read and write during faults, and record their history. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';
-import type { HistoryEvent, ToldRevisions } from '@polder/core/checkers';
+import type { HistoryEvent, RevisionChecker } from '@polder/core/checkers';
 import { createEtcdClient } from '../cluster/clients.ts';
 import { type CompletedWrite, type OperationOutcome, RecordedClient, Recorder } from './recorded-client.ts';
 import { expectEventually } from './script.ts';
@@ -30,7 +30,7 @@ interface AcknowledgedWrite {
 
 interface ClientsOptions {
   /** Receives the revision of each write. */
-  readonly revisionLog?: Pick<ToldRevisions, 'newest' | 'add'>;
+  readonly revisionLog?: Pick<RevisionChecker, 'newest' | 'add'>;
   /** Whether some values are padded to be large. Default: false, so that the values stay readable. */
   readonly padsValues?: boolean;
 }

@@ -7,8 +7,8 @@ import {
   FAULTS,
   type Fault,
   type FaultField,
+  getAffectedMembers,
   isRepair,
-  membersOf,
   parseTrace,
   type ScriptStep,
 } from '@polder/core/simulation';
@@ -147,7 +147,7 @@ function parseFault(fault: Fields, stepName: string): AnyFault {
 
 /** Rejects a fault that names an unknown member. Only scripts are checked, because traces may name spare members. */
 function checkMembers(fault: Fault, memberCount: number, stepName: string): void {
-  const unknownMember = membersOf(fault).find((member) => member > memberCount);
+  const unknownMember = getAffectedMembers(fault).find((member) => member > memberCount);
   if (unknownMember === undefined) return;
   throw scriptError(`${stepName} names member ${unknownMember}, but there are only ${memberCount}`);
 }

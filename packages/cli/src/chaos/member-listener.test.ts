@@ -40,7 +40,7 @@ afterEach(async () => {
 test('receives every change, and detects a stale state after a restart', async () => {
   for (const value of ['1', '2', '3']) await member.put('a', value);
   await member.delete('a');
-  await expect.poll(() => log.known).toBe(5);
+  await expect.poll(() => log.watchedRevision).toBe(5);
   expect(failures).toEqual([]);
   await member.close();
   await start();

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '@polder/client/etcd';
+import { createMessage } from '@polder/client/etcd';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { type Event, Event_EventType as EventType } from '@polder/client/generated/mvccpb/kv';
 import { GrpcClient } from '@polder/client/grpc/client';
@@ -98,7 +98,7 @@ export class MemberListener {
 
   async #watch(client: GrpcClient, watch: string, from: number | null, signal: AbortSignal): Promise<void> {
     const minRevision = this.#log.newest(this.#name);
-    const value = messageOf(rpc.WatchCreateRequest, { ...ALL_KEYS, startRevision: BigInt(from ?? 0) });
+    const value = createMessage(rpc.WatchCreateRequest, { ...ALL_KEYS, startRevision: BigInt(from ?? 0) });
     const request = rpc.WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
     for await (const bytes of client.stream('/etcdserverpb.Watch/Watch', request, { signal })) {
       const { header, created, events, canceled, cancelReason } = rpc.WatchResponse.decode(bytes);
@@ -117,9 +117,9 @@ export class MemberListener {
   /** Alternates between reading the newest key, and reading an older key at a past revision. */
   async #runReads(client: GrpcClient, signal: AbortSignal): Promise<void> {
     for (let iteration = 0; !signal.aborted; iteration++) {
-      const { known } = this.#log;
-      const revision = iteration % 2 === 0 ? undefined : 1 + Math.floor(Math.random() * known);
-      const key = this.#log.keyChangedAt(revision ?? known);
+      const { watchedRevision } = this.#log;
+      const revision = iteration % 2 === 0 ? undefined : 1 + Math.floor(Math.random() * watchedRevision);
+      const key = this.#log.keyChangedAt(revision ?? watchedRevision);
       if (key !== null) await this.#readOnce(client, key, revision, signal);
       await sleep(READ_EVERY_MS);
     }
@@ -127,7 +127,7 @@ export class MemberListener {
 
   async #readOnce(client: GrpcClient, key: string, revision: number | undefined, signal: AbortSignal): Promise<void> {
     const minRevision = this.#log.newest(this.#name);
-    const request = messageOf(rpc.RangeRequest, {
+    const request = createMessage(rpc.RangeRequest, {
       key: encoder.encode(key),
       revision: BigInt(revision ?? 0),
       serializable: true,

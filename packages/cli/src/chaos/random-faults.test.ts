@@ -1,4 +1,4 @@
-import { type Fault, membersOf } from '@polder/core/simulation';
+import { type Fault, getAffectedMembers } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { countFaults, type TimedFault } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';
@@ -31,7 +31,9 @@ test('generates the requested number of faults, of every kind, deterministically
     'wipe',
   ]);
   expect(script.faults.filter(({ fault }) => fault.type === 'join')).toHaveLength(1);
-  expect(script.faults.every(({ fault }) => membersOf(fault as Fault).every((member) => member <= 3))).toBe(true);
+  expect(script.faults.every(({ fault }) => getAffectedMembers(fault as Fault).every((member) => member <= 3))).toBe(
+    true,
+  );
 });
 
 test('heals everything after every ten faults, so that clients make progress', () => {

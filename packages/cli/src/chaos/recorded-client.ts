@@ -1,5 +1,5 @@
 /** Reads and writes keys, and records each operation with what the client knows about its outcome. */
-import { ClientError, type EtcdClient, messageOf } from '@polder/client/etcd';
+import { ClientError, createMessage, type EtcdClient } from '@polder/client/etcd';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import type { HistoryEvent } from '@polder/core/checkers';
 
@@ -111,14 +111,14 @@ export function failureToOutcome(failure: ClientError): OperationOutcome {
 /** Writes `next` if the key's value is `expected`. */
 function compareAndSet(key: Uint8Array, expected: Uint8Array, next: Uint8Array): rpc.TxnRequest {
   const { Compare_CompareResult: result, Compare_CompareTarget: target } = rpc;
-  const comparison = messageOf(rpc.Compare, {
+  const comparison = createMessage(rpc.Compare, {
     result: result.EQUAL,
     target: target.VALUE,
     key,
     targetUnion: { $case: 'value', value: expected },
   });
   const put: rpc.RequestOp = {
-    request: { $case: 'requestPut', value: messageOf(rpc.PutRequest, { key, value: next }) },
+    request: { $case: 'requestPut', value: createMessage(rpc.PutRequest, { key, value: next }) },
   };
   return { compare: [comparison], success: [put], failure: [] };
 }

@@ -72,7 +72,7 @@ export class RegisterLoad implements Load {
   }
 
   result(): LoadResult {
-    return { history: this.#clients?.history ?? [], revisions: this.#revisionLog.known };
+    return { history: this.#clients?.history ?? [], revisions: this.#revisionLog.watchedRevision };
   }
 
   async #readBack(clients: Clients): Promise<void> {

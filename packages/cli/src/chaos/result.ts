@@ -5,7 +5,7 @@ import { formatCount, pluralize } from '../simulate/duration.ts';
 import { formatCounts } from '../simulate/labels.ts';
 import type { ChaosRecord, LoadResult } from './chaos-run.ts';
 import { isRepairStep } from './fault-script.ts';
-import { formatCounts, formatResult, hasEnoughSuccesses } from './verdict.ts';
+import { formatOperationCounts, formatResult, hasEnoughSuccesses } from './verdict.ts';
 
 export interface ChaosResult extends Pick<ChaosRecord, 'leftOut' | 'failures' | 'interrupted'> {
   /** How many faults of each type were injected. */
@@ -52,7 +52,7 @@ function checkLoad(load: LoadResult): LoadVerdict {
     result: result === 'valid' && !enough ? 'unknown' : result,
     successHeadline: 'No write was lost, and no response was wrong,',
     lines: [
-      ...formatCounts(verdict),
+      ...formatOperationCounts(verdict),
       formatResult(verdict),
       `watches at each member: received ${pluralize(revisions, 'revision')}`,
     ],

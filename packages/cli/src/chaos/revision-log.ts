@@ -1,11 +1,11 @@
 /** Checks the revisions that members report to clients, and logs each report as a line of JSON. */
 import { createWriteStream, type WriteStream } from 'node:fs';
-import { type MemberReport, ToldRevisions } from '@polder/core/checkers';
+import { type MemberReport, RevisionChecker } from '@polder/core/checkers';
 
 /** Reported violations are capped, because one bug often causes many. */
 const MAX_FAILURES = 5;
 
-export class RevisionLog extends ToldRevisions {
+export class RevisionLog extends RevisionChecker {
   readonly #file: WriteStream;
 
   /** The first violations are appended to `failures`. */

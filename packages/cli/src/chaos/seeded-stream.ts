@@ -1,4 +1,4 @@
-import { draw, scaled } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core';
 
 /**
  * The purpose of a random stream. Each purpose has its own stream, so extra values taken from one stream do not affect
@@ -29,7 +29,7 @@ export class SeededStream {
 
   /** Returns a random integer in [0, bound). */
   nextInt(bound: number): number {
-    return scaled(this.#next(), bound);
+    return scaleRandom(this.#next(), bound);
   }
 
   /** Returns a random number in [0, 1). */
@@ -51,6 +51,6 @@ export class SeededStream {
   }
 
   #next(): number {
-    return draw(this.#seed, this.#purpose, 0, this.#count++);
+    return randomAt(this.#seed, this.#purpose, 0, this.#count++);
   }
 }

@@ -20,7 +20,7 @@ export function checkHistory(
   minimum: Readonly<typeof MIN_SUCCESSES | Record<keyof typeof MIN_SUCCESSES, number>> = MIN_SUCCESSES,
 ): TourVerdict {
   const verdict = checkLinearizable(history);
-  const lines = [...formatCounts(verdict), formatResult(verdict)];
+  const lines = [...formatOperationCounts(verdict), formatResult(verdict)];
   let hasEnough = true;
   for (const f of ['read', 'write', 'cas'] as const) {
     const successCount = verdict.operations[f]?.ok ?? 0;
@@ -31,7 +31,7 @@ export function checkHistory(
   return { passed: verdict.result === 'valid' && hasEnough, lines };
 }
 
-export function formatCounts(verdict: Pick<Verdict, 'operations'> & { readonly keys?: number }): string[] {
+export function formatOperationCounts(verdict: Pick<Verdict, 'operations'> & { readonly keys?: number }): string[] {
   const counts = Object.entries(verdict.operations).map(
     ([f, { ok, fail, info }]) => `${f} ${ok} ok, ${fail} failed, ${info} unknown`,
   );

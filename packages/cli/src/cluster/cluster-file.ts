@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { shellWord } from '../shell-word.ts';
+import { shellQuote } from '../shell-word.ts';
 import type { CredentialFiles } from './credentials.ts';
 
 export const CLUSTER_FILE_VERSION = 1;
@@ -87,7 +87,7 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
 
 /** Creates the error for a damaged cluster file. The members do not read this file, so their data is still usable. */
 function damagedFileError(path: string, reason: string, cause?: unknown): CommandError {
-  const memberConfig = shellWord(join(dirname(path), 'm1.json'));
+  const memberConfig = shellQuote(join(dirname(path), 'm1.json'));
   const advice = `The members' data is not affected: start each member by itself, such as polder serve --config ${memberConfig}`;
   return new CommandError(ExitCode.failure, `${path} is damaged: ${reason}. ${advice}`, { cause });
 }

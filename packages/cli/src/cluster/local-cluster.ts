@@ -1,5 +1,5 @@
 /** A cluster that `polder up` started on this machine, and the commands that start it again. */
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import type { ClusterFile } from './cluster-file.ts';
 
 export interface LocalCluster {
@@ -10,7 +10,7 @@ export interface LocalCluster {
 /** Returns the command that restarts the cluster with its data. By default, `--breakable` stays as it is. */
 export function formatStartCommand({ directory, file }: LocalCluster, breakable = file.breakable): string {
   const flags = [...(file.tls === undefined ? [] : ['--tls']), ...(breakable ? ['--breakable'] : [])];
-  return [polderCommand(), 'up --data', shellWord(directory), ...flags].join(' ');
+  return [polderCommand(), 'up --data', shellQuote(directory), ...flags].join(' ');
 }
 
 /** Whether the process exists. A cluster file uses pid 0 for no process. */

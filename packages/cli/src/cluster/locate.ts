@@ -1,5 +1,5 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import { clientUrl, readClusterFile, readLastClusterDirectory, usesDefaultPorts } from './cluster-file.ts';
 import { type CredentialFiles, setCredentials } from './credentials.ts';
 import { isAlive, type LocalCluster, notRunningMessage } from './local-cluster.ts';
@@ -45,7 +45,7 @@ export function locateCluster(options: ClusterFlags, environment: NodeJS.Process
   if (file === null) {
     const isExplicitDirectory = options.data !== undefined || (environment['POLDER_DATA'] ?? '') !== '';
     const text = isExplicitDirectory
-      ? `${directory} has no cluster file. Check the directory, or start a new cluster there: ${polderCommand()} up --data ${shellWord(directory)}`
+      ? `${directory} has no cluster file. Check the directory, or start a new cluster there: ${polderCommand()} up --data ${shellQuote(directory)}`
       : `The last cluster's directory, ${directory}, has no cluster file. Start a new cluster with polder up, or name one with --endpoints.`;
     throw new CommandError(ExitCode.noCluster, text);
   }

@@ -1,5 +1,5 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import { isSupervisorRunning } from './control.ts';
 import { formatStartCommand, type LocalCluster } from './local-cluster.ts';
 import type { LocatedCluster } from './locate.ts';
@@ -30,6 +30,6 @@ export async function unreachableError({ local, members }: LocatedCluster, reaso
 async function startAdvice(local: LocalCluster, member: string): Promise<string> {
   if (!(await isSupervisorRunning(local.file))) return `Start the cluster: ${formatStartCommand(local)}`;
   // `polder up` still runs, so the members were killed, or have failed.
-  if (local.file.breakable) return `Start a stopped member: ${polderCommand()} recover ${shellWord(member)}`;
+  if (local.file.breakable) return `Start a stopped member: ${polderCommand()} recover ${shellQuote(member)}`;
   return `Check the logs in ${local.directory}, then restart "polder up".`;
 }

@@ -2,16 +2,16 @@
 import { PolderError, parseExactJson } from '@polder/core';
 import {
   checkLinearizable,
-  type FirstValues,
-  firstValuesSeen,
   type HistoryEvent,
+  type InitialValues,
+  inferInitialValues,
   type Verdict,
 } from '@polder/core/checkers';
 import { InvalidArgumentError } from 'commander';
-import { shellWord } from '../shell-word.ts';
+import { shellQuote } from '../shell-word.ts';
 
 /** The combined values of all `--first-value` flags. */
-export interface FirstValueFlags extends FirstValues {
+export interface FirstValueFlags extends InitialValues {
   /** Whether to infer the initial values of the remaining keys from their first responses. */
   readonly shouldInfer?: boolean;
 }
@@ -51,7 +51,7 @@ function tryParseJson(json: string): unknown {
 export function resolveFirstValues(
   { shouldInfer, ...explicitValues }: FirstValueFlags,
   events: readonly HistoryEvent[],
-): { readonly values: FirstValues; readonly lines: readonly string[] } {
+): { readonly values: InitialValues; readonly lines: readonly string[] } {
   const keys = new Set(events.map(({ key }) => key));
   const unknownKey = [...(explicitValues.firstValues?.keys() ?? [])].find((key) => !keys.has(key));
   if (unknownKey !== undefined) {
@@ -60,7 +60,7 @@ export function resolveFirstValues(
     throw new PolderError('InvalidFirstValue', `${problem}. Use one of ${knownKeys.join(', ')}`);
   }
   if (shouldInfer !== true) return { values: explicitValues, lines: [] };
-  const inferred = [...firstValuesSeen(events)].filter(([key]) => explicitValues.firstValues?.has(key) !== true);
+  const inferred = [...inferInitialValues(events)].filter(([key]) => explicitValues.firstValues?.has(key) !== true);
   const nonNull = inferred.filter(([, value]) => value !== null);
   const list = nonNull
     .slice(0, MAX_SHOWN_KEYS)
@@ -80,9 +80,9 @@ export function describeAssumption(
 ): string[] {
   if (assumed === undefined || violation === undefined) return [];
   const { key, prefixLength } = violation;
-  const formatFlag = (value: string): string => `--first-value ${shellWord(key === '' ? value : `${key}=${value}`)}`;
+  const formatFlag = (value: string): string => `--first-value ${shellQuote(key === '' ? value : `${key}=${value}`)}`;
   const keyEvents = events.slice(0, prefixLength).filter((event) => event.key === key);
-  const inferredValue = firstValuesSeen(keyEvents).get(key) ?? null;
+  const inferredValue = inferInitialValues(keyEvents).get(key) ?? null;
   const isExplained =
     inferredValue !== null && checkLinearizable(keyEvents, { model, firstValue: inferredValue }).result === 'valid';
   if (!isExplained) return [`this assumes that ${assumed}; if not, add ${formatFlag('VALUE')}`];

@@ -1,8 +1,8 @@
 import {
   type CheckOptions,
   checkLinearizable,
+  findAlternativeModels,
   type HistoryEvent,
-  otherModels,
   type Verdict,
 } from '@polder/core/checkers';
 
@@ -13,7 +13,7 @@ import {
 export function checkOperations(events: readonly HistoryEvent[], options: CheckOptions): Verdict {
   const verdict = checkLinearizable(events, options);
   if (options.model !== undefined || verdict.result === 'unknown') return verdict;
-  for (const model of otherModels(events, verdict.model)) {
+  for (const model of findAlternativeModels(events, verdict.model)) {
     const other = tryCheck(events, { ...options, model });
     if (other === null || other.result === verdict.result) continue;
     const comparison = `as ${verdict.model} it is ${verdict.result}, as ${model.name} it is ${other.result}`;

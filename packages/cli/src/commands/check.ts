@@ -2,8 +2,8 @@ import { PolderError } from '@polder/core';
 import {
   checkKv,
   clientOf,
+  detectHistoryFormat,
   FORMATS,
-  formatOf,
   type HistoryEvent,
   type HistoryFormat,
   isKvHistory,
@@ -16,7 +16,7 @@ import {
   type Verdict,
   type Violation,
 } from '@polder/core/checkers';
-import { formatCounts, formatResult } from '../chaos/verdict.ts';
+import { formatOperationCounts, formatResult } from '../chaos/verdict.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { polderCommand } from '../shell-word.ts';
@@ -90,7 +90,7 @@ export function verdictJson(verdict: CheckOutput['verdict']): string {
 function formatAdvice(content: string, error: unknown): string {
   // An error with `knownFormats` means that no format was recognized, and already lists them.
   if (!(error instanceof PolderError) || error.code !== 'MalformedHistory' || 'knownFormats' in error) return '';
-  const detectedFormat = formatOf(content);
+  const detectedFormat = detectHistoryFormat(content);
   const others = FORMATS.filter((format) => format !== detectedFormat).join(' or ');
   return `\nIs it a recorded history? By its content it was read as ${FORMAT_NAMES[detectedFormat]}. For another format, add --format ${others}.`;
 }
@@ -138,7 +138,7 @@ function formatIgnoredLines(leftOut: RecordedHistory['leftOut']): string[] {
 
 function formatKvVerdict(verdict: KvVerdict, firstRevision?: number): string {
   const lines = [
-    `${KV}: up to revision ${verdict.lastRevision}, ${formatCounts(verdict).join('')}`,
+    `${KV}: up to revision ${verdict.lastRevision}, ${formatOperationCounts(verdict).join('')}`,
     formatResult(verdict),
   ];
   if (verdict.result !== 'invalid' || verdict.violation === undefined) return lines.join('\n');
@@ -148,7 +148,7 @@ function formatKvVerdict(verdict: KvVerdict, firstRevision?: number): string {
 }
 
 function formatVerdict(verdict: Verdict, events: readonly HistoryEvent[]): string {
-  const lines = [`${verdict.model}: ${formatCounts(verdict).join('')}`, formatResult(verdict)];
+  const lines = [`${verdict.model}: ${formatOperationCounts(verdict).join('')}`, formatResult(verdict)];
   if (verdict.result === 'invalid' && verdict.violation !== undefined)
     lines.push(...describeAssumption(events, verdict), ...formatViolation(verdict.violation, verdict));
   return lines.join('\n');

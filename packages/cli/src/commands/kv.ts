@@ -1,5 +1,5 @@
 /** `polder get`, `put`, `del`, `txn`, `compact` and `member list`, through the etcd API. */
-import { afterPrefix } from '@polder/client/etcd';
+import { prefixRangeEnd } from '@polder/client/etcd';
 import type * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { membersByPreference } from '../cluster/member-http.ts';
@@ -8,7 +8,7 @@ import { callCluster } from '../kv/call-cluster.ts';
 import { parseCompare, parseOperation } from '../kv/txn-parser.ts';
 import { formatLeaseId } from '../lease/lease-id.ts';
 import { isRegister } from '../registers/call.ts';
-import { shellWord } from '../shell-word.ts';
+import { shellQuote } from '../shell-word.ts';
 import { formatTable, type Terminal } from '../terminal.ts';
 
 const encoder = new TextEncoder();
@@ -74,7 +74,7 @@ export async function get(
 async function notFoundMessage(cluster: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
   if (!(await isRegister(await membersByPreference(cluster), key))) return `Key "${key}" not found.`;
-  return `Key "${key}" is not in the key-value store. A register has that name: polder read ${shellWord(key)}`;
+  return `Key "${key}" is not in the key-value store. A register has that name: polder read ${shellQuote(key)}`;
 }
 
 export async function put(
@@ -180,7 +180,7 @@ async function listMembers(cluster: LocatedCluster, timeoutMs: number): Promise<
 
 /** Returns the `range_end` that covers all keys with this prefix. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
-  const end = afterPrefix(prefix);
+  const end = prefixRangeEnd(prefix);
   return end.length === 0 ? ALL_FOLLOWING_KEYS : end;
 }
 

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { exposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
+import { listExposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
 import { expect, test } from 'vitest';
 import { writeAtomically } from '../cluster/cluster-file.ts';
 import { type ResumeFile, writeResumeFile } from '../simulate/hunt/resume-file.ts';
@@ -25,7 +25,7 @@ test('a saved snapshot survives a power loss, and is private', async () => {
     const save = () => saveSnapshot(cluster, join(directory, 'backup'), 'm1', SILENT_TERMINAL);
     expect(await unsyncedAfter(directory, save)).toEqual([]);
     expect(readdirSync(directory)).toEqual(['backup']);
-    expect(exposedFiles(directory)).toEqual([]);
+    expect(listExposedFiles(directory)).toEqual([]);
   } finally {
     await member.close();
   }
@@ -52,7 +52,7 @@ test.each<[string, (directory: string) => unknown]>([
   const directory = join(temporaryDirectory(), 'secrets');
   await write(directory);
   expect(readdirSync(directory)).not.toEqual([]);
-  expect([readMode(directory), exposedFiles(directory)]).toEqual([0o700, []]);
+  expect([readMode(directory), listExposedFiles(directory)]).toEqual([0o700, []]);
 });
 
 test('the file with the control token is private, and a failed write leaves no temporary file', () => {
@@ -60,5 +60,5 @@ test('the file with the control token is private, and a failed write leaves no t
   writeAtomically(join(directory, 'cluster.json'), 'token');
   mkdirSync(join(directory, 'taken'));
   expect(() => writeAtomically(join(directory, 'taken'), 'token')).toThrow('taken');
-  expect([readdirSync(directory), exposedFiles(directory)]).toEqual([['cluster.json', 'taken'], []]);
+  expect([readdirSync(directory), listExposedFiles(directory)]).toEqual([['cluster.json', 'taken'], []]);
 });

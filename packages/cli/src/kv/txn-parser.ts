@@ -1,5 +1,5 @@
 /** Parses comparisons and operations of a transaction, in etcdctl's syntax. */
-import { messageOf } from '@polder/client/etcd';
+import { createMessage } from '@polder/client/etcd';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
@@ -36,11 +36,11 @@ export function parseOperation(text: string): rpc.RequestOp {
   if (key === undefined || rest.length > 0) throw invalidOperationError(text);
   const bytes = encoder.encode(key);
   if (verb === 'put' && value !== undefined) {
-    const put = messageOf(rpc.PutRequest, { key: bytes, value: encoder.encode(value) });
+    const put = createMessage(rpc.PutRequest, { key: bytes, value: encoder.encode(value) });
     return { request: { $case: 'requestPut', value: put } };
   }
   if (verb === 'get' && value === undefined) {
-    return { request: { $case: 'requestRange', value: messageOf(rpc.RangeRequest, { key: bytes }) } };
+    return { request: { $case: 'requestRange', value: createMessage(rpc.RangeRequest, { key: bytes }) } };
   }
   if (verb === 'del' && value === undefined) {
     return { request: { $case: 'requestDeleteRange', value: { key: bytes, rangeEnd: EMPTY, prevKv: false } } };

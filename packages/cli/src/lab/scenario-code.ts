@@ -2,7 +2,7 @@
 import { isBuiltin } from 'node:module';
 import { basename } from 'node:path';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import type { ScenarioSource } from '../simulate/scenarios.ts';
 import { Interrupted, withThreads } from '../simulate/threads/worker-thread.ts';
 
@@ -29,7 +29,7 @@ export async function bundleScenario(source: ScenarioFile, signal: AbortSignal):
     const problem = `The lab cannot run ${source.path}, because its members use promises or are whole programs.`;
     const reason = 'The lab rewinds by copying the state of the members, and a pending promise cannot be copied.';
     const advice = 'writes a page for each violation, in which you can move through time';
-    const command = `${polderCommand()} hunt --scenario ${shellWord(source.path)}${source.exportName === 'default' ? '' : ` --export ${shellWord(source.exportName)}`}`;
+    const command = `${polderCommand()} hunt --scenario ${shellQuote(source.path)}${source.exportName === 'default' ? '' : ` --export ${shellQuote(source.exportName)}`}`;
     throw new CommandError(ExitCode.unknown, `${problem} ${reason} Instead, this command ${advice}: ${command}`);
   }
   return { name: emptyReport.scenario, members, code: await bundle(source) };

@@ -3,7 +3,7 @@
  * holds across the CLI, the client and etcdctl.
  */
 import { once } from 'node:events';
-import { ClientError, type Entry, type Held, type Store } from '@polder/client';
+import { ClientError, type Entry, type LockHandle, type Store } from '@polder/client';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { keyValueJson, writeLine } from '../commands/kv.ts';
 import { toStoredKey } from '../commands/watch.ts';
@@ -93,7 +93,7 @@ export function campaign(
     waitSignal.addEventListener('abort', withdraw);
     if (waitSignal.aborted) withdraw();
     let outcome: Promise<unknown> | undefined;
-    const serve = async (term: Held): Promise<void> => {
+    const serve = async (term: LockHandle): Promise<void> => {
       waitSignal.removeEventListener('abort', withdraw);
       outcome = runWhileHeld(session, term, { name, subject, terminal }, (holder) =>
         printAndWait(holder, term, stopSignal, options, terminal),
@@ -133,7 +133,7 @@ export async function observe(
 /** Runs `work` and then releases `handle`. Throws if the lock or leadership was lost in the meantime. */
 async function runWhileHeld(
   { store, stopSignal }: Session,
-  handle: Held,
+  handle: LockHandle,
   { name, subject, terminal }: { readonly name: string; readonly subject: string; readonly terminal: Terminal },
   work: (holder: Holder) => Promise<number>,
 ): Promise<number> {
@@ -173,7 +173,7 @@ async function readHolder(store: Store, name: string, token: number, signal: Abo
 
 async function printAndWait(
   holder: Holder,
-  handle: Held,
+  handle: LockHandle,
   stop: AbortSignal,
   options: HoldOptions,
   terminal: Terminal,

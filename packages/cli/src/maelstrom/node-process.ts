@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants, existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { shellWord } from '../shell-word.ts';
+import { shellQuote } from '../shell-word.ts';
 import { type Message, parseLine } from './protocol.ts';
 
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
@@ -45,7 +45,7 @@ export function resolveProgram(file: string, args: readonly string[]): Program {
   try {
     accessSync(path, constants.X_OK);
   } catch {
-    const advice = `Run chmod +x ${shellWord(file)}, or use a .js, .mjs or .ts file.`;
+    const advice = `Run chmod +x ${shellQuote(file)}, or use a .js, .mjs or .ts file.`;
     throw new CommandError(ExitCode.unknown, `--bin ${file} is not executable. ${advice}`);
   }
   return { command: path, args };

@@ -1,11 +1,11 @@
 /** `polder member add`, `promote`, `remove`, `replace` and `update`, and `polder transfer`. */
-import type { NumberedChange } from '@polder/client/polder';
+import type { MemberChangeById } from '@polder/client/polder';
 import { readClusterFile } from '../cluster/cluster-file.ts';
 import { sendControlRequest } from '../cluster/control.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster, parseEndpoint } from '../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { shellWord } from '../shell-word.ts';
+import { shellQuote } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterView, fetchClusterView, findMember } from './cluster-view.ts';
 import { hasStarted, type JoinOptions, joinAsLearner, parseAddress, waitUntil } from './joining.ts';
@@ -86,7 +86,7 @@ export async function replaceMember(
   if (!isAlreadyReplaced) {
     const { id } = findMember(view, oldName);
     const learner = await joinAsLearner(newName, options, terminal);
-    const changes: NumberedChange[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
+    const changes: MemberChangeById[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
     changes.push({ type: 'remove', member: id });
     // Locate the cluster again: its file now lists the new member, which may become the next leader.
     await changeWhenReady(locateCluster(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
@@ -133,7 +133,7 @@ export async function transferLeadership(
  */
 async function changeWhenReady(
   cluster: LocatedCluster,
-  changes: readonly NumberedChange[],
+  changes: readonly MemberChangeById[],
   { learner, timeoutMs }: { readonly learner?: ConfiguredMember; readonly timeoutMs: number },
   terminal: Terminal,
 ): Promise<void> {
@@ -166,7 +166,7 @@ async function changeWhenReady(
   }
 }
 
-function isApplied(changes: readonly NumberedChange[], { members }: ClusterView): boolean {
+function isApplied(changes: readonly MemberChangeById[], { members }: ClusterView): boolean {
   return changes.every((change) => {
     const member = members.find(({ id }) => 'member' in change && id === change.member);
     return change.type === 'remove' ? member === undefined : member?.isLearner === false;
@@ -203,7 +203,7 @@ function printNotStarted(
   const { host, port } = parseAddress(peerUrl);
   const address = host.includes(':') ? `[${host}]` : host;
   const members = `${name}=${id}@${address}:${port}/${address}:CLIENT_PORT`;
-  const command = `polder serve --join --name ${shellWord(name)} --cluster CLUSTER --data DIRECTORY --members ${shellWord(members)}`;
+  const command = `polder serve --join --name ${shellQuote(name)} --cluster CLUSTER --data DIRECTORY --members ${shellQuote(members)}`;
   terminal.progress(
     `The member was added, but does not answer at ${peerUrl} yet, and has no vote until it does. Start it with:\n  ${command}`,
   );

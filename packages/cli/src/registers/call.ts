@@ -1,5 +1,5 @@
 /** Sends register requests to members, and turns failures into messages for the user. */
-import { ClientError, type RegisterAnswer, type RegisterOperation, type Reply } from '@polder/client/polder';
+import { ClientError, type RegisterOperation, type RegisterResponse, type Reply } from '@polder/client/polder';
 import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
@@ -17,12 +17,12 @@ export async function callRegisters(
   operation: RegisterOperation,
   request: object,
   timeoutMs: number,
-): Promise<RegisterAnswer> {
+): Promise<RegisterResponse> {
   let lastError: string | undefined;
   for (const { name, url } of cluster.members) {
-    let reply: Reply<RegisterAnswer>;
+    let reply: Reply<RegisterResponse>;
     try {
-      reply = await createMemberClient(url).askRegisters(operation, request, timeoutMs);
+      reply = await createMemberClient(url).sendRegisterRequest(operation, request, timeoutMs);
     } catch (cause) {
       if (!(cause instanceof ClientError)) throw cause;
       lastError = cause.message;
@@ -49,7 +49,7 @@ export async function callRegisters(
 export async function isRegister([url]: readonly string[], key: string): Promise<boolean> {
   if (url === undefined || key === '') return false;
   try {
-    const reply = await createMemberClient(url).askRegisters('read', { key }, HINT_TIMEOUT_MS);
+    const reply = await createMemberClient(url).sendRegisterRequest('read', { key }, HINT_TIMEOUT_MS);
     if (reply.type === 'refused') return false;
     const { value, valueBase64 } = reply.answer;
     return typeof value === 'string' || valueBase64 !== undefined;

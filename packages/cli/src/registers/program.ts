@@ -1,6 +1,6 @@
 /** `polder read`, `write` and `registers status`. Registers are separate from the store that `get` and `put` use. */
 import { existsSync, writeFileSync } from 'node:fs';
-import type { RegisterAnswer, RegisterOperation } from '@polder/client/polder';
+import type { RegisterOperation, RegisterResponse } from '@polder/client/polder';
 import { type Command, Option } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster } from '../cluster/locate.ts';
@@ -9,7 +9,7 @@ import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { integer } from '../integer-flag.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { callRegisters } from './call.ts';
 import { collectRegisters, formatRegistersTable } from './status.ts';
@@ -46,7 +46,7 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
       if (siblings === undefined && response.value !== null) return;
       const hint =
         response.isInStore === true
-          ? ` The key-value store has that key: ${polderCommand()} get ${shellWord(key)}`
+          ? ` The key-value store has that key: ${polderCommand()} get ${shellQuote(key)}`
           : '';
       throw new CommandError(ExitCode.failure, `Register "${key}" not found.${hint}`);
     });
@@ -92,7 +92,7 @@ function addReadOrWriteCommand(program: Command, nameAndArguments: string): Comm
     .option('--json', 'print JSON');
 }
 
-function writeValue(terminal: Terminal, { value, valueBase64 }: Pick<RegisterAnswer, 'value' | 'valueBase64'>): void {
+function writeValue(terminal: Terminal, { value, valueBase64 }: Pick<RegisterResponse, 'value' | 'valueBase64'>): void {
   if (valueBase64 !== undefined) terminal.bytes(Buffer.from(valueBase64, 'base64'));
   else if (typeof value === 'string') terminal.bytes(Buffer.from(`${value}\n`));
 }
@@ -112,7 +112,7 @@ async function sendRequest(
   operation: RegisterOperation,
   request: object,
   options: RegisterOptions,
-): Promise<RegisterAnswer> {
+): Promise<RegisterResponse> {
   const { level, degradeTo, tokenFile, timeoutMs } = options;
   const session = tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readTextFile(tokenFile).trim() : '' };
   const consistency = { level, ...(degradeTo === undefined ? {} : { degradeTo }), ...session };
@@ -130,7 +130,7 @@ function locateTarget({ member, ...flags }: RegisterOptions): LocatedCluster {
   throw new CommandError(ExitCode.unknown, `There is no member "${member}". The members are ${names}.`);
 }
 
-function describeResponse({ level, reached, stalenessMs }: RegisterAnswer): string {
+function describeResponse({ level, reached, stalenessMs }: RegisterResponse): string {
   const staleness = stalenessMs === null ? 'unknown' : `${stalenessMs} ms`;
   const members = `${reached.length === 1 ? 'member' : 'members'} ${reached.join(', ')}`;
   return `Served at level ${level} by ${members}; staleness ${staleness}.`;

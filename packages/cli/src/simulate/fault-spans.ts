@@ -1,6 +1,13 @@
 /** Computes how long each fault lasts: a crash until the restart, a partition until it heals. */
 import type { FaultSpan } from '@polder/core/checkers';
-import { describeFault, FAULTS, type Fault, isRepair, membersOf, type RunReport } from '@polder/core/simulation';
+import {
+  describeFault,
+  FAULTS,
+  type Fault,
+  getAffectedMembers,
+  isRepair,
+  type RunReport,
+} from '@polder/core/simulation';
 
 type OpenSpan = FaultSpan & { readonly until: string };
 
@@ -14,7 +21,7 @@ export function computeFaultSpans(faultTimes: RunReport['faultTimes']): FaultSpa
     openSpans = openSpans.filter((span) => !isEnded(span));
     if (isRepair(fault)) continue;
     const { kind, until } = FAULTS[fault.type];
-    const span = { label: describeFault(fault), fromUs: atUs, toUs: null, members: membersOf(fault), kind };
+    const span = { label: describeFault(fault), fromUs: atUs, toUs: null, members: getAffectedMembers(fault), kind };
     if (until === undefined) spans.push({ ...span, toUs: atUs });
     else openSpans.push({ ...span, until });
   }

@@ -2,7 +2,13 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { type ProtocolTypes, type Scenario, SEARCHES, type SearchName, searchOf } from '@polder/core/simulation';
+import {
+  getSearchScenario,
+  type ProtocolTypes,
+  type Scenario,
+  SEARCHES,
+  type SearchName,
+} from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 
 export type ScenarioSource =
@@ -52,7 +58,7 @@ export function splitFlags(text: string): string[] {
 
 /** Imports the scenario. Throws a `CommandError` that explains what is wrong with the module. */
 export async function loadScenario(source: ScenarioSource): Promise<AnyScenario> {
-  if (source.type === 'builtIn') return searchOf(source.name);
+  if (source.type === 'builtIn') return getSearchScenario(source.name);
   const { path, exportName } = source;
   let module: Readonly<Record<string, unknown>>;
   try {

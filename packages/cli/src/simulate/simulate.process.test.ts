@@ -45,7 +45,7 @@ beforeAll(() => {
   );
   writeFileSync(
     join(directory, 'endless.mjs'),
-    `${MODULE_HEADER.trim().split('\n')[1]?.replace('generalRaft, raftSteady, Scenario', 'direct, participants, scenario')}
+    `${MODULE_HEADER.trim().split('\n')[1]?.replace('generalRaft, raftSteady, Scenario', 'directWorkload, participants, scenario')}
 class Spinning {
   state = {};
   onStart() {}
@@ -57,7 +57,7 @@ class Spinning {
 }
 export default scenario({
   replicas: participants({ name: 'spinning', members: 1, messages: [], create: () => new Spinning() }),
-}).workload(direct('spin', 'none', () => ({ f: 'spin', key: '', value: null })));
+}).workload(directWorkload('spin', 'none', () => ({ f: 'spin', key: '', value: null })));
 `,
   );
   // The type annotations show that scenarios may be TypeScript.
@@ -234,10 +234,10 @@ test('a hanging callback ends the hunt, and the error names the seed, the callba
 test('asynchronous code that awaits forever without advancing time also ends the hunt', async () => {
   const url = (path: string): string => JSON.stringify(new URL(`../../../${path}/index.ts`, import.meta.url).href);
   const scenario = `
-    import { direct, scenario } from ${url('core/src/verification')};
+    import { directWorkload, scenario } from ${url('core/src/verification')};
     import { nodes } from ${url('testing/src')};
     const program = (node) => node.on('spin', async () => { for (;;) await null; });
-    const spin = direct('spin', 'none', () => ({ f: 'spin', key: '', value: null }));
+    const spin = directWorkload('spin', 'none', () => ({ f: 'spin', key: '', value: null }));
     export default scenario({ replicas: nodes({ name: 'awaiting', members: 1, program }) }).workload(spin);`;
   writeFileSync(join(directory, 'awaiting.mjs'), scenario);
   const { code, progress } = await polder('hunt', '--scenario', 'awaiting.mjs', '--for', '1s');

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { writeEtcdFile } from '@polder/server';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
-import { shellWord } from '../shell-word.ts';
+import { shellQuote } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 
 /** Converts a backup to an etcd snapshot. */
@@ -12,7 +12,7 @@ export async function exportSnapshot(file: string, targetPath: string, terminal:
   try {
     const { keys, revision } = await writeEtcdFile(file, targetPath);
     terminal.progress(
-      `Wrote ${keys} keys at revision ${revision} to ${targetPath}, without users and roles. Next: etcdctl snapshot restore ${shellWord(targetPath)}`,
+      `Wrote ${keys} keys at revision ${revision} to ${targetPath}, without users and roles. Next: etcdctl snapshot restore ${shellQuote(targetPath)}`,
     );
   } catch (error) {
     await rm(targetPath, { force: true });

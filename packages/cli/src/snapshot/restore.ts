@@ -4,7 +4,7 @@ import { restoreMember } from '@polder/server';
 import { CLUSTER_FILE_VERSION, writeClusterFile } from '../cluster/cluster-file.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterPlan, planNewCluster } from '../up/plan.ts';
 import { inspectSnapshot } from './inspect.ts';
@@ -52,7 +52,7 @@ export async function restoreSnapshot(file: string, options: RestoreFlags, termi
   );
   const flag = consensus === 'raft' ? '' : ` --consensus ${consensus}`;
   terminal.progress(
-    `Restored ${description} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellWord(options.data)}${flag}`,
+    `Restored ${description} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellQuote(options.data)}${flag}`,
   );
 }
 

@@ -2,7 +2,7 @@
  * The step of the tour that shows consistency levels: it writes and reads a register at each level on both sides of a
  * partition, then waits for both sides to agree. Its operations are not in the history, as weaker levels are not linearizable.
  */
-import type { RegisterAnswer, Reply } from '@polder/client/polder';
+import type { RegisterResponse, Reply } from '@polder/client/polder';
 import { expectEventually } from '../chaos/script.ts';
 import { createMemberClient } from '../cluster/clients.ts';
 import { formatTable } from '../terminal.ts';
@@ -133,9 +133,9 @@ export class RegisterSteps {
     operation: 'read' | 'write',
     request: object,
     timeoutMs = TIMEOUT_MS,
-  ): Promise<Reply<RegisterAnswer>> {
+  ): Promise<Reply<RegisterResponse>> {
     const token = this.#sessionTokensByUrl.get(url) ?? '';
-    const reply = await createMemberClient(url).askRegisters(
+    const reply = await createMemberClient(url).sendRegisterRequest(
       operation,
       { key: this.#key, token, ...request },
       timeoutMs,
@@ -144,7 +144,7 @@ export class RegisterSteps {
     return reply;
   }
 
-  #saveSessionToken(url: string, { token }: RegisterAnswer): void {
+  #saveSessionToken(url: string, { token }: RegisterResponse): void {
     if (token !== undefined) this.#sessionTokensByUrl.set(url, token);
   }
 }

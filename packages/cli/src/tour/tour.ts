@@ -20,7 +20,7 @@ import { checkHistory, hasEnoughSuccesses } from '../chaos/verdict.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
 import { formatStartCommand, type LocalCluster } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import { formatMs, type Terminal } from '../terminal.ts';
 import { ByzantineSteps } from './byzantine-steps.ts';
 import { ExternalMember } from './external-member.ts';
@@ -152,7 +152,7 @@ export class Tour {
     const { passed, lines } = checkHistory(history);
     for (const line of lines) this.#terminal.progress(`     ${line}`);
     this.#terminal.progress(
-      `     the history: ${path} (check it again with: ${polderCommand()} check ${shellWord(path)})`,
+      `     the history: ${path} (check it again with: ${polderCommand()} check ${shellQuote(path)})`,
     );
     return passed && this.#failedStepCount === 0;
   }

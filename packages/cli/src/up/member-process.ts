@@ -5,7 +5,7 @@ import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readLogEnd } from '../files/text-file.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 
 const STOP_TIMEOUT_MS = 5_000;
 /** Large enough for several messages with stack traces. */
@@ -103,7 +103,7 @@ export class MemberProcess {
     if (!('SIGSTOP' in constants.signals)) {
       throw new CommandError(
         ExitCode.failure,
-        `This system cannot pause processes. To kill ${this.name}, run: ${polderCommand()} fail ${shellWord(this.name)}`,
+        `This system cannot pause processes. To kill ${this.name}, run: ${polderCommand()} fail ${shellQuote(this.name)}`,
       );
     }
     this.#requireChild().kill('SIGSTOP');
@@ -142,7 +142,7 @@ export class MemberProcess {
     if (this.#child === null)
       throw new CommandError(
         ExitCode.failure,
-        `${this.name} is not running. Start it with: ${polderCommand()} recover ${shellWord(this.name)}`,
+        `${this.name} is not running. Start it with: ${polderCommand()} recover ${shellQuote(this.name)}`,
       );
     return this.#child;
   }

@@ -20,7 +20,7 @@ import { setCredentials } from '../cluster/credentials.ts';
 import { faultInjectionOffMessage, isAlive } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import { type LocalCertificates, makeCertificates } from './certificates.ts';
 import { arePortsFree, assertPortsFree, findFreePorts, isListening } from './free-ports.ts';
 import { formatLogTail } from './log-lines.ts';
@@ -140,7 +140,7 @@ export class Supervisor {
       if (exitedMember !== undefined) {
         const lines = formatLogTail(exitedMember.logTail());
         const text = `Member ${exitedMember.name} failed to start. Last lines of its log (${exitedMember.logPath}):\n${lines}`;
-        const command = `${polderCommand()} up --data ${shellWord(this.directory)} --auto-replace`;
+        const command = `${polderCommand()} up --data ${shellQuote(this.directory)} --auto-replace`;
         const canAutoReplaceHelp = this.#options.autoReplace !== true && this.#members.length > 2;
         throw this.#rollBackSettings(
           canAutoReplaceHelp ? `${text}\nIf its data is damaged or lost, run: ${command}` : text,
@@ -323,7 +323,7 @@ async function planCluster(directory: string, options: UpOptions): Promise<Clust
       const text = `${directory} already contains a ${existing.members.length}-member cluster. Omit --members to start it, or choose another directory with --data.`;
       throw new CommandError(ExitCode.failure, text);
     }
-    const command = `${polderCommand()} up --data ${shellWord(directory)}`;
+    const command = `${polderCommand()} up --data ${shellQuote(directory)}`;
     if (await isSupervisorRunning(existing)) {
       const text = `This cluster is already running: "${command}" was started in another terminal.`;
       throw new CommandError(ExitCode.failure, text);

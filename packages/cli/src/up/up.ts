@@ -12,7 +12,7 @@ import { formatStartCommand } from '../cluster/local-cluster.ts';
 import { ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import type { PageServer } from '../lab/page-server.ts';
-import { polderCommand, shellWord } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-word.ts';
 import { formatMs, formatTable, type Terminal } from '../terminal.ts';
 import { Supervisor, type UpOptions } from './supervisor.ts';
 
@@ -104,7 +104,7 @@ async function announceAndRunTour(
   if (previousCluster !== null && (await isSupervisorRunning(previousCluster.file))) {
     const { directory: previousDirectory } = previousCluster;
     terminal.progress(
-      `Commands now use this cluster. For the earlier one, add --data ${shellWord(previousDirectory)}.`,
+      `Commands now use this cluster. For the earlier one, add --data ${shellQuote(previousDirectory)}.`,
     );
   }
   if (options.basePort === undefined && !usesDefaultPorts(file)) {
@@ -139,7 +139,7 @@ async function announceAndRunTour(
   }
   if (options.exit) return passed ? ExitCode.ok : ExitCode.failure;
   const endpoints = file.members.map((member) => clientUrl(file, member).replace('http://', '')).join(',');
-  const tlsFlags = Object.entries(file.tls ?? {}).map(([name, path]) => ` ${shellWord(`--${name}=${path}`)}`);
+  const tlsFlags = Object.entries(file.tls ?? {}).map(([name, path]) => ` ${shellQuote(`--${name}=${path}`)}`);
   terminal.progress('\nThe cluster stays up until Ctrl-C. In another terminal, try:');
   const polder = polderCommand();
   terminal.progress(`  ${polder} put hello world && ${polder} get hello && ${polder} status`);

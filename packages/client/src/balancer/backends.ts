@@ -1,7 +1,7 @@
 import type { Platform } from '@polder/resilience';
 import type { Entry } from '../store/types.ts';
 import { ClientError, misuseError, redactAddress, wrongArgument } from '../support/error.ts';
-import { type BackendStatus, type Picked, Picker } from './picker.ts';
+import { type BackendStatus, type PickedBackend, Picker } from './picker.ts';
 
 /** Addresses, or the entries of registered services as `store.follow` yields them. */
 export type BackendSource = Iterable<string> | AsyncIterable<ReadonlyMap<string, Entry>>;
@@ -62,7 +62,7 @@ export class Backends {
     for (const listener of this.#listeners) listener();
   }
 
-  pick(isUsable?: (address: string) => boolean): Picked | null {
+  pick(isUsable?: (address: string) => boolean): PickedBackend | null {
     return this.#picker.pick(isUsable);
   }
 

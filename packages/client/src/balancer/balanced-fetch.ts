@@ -1,5 +1,4 @@
 import {
-  type Alarm,
   copyFetchArguments,
   type FetchArguments,
   isTransient,
@@ -7,6 +6,7 @@ import {
   type RetryBudget,
   type Runtime,
   retry,
+  type TimerHandle,
 } from '@polder/resilience';
 import { ClientError, misuseError, redactAddress, wrongArgument } from '../support/error.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
@@ -121,7 +121,7 @@ export class BalancedCall {
     return this.#options.fetch(input instanceof Request ? new Request(url, input) : url, { ...init, signal });
   }
 
-  #startTimeout(): { readonly signal: AbortSignal; readonly alarm: Alarm } | null {
+  #startTimeout(): { readonly signal: AbortSignal; readonly alarm: TimerHandle } | null {
     const { timeoutMs, runtime } = this.#options;
     if (timeoutMs === null) return null;
     const headerTimeout = new AbortController();

@@ -8,7 +8,7 @@ import { experimental, Metadata, connectivityState as State, status as Status, t
 import { misuseError, wrongArgument } from '../support/error.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
-import type { CallResult, Picked } from './picker.ts';
+import type { CallResult, PickedBackend } from './picker.ts';
 
 type Connection = InstanceType<typeof experimental.LeafLoadBalancer>;
 type Addresses = Parameters<experimental.LoadBalancer['updateAddressList']>[0];
@@ -125,9 +125,9 @@ class BackendsResolver implements experimental.Resolver {
 /** The attempts of one call. */
 class AttemptTracker extends experimental.BaseFilter {
   readonly triedAddresses = new Set<string>();
-  #currentPick: Picked | null = null;
+  #currentPick: PickedBackend | null = null;
 
-  begin(picked: Picked): void {
+  begin(picked: PickedBackend): void {
     // If the previous pick is still open, it was never used, because its connection was lost just after it was picked.
     this.#currentPick?.end('ignored');
     this.#currentPick = picked;

@@ -9,7 +9,7 @@ import { BalancedCall, type BalancedInit } from './balanced-fetch.ts';
 
 export type { BackendOptions, BackendSource } from './backends.ts';
 export type { BalancedInit } from './balanced-fetch.ts';
-export type { BackendStatus, CallResult, Picked } from './picker.ts';
+export type { BackendStatus, CallResult, PickedBackend } from './picker.ts';
 
 export interface BalancerOptions extends BackendOptions {
   /** Timeout for the response headers of each attempt. Default: the timeout of `fetch`, 5 minutes in Node. */
@@ -57,3 +57,7 @@ export class Balancer extends Backends implements Disposable {
 export function balancer(source: BackendSource, options?: BalancerOptions): Balancer {
   return new Balancer(source, options);
 }
+export type {
+  /** @deprecated Use `PickedBackend`. */
+  PickedBackend as Picked,
+} from './picker.ts';

@@ -1,6 +1,6 @@
 import { VirtualPlatform } from '@polder/resilience/testing';
 import { afterEach, expect, test } from 'vitest';
-import { type Picked, Picker } from './picker.ts';
+import { type PickedBackend, Picker } from './picker.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);
 afterEach(({ task }) => {
@@ -30,7 +30,7 @@ function simulateCalls(
 ): Map<string, number> {
   const counts = new Map<string, number>();
   for (let call = 0; call < calls; call++) {
-    const picked = picker.pick() as Picked;
+    const picked = picker.pick() as PickedBackend;
     counts.set(picked.address, (counts.get(picked.address) ?? 0) + 1);
     const { tookMs, fails = false } = behaviour(picked.address);
     platform.schedule(tookMs * (0.5 + platform.random()), () => picked.end(fails ? 'failed' : 'succeeded'));
@@ -111,7 +111,7 @@ test('five consecutive failures eject a backend, and a single one ejects it agai
 test('at most a third of the backends are ejected at any time', () => {
   const { platform, picker } = setUp(30);
   const randomBelow = (limit: number) => Math.floor(platform.random() * limit);
-  const inFlight: Picked[] = [];
+  const inFlight: PickedBackend[] = [];
   let maxEjected = 0;
   for (let step = 0; step < 20_000; step++) {
     if (randomBelow(500) === 0) picker.set(addresses(1 + randomBelow(30)));

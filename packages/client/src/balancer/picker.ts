@@ -23,7 +23,7 @@ export interface BackendStatus {
 }
 
 /** A backend that was chosen for one call. */
-export interface Picked {
+export interface PickedBackend {
   readonly address: string;
   /** Reports how the call ended. Only the first report counts. */
   end(result: CallResult): void;
@@ -146,7 +146,7 @@ export class Picker {
   }
 
   /** Returns null if there is no usable backend. Ejected ones are the last resort. */
-  pick(isUsable: (address: string) => boolean = () => true): Picked | null {
+  pick(isUsable: (address: string) => boolean = () => true): PickedBackend | null {
     const now = this.#platform.now();
     const isEligible = (backend: Backend): boolean => backend.ejectedUntilMs <= now && isUsable(backend.address);
     const first = this.#sample(isEligible, now) ?? this.#sampleByScan((backend) => isUsable(backend.address), now);
@@ -188,7 +188,7 @@ export class Picker {
     return candidates.find((backend) => (remainingWeight -= backend.weight(now)) < 0) ?? candidates.at(-1);
   }
 
-  #startCall(backend: Backend, startedMs: number): Picked {
+  #startCall(backend: Backend, startedMs: number): PickedBackend {
     backend.inFlightCount++;
     backend.startTimesSumMs += startedMs;
     let hasEnded = false;

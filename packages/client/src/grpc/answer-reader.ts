@@ -1,5 +1,5 @@
 import { startDecoding } from './early-pairs.ts';
-import { COMPRESSED, HEADER_BYTES, messageLength, refuseCompressed } from './frame.ts';
+import { COMPRESSED, HEADER_BYTES, messageLength, rejectCompressed } from './frame.ts';
 
 /** The limit is much higher than for requests, because etcd does not limit the size of a range response. */
 const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
@@ -9,7 +9,7 @@ const NO_BYTES = new Uint8Array(0);
  * Collects the message of a unary response. Unlike `FrameReader`, it trusts the server and allocates the announced size
  * up front, so a large response is copied only once. Key-value pairs are decoded while the response is still arriving.
  */
-export class AnswerReader {
+export class ResponseReader {
   readonly #isRangeResponse: boolean;
   /** The first bytes of an incomplete frame header. */
   #partialHeader: Uint8Array = NO_BYTES;
@@ -42,7 +42,7 @@ export class AnswerReader {
       this.#partialHeader = bytes;
       return NO_BYTES;
     }
-    if (bytes[0] === COMPRESSED) refuseCompressed();
+    if (bytes[0] === COMPRESSED) rejectCompressed();
     const end = HEADER_BYTES + messageLength(bytes, MAX_RESPONSE_BYTES);
     if (bytes.length >= end) {
       this.answer = bytes.subarray(HEADER_BYTES, end);
@@ -73,3 +73,8 @@ function concat(first: Uint8Array, second: Uint8Array): Uint8Array {
   bytes.set(second, first.length);
   return bytes;
 }
+
+export {
+  /** @deprecated Use `ResponseReader`. */
+  ResponseReader as AnswerReader,
+};

@@ -40,7 +40,7 @@ export async function* streamCall(
   try {
     stream.write(frameMessage(message));
     for await (const chunk of stream as AsyncIterable<Uint8Array>) {
-      keepAlive.onHeard();
+      keepAlive.onDataReceived();
       yield* frames.push(chunk);
     }
   } catch (cause) {

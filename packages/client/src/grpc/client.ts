@@ -2,12 +2,12 @@ import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
 import { connect, constants } from 'node:http2';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { AnswerReader } from './answer-reader.ts';
+import { ResponseReader } from './answer-reader.ts';
 import { type StreamOptions, streamCall } from './client-stream.ts';
 import { DETAILS_TRAILER, decodeDetails } from './details.ts';
 import { frameMessage } from './frame.ts';
 import { clientTiming, KeepAlive, onTooManyPings } from './keep-alive.ts';
-import { ASKS_FOR_CERTIFICATE, MAY_DISTRUST, whyNotTrusted } from './reasons.ts';
+import { CERTIFICATE_REQUIRED_HINT, explainTlsFailure, TLS_CLOSED_HINT } from './reasons.ts';
 import { decodeGrpcMessage, formatGrpcTimeout, GrpcCode, GrpcError } from './status.ts';
 
 /** Number of event-loop iterations needed to read a short response. */
@@ -196,7 +196,7 @@ export class GrpcClient {
       te: 'trailers',
       'grpc-timeout': formatGrpcTimeout(timeoutMs),
     });
-    const reader = new AnswerReader(method === RANGE_METHOD);
+    const reader = new ResponseReader(method === RANGE_METHOD);
     let status: IncomingHttpHeaders | null = null;
     const release = this.#keepAlive.hold();
     const settle = (outcome: Uint8Array | GrpcError): void => {
@@ -214,7 +214,7 @@ export class GrpcClient {
     const onAbort = (): void => cancel(new GrpcError(GrpcCode.cancelled, 'cancelled by the caller'));
     const onTimeout = (): void =>
       cancel(new GrpcError(GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`));
-    const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
+    const timer = setTimeout(() => runAfterPendingIo(onTimeout), timeoutMs);
     signal?.addEventListener('abort', onAbort, { once: true });
     stream.on('response', (headers) => {
       if (headers['grpc-status'] !== undefined) status = headers;
@@ -227,7 +227,7 @@ export class GrpcClient {
     });
     let tickBytes = 0;
     stream.on('data', (chunk: Uint8Array) => {
-      this.#keepAlive.onHeard();
+      this.#keepAlive.onDataReceived();
       try {
         reader.push(chunk);
       } catch (cause) {
@@ -257,22 +257,22 @@ export class GrpcClient {
  * Runs `callback` after pending I/O, so that a blocked event loop does not time out a response that has already
  * arrived.
  */
-export function afterReading(callback: () => void, ticks = READ_TICKS): void {
+export function runAfterPendingIo(callback: () => void, ticks = READ_TICKS): void {
   if (ticks === 0) callback();
-  else setImmediate(() => afterReading(callback, ticks - 1));
+  else setImmediate(() => runAfterPendingIo(callback, ticks - 1));
 }
 
 function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined): string {
   const hasCertificate = tls?.cert !== undefined;
-  const reason = whyNotTrusted(cause);
+  const reason = explainTlsFailure(cause);
   // Go servers send this alert if they require a client certificate and get none.
-  if (!hasCertificate && /ALERT_BAD_CERTIFICATE/.test(Object(cause).code)) return ASKS_FOR_CERTIFICATE;
+  if (!hasCertificate && /ALERT_BAD_CERTIFICATE/.test(Object(cause).code)) return CERTIFICATE_REQUIRED_HINT;
   if (reason !== null) return reason;
   if (/ERR_HTTP2/.test(Object(cause).code)) return 'it does not speak gRPC: perhaps it is another server';
   if (!(cause instanceof ClosedByServerError)) return cause.message;
   // A server that rejects a certificate, or the lack of TLS, may close the connection without saying why.
   if (tls === undefined) return `${CLOSED_MESSAGE}: perhaps it expects TLS (https://)`;
-  return hasCertificate ? `${CLOSED_MESSAGE}: ${MAY_DISTRUST}` : CLOSED_MESSAGE;
+  return hasCertificate ? `${CLOSED_MESSAGE}: ${TLS_CLOSED_HINT}` : CLOSED_MESSAGE;
 }
 
 function dial(host: string, port: number, tls: ClientCredentials | undefined): Socket {
@@ -298,3 +298,8 @@ function toResponseOrError(status: IncomingHttpHeaders | null, response: Uint8Ar
   }
   return response ?? new GrpcError(GrpcCode.internal, 'the response carries no message');
 }
+
+export {
+  /** @deprecated Use `runAfterPendingIo`. */
+  runAfterPendingIo as afterReading,
+};

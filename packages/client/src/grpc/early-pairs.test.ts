@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RangeResponse } from '../generated/etcdserverpb/rpc.ts';
-import { AnswerReader } from './answer-reader.ts';
+import { ResponseReader } from './answer-reader.ts';
 import { decodeRangeResponse } from './fast-decoders.ts';
 import { frameMessage } from './frame.ts';
 
@@ -38,7 +38,7 @@ const PAIRS = Array.from({ length: 100 }, (_, index) => ({
 
 /** Feeds a framed message to a reader in chunks that end at these offsets, and returns the reassembled message. */
 function reassemble(message: Uint8Array, offsets: readonly number[], isRangeResponse = true): Uint8Array | null {
-  const reader = new AnswerReader(isRangeResponse);
+  const reader = new ResponseReader(isRangeResponse);
   const framed = frameMessage(message);
   let from = 0;
   for (const to of [...offsets.toSorted((a, b) => a - b), framed.length]) {

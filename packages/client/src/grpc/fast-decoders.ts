@@ -26,7 +26,7 @@ const MESSAGE_2 = 18;
 const MESSAGE_3 = 26;
 const MESSAGE_11 = 90;
 
-/** Uses the pairs that `AnswerReader` decoded while the message was arriving, if there are any. */
+/** Uses the pairs that `ResponseReader` decoded while the message was arriving, if there are any. */
 export function decodeRangeResponse(message: Uint8Array): RangeResponse {
   return (
     takeDecoded(message, RangeResponse) ??

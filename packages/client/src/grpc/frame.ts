@@ -39,7 +39,7 @@ export class FrameReader {
   #chunks: Uint8Array[] = [];
   #bufferedBytes = 0;
 
-  constructor(maxBytes: number, decompress: (message: Uint8Array) => Uint8Array = refuseCompressed) {
+  constructor(maxBytes: number, decompress: (message: Uint8Array) => Uint8Array = rejectCompressed) {
     this.#maxBytes = maxBytes;
     this.#decompress = decompress;
   }
@@ -85,7 +85,7 @@ export class FrameReader {
   }
 }
 
-export function refuseCompressed(): never {
+export function rejectCompressed(): never {
   throw new GrpcError(GrpcCode.unimplemented, 'grpc: Decompressor is not installed for the message encoding');
 }
 
@@ -100,3 +100,7 @@ export function messageLength(bytes: Uint8Array, maxBytes: number): number {
   }
   return length;
 }
+export {
+  /** @deprecated Use `rejectCompressed`. */
+  rejectCompressed as refuseCompressed,
+};

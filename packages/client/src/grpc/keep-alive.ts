@@ -42,7 +42,7 @@ export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): Gr
 export const SERVER_TIMING: KeepAliveTiming = { everyMs: 10_000, withinMs: 20_000 };
 
 /** The connection that `KeepAlive` pings: an `Http2Session` of node:http2, or anything that behaves like one. */
-export interface Pinged {
+export interface PingableSession {
   readonly destroyed: boolean;
   ping(callback: (error: Error | null) => void): unknown;
   destroy(error: Error): void;
@@ -50,13 +50,13 @@ export interface Pinged {
 }
 
 export class KeepAlive {
-  readonly #session: Pinged;
+  readonly #session: PingableSession;
   readonly #timing: KeepAliveTiming;
   #timer: NodeJS.Timeout | null = null;
   #hasReceivedData = false;
   #holdCount = 0;
 
-  constructor(session: Pinged, timing: KeepAliveTiming) {
+  constructor(session: PingableSession, timing: KeepAliveTiming) {
     this.#session = session;
     this.#timing = timing;
     session.once('close', () => this.#stop());
@@ -81,7 +81,7 @@ export class KeepAlive {
   }
 
   /** Records that data has arrived. Call it for every chunk, because a large response may delay the ack of a ping. */
-  onHeard(): void {
+  onDataReceived(): void {
     this.#hasReceivedData = true;
   }
 
@@ -120,3 +120,7 @@ export class KeepAlive {
     this.#timer = null;
   }
 }
+export type {
+  /** @deprecated Use `PingableSession`. */
+  PingableSession as Pinged,
+};

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { expect, test, vi } from 'vitest';
-import { AnswerReader } from './answer-reader.ts';
+import { ResponseReader } from './answer-reader.ts';
 import { GrpcClient } from './client.ts';
 import { frameMessage } from './frame.ts';
 
@@ -21,8 +21,8 @@ test('a large response is read in parts, between which the event loop runs other
   const client = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 10_000);
   /** Bytes that were read in each iteration of the event loop. */
   const bytesPerTick = [0];
-  const originalPush = AnswerReader.prototype.push;
-  const push = vi.spyOn(AnswerReader.prototype, 'push').mockImplementation(function (this: AnswerReader, chunk) {
+  const originalPush = ResponseReader.prototype.push;
+  const push = vi.spyOn(ResponseReader.prototype, 'push').mockImplementation(function (this: ResponseReader, chunk) {
     bytesPerTick.push((bytesPerTick.pop() ?? 0) + chunk.length);
     originalPush.call(this, chunk);
   });

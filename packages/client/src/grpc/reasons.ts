@@ -1,6 +1,6 @@
-export const ASKS_FOR_CERTIFICATE = 'it asks for a certificate: provide a certificate and key (--cert, --key)';
+export const CERTIFICATE_REQUIRED_HINT = 'it asks for a certificate: provide a certificate and key (--cert, --key)';
 /** The hint for a server that closes a TLS connection without giving a reason. */
-export const MAY_DISTRUST =
+export const TLS_CLOSED_HINT =
   'perhaps it does not trust the certificate of this client, which may be revoked, expired or from another CA: see the member’s log';
 
 /** Actionable explanations of failed TLS handshakes, by Node's error code. "It" is the peer. */
@@ -26,12 +26,12 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
     'it does not speak TLS: enable TLS on both sides or on neither',
   ],
   [/DID_NOT_RETURN_A_CERTIFICATE/, 'it shows no certificate, but one from the trusted CA is required'],
-  [/ALERT_(CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE)/, ASKS_FOR_CERTIFICATE],
+  [/ALERT_(CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE)/, CERTIFICATE_REQUIRED_HINT],
   [/ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_\w+)/, 'it does not trust the certificate that it was shown'],
 ];
 
 /** Explains a TLS failure. Returns null if the error has another cause. */
-export function whyNotTrusted(error: unknown): string | null {
+export function explainTlsFailure(error: unknown): string | null {
   const { code, host, cert } = (error ?? {}) as {
     code?: unknown;
     host?: string;
@@ -43,3 +43,9 @@ export function whyNotTrusted(error: unknown): string | null {
   }
   return REASONS.find(([pattern]) => pattern.test(String(code)))?.[1] ?? null;
 }
+export {
+  /** @deprecated Use `CERTIFICATE_REQUIRED_HINT`. */
+  CERTIFICATE_REQUIRED_HINT as ASKS_FOR_CERTIFICATE,
+  /** @deprecated Use `explainTlsFailure`. */
+  explainTlsFailure as whyNotTrusted,
+};

@@ -42,7 +42,7 @@ export interface CopyProgress {
 }
 
 /** The result of a completed copy. */
-export interface Copied {
+export interface CopyResult {
   /** The number of keys that were copied. */
   readonly keys: number;
   /** The number of keys that were skipped because they have a lease. Their owners recreate them. */
@@ -66,7 +66,7 @@ export async function copy(
   target: BasicStore,
   options: CopyOptions = {},
   clock: Clock = systemClock,
-): Promise<Copied> {
+): Promise<CopyResult> {
   checkStore(source, 'The source', 'copy(source, target)');
   checkStore(target, 'The target', 'copy(source, target)');
   checkOptions('copy', options, ['signal'], {
@@ -99,7 +99,7 @@ class CopyJob {
     this.#writer = new Writer(this.#target);
   }
 
-  async run(): Promise<Copied> {
+  async run(): Promise<CopyResult> {
     const { until, replace = false, raiseRevision = true } = this.#options;
     if (raiseRevision) await this.#target.checkRevisionGap(await this.#readSourceRevision());
     await this.#target.claim(this.#source, replace);
@@ -158,7 +158,7 @@ class CopyJob {
     if (error !== null && !isGap) throw error;
   }
 
-  async #finish(comparison: Comparison, revisionBeforeComparison: number): Promise<Copied> {
+  async #finish(comparison: Comparison, revisionBeforeComparison: number): Promise<CopyResult> {
     const { keyCount, leasedKeyCount } = comparison;
     const { source: digest, target } = comparison.digests();
     if (digest !== target) throw new Error('The digests differ, although all keys match.');

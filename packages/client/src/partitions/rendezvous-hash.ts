@@ -1,5 +1,5 @@
 /** Maps keys to clusters. Stored data depends on this mapping, so it must never change. */
-import { afterPrefix, type KeySpan } from '../store/operations.ts';
+import { type KeySpan, prefixRangeEnd } from '../store/operations.ts';
 
 const SLASH = 0x2f;
 
@@ -32,7 +32,7 @@ export function partitionOfSpan({ from, to }: KeySpan, clusterCount: number): nu
   if (clusterCount === 1 || to === null || isOneKey(from, to)) return partitionOf(from, clusterCount);
   const slash = from.indexOf(SLASH);
   if (slash < 0 || to.length === 0) return null;
-  const end = afterPrefix(from.subarray(0, slash + 1));
+  const end = prefixRangeEnd(from.subarray(0, slash + 1));
   return Buffer.compare(to, end) <= 0 ? partitionOf(from, clusterCount) : null;
 }
 

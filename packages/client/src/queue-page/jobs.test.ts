@@ -1,5 +1,5 @@
 import { openStoreWithClockBehind } from '@polder/test-support/contracts/management-contract';
-import { findTarget, press, useServers, visibleText } from '@polder/test-support/contracts/page-contract';
+import { findTarget, pressButton, useServers, visibleText } from '@polder/test-support/contracts/page-contract';
 import { runWorkerUntil } from '@polder/test-support/contracts/queue-contract';
 import { type ContractContext, createTestFunction } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
@@ -30,10 +30,10 @@ test('retries the failed jobs of all pages, and returns to the first page', asyn
   );
   const send = await serve(queuePage(store, allowAll));
   const secondPage = await send(findTarget(await send('?queue=mail&list=failed'), 'Next page'));
-  const resultText = visibleText(await press(send, secondPage, 'Retry all failed jobs'));
+  const resultText = visibleText(await pressButton(send, secondPage, 'Retry all failed jobs'));
   expect(resultText).toMatch(/120 Waiting 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
   expect(resultText).not.toContain('Retry all');
-  expect(visibleText(await press(send, secondPage, 'Retry all failed jobs'))).toContain('Nothing changed');
+  expect(visibleText(await pressButton(send, secondPage, 'Retry all failed jobs'))).toContain('Nothing changed');
 });
 
 test('shows when jobs failed, expires the old ones, and discards the rest', async (context) => {
@@ -46,10 +46,10 @@ test('shows when jobs failed, expires the old ones, and discards the rest', asyn
   expect(visibleText(page)).toMatch(
     /ahead failed 0 s ago.* legacy failed Error.* old failed 8 days ago, at [\d-]{10} [\d:]{8} UTC.* recent failed 3 h ago/,
   );
-  expect(visibleText(await press(send, page, 'Older than 30 days'))).toContain('Nothing changed');
-  expect(visibleText(await press(send, page, 'Older than 1 day'))).toContain('Discarded 1 failed job.');
+  expect(visibleText(await pressButton(send, page, 'Older than 30 days'))).toContain('Nothing changed');
+  expect(visibleText(await pressButton(send, page, 'Older than 1 day'))).toContain('Discarded 1 failed job.');
   expect((await store.queue('mail').failed()).map(({ id }) => id)).toEqual(['ahead', 'legacy', 'recent']);
-  expect(visibleText(await press(send, page, 'Discard all failed jobs'))).toContain(
+  expect(visibleText(await pressButton(send, page, 'Discard all failed jobs'))).toContain(
     '0 Failed Discarded 3 failed jobs.',
   );
 });
@@ -74,9 +74,9 @@ test('finds a job by its id, and follows it through retry and cancellation', asy
   expect(visibleText(await send('?queue=mail&job=later'))).toContain('later due in 3 h · key ann');
   const failed = await send('?queue=mail&job=a%2F2');
   expect(visibleText(failed)).toMatch(/Find a\/2 failed .* 1 attempt .* Caused by: Error: no such user/);
-  const waiting = await press(send, failed, 'Retry');
+  const waiting = await pressButton(send, failed, 'Retry');
   expect(visibleText(waiting)).toContain('a/2 has waited');
-  expect(visibleText(await press(send, waiting, 'Cancel this job'))).toMatch(
+  expect(visibleText(await pressButton(send, waiting, 'Cancel this job'))).toMatch(
     /is cancelled.* No waiting, running or failed job/,
   );
 });

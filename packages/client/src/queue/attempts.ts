@@ -5,7 +5,7 @@ import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/contex
 import { errorDetails, errorText } from '../recipes/shared/error-text.ts';
 import { callListenerSafely, TrackedSignal, warnCallbackFailed } from '../recipes/shared/user-callbacks.ts';
 import { allOf, type Condition, createdAt, del, key, put } from '../store/operations.ts';
-import type { Job, JobEnd, WorkOptions } from '../store/types.ts';
+import type { AttemptResult, Job, WorkOptions } from '../store/types.ts';
 import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
 import { checkedSignal } from '../support/checked-signal.ts';
 import { Moment } from '../support/clock.ts';
@@ -236,7 +236,7 @@ export class AttemptRunner<T> {
   #reportJobEnd(
     { entry, payload }: ClaimedJob,
     startedAt: Moment,
-    outcome: JobEnd<T>['outcome'],
+    outcome: AttemptResult<T>['outcome'],
     error?: unknown,
   ): void {
     const tookMs = startedAt.elapsedMs();

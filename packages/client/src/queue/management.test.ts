@@ -5,7 +5,7 @@
 import { ContractContext } from '@polder/test-support/contracts/world';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Job, JobEnd, Queue } from '../store/types.ts';
+import type { AttemptResult, Job, Queue } from '../store/types.ts';
 import { createVirtualWorld } from '../testing/worlds.ts';
 
 const SECOND = 1_000;
@@ -55,7 +55,7 @@ test('a cancelled job that ignores its signal is not reported as done', async ()
   const queue = (await context.open()).queue('mail');
   await queue.add(1);
   const stop = new AbortController();
-  const jobEnds: JobEnd<unknown>[] = [];
+  const jobEnds: AttemptResult<unknown>[] = [];
   const handler = async ({ id }: Job<unknown>): Promise<void> => {
     await queue.cancel(id, { running: true });
     await context.world.clock.sleep(SECOND);

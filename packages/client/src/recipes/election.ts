@@ -1,5 +1,5 @@
 import { bytes } from '../store/operations.ts';
-import type { Held, Store } from '../store/types.ts';
+import type { LockHandle, Store } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
@@ -10,7 +10,7 @@ import { DEFAULT_TTL_MS } from './shared/leases.ts';
 import { type RangeState } from './shared/list-and-watch.ts';
 import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './shared/waiter.ts';
 
-type Work = (term: Held) => unknown;
+type Work = (term: LockHandle) => unknown;
 
 /** Implements `Store.lead`. It also resolves when the store is closed. */
 export async function lead(

@@ -6,7 +6,7 @@
 import { isEmpty } from '@polder/test-support/contracts/queue-contract';
 import { describe, expect, test } from 'vitest';
 import { put } from '../store/operations.ts';
-import type { Held, Store } from '../store/types.ts';
+import type { LockHandle, Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type Fault, type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
@@ -57,7 +57,7 @@ function startFaultyClients(seed: number, clientCount: number) {
 describe.each(SEEDS)('with seed %i', (seed) => {
   test('a lock has one holder at a time, and fencing tokens increase', async () => {
     const { clock, clients, stopFaults } = startFaultyClients(seed, 4);
-    const currentHolders: Held[] = [];
+    const currentHolders: LockHandle[] = [];
     const writes: { readonly revision: number; readonly token: number }[] = [];
     const contendForLock = async ({ store, process }: Client): Promise<void> => {
       for (let round = 0; round < 8; round++) {
@@ -180,7 +180,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
 
   test('semaphores and rate limits never exceed their limits', async () => {
     const { clock, clients, stopFaults } = startFaultyClients(seed, 4);
-    const currentHolders = new Set<Held>();
+    const currentHolders = new Set<LockHandle>();
     const permitTimes: number[] = [];
     const perMs = 20_000;
     await Promise.all(

@@ -1,4 +1,4 @@
-import type { Held, Store } from '../store/types.ts';
+import type { LockHandle, Store } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { checkName } from './shared/arguments.ts';
@@ -14,7 +14,7 @@ export async function lock(
   context: RecipeContext,
   name: string,
   options: Parameters<Store['lock']>[1] = {},
-): Promise<Held> {
+): Promise<LockHandle> {
   checkName(name, 'A lock');
   checkOptions('lock', options, ['signal', 'timeout', 'ttl', 'holders']);
   const { ttl = DEFAULT_TTL_MS, timeout, signal, holders } = options;

@@ -1,5 +1,5 @@
 /** Prepends a store's prefix to keys, and encodes key ranges as etcd does. */
-import { afterPrefix, bytes, type KeySpan } from './operations.ts';
+import { bytes, type KeySpan, prefixRangeEnd } from './operations.ts';
 
 /** etcd reads a single zero byte as "unbounded" at the end of a range. It is also the smallest key. */
 const ZERO_BYTE = new Uint8Array([0]);
@@ -34,7 +34,7 @@ export class Keyspace {
   prefixRange({ from, to }: KeySpan): KeyRange {
     const key = this.prefixKey(from);
     if (to === null) return { key, rangeEnd: NO_BYTES };
-    const end = to.length === 0 ? afterPrefix(this.#prefix) : this.prefixKey(to);
+    const end = to.length === 0 ? prefixRangeEnd(this.#prefix) : this.prefixKey(to);
     // A range that ends at the smallest key is empty, but etcd would read that end as "unbounded".
     if (to.length > 0 && end.length === 1 && end[0] === 0) return EMPTY_RANGE;
     return { key: key.length === 0 ? ZERO_BYTE : key, rangeEnd: end.length === 0 ? ZERO_BYTE : end };

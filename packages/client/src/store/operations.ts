@@ -179,7 +179,7 @@ export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
   }
   if ('prefix' in keyOrSpan) {
     const from = bytes(keyOrSpan.prefix);
-    return { from, to: afterPrefix(from) };
+    return { from, to: prefixRangeEnd(from) };
   }
   // Empty bytes mean "unbounded", but an empty string is probably an unset variable, so reject it.
   if (keyOrSpan.to === '')
@@ -195,7 +195,7 @@ export function successorKey(key: Uint8Array): Uint8Array {
 }
 
 /** Returns the first key after all keys that start with `prefix`, or empty bytes if there is none. */
-export function afterPrefix(prefix: Uint8Array): Uint8Array {
+export function prefixRangeEnd(prefix: Uint8Array): Uint8Array {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return UNBOUNDED;
   const end = prefix.slice(0, last + 1);

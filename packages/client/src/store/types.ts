@@ -75,7 +75,7 @@ export interface Lease extends AsyncDisposable {
 }
 
 /** A handle that represents ownership of a lock or of leadership. */
-export interface Held extends AsyncDisposable {
+export interface LockHandle extends AsyncDisposable {
   /** A fencing token: higher than that of every earlier holder. */
   readonly token: number;
   /** Aborted before the lease can expire. */
@@ -126,7 +126,7 @@ export interface Job<T> {
  * - `'failed'`: the job was dead-lettered.
  * - `'interrupted'`: the worker lost the job or is stopping, or the job was postponed or cancelled.
  */
-export interface JobEnd<T> {
+export interface AttemptResult<T> {
   readonly id: string;
   readonly value: T;
   readonly attempt: number;
@@ -158,7 +158,7 @@ export interface WorkOptions<T = unknown> extends ConcurrencyAlias {
    */
   readonly retry?: ((error: unknown, attempt: number) => Duration | null | undefined) | undefined;
   /** Called after each attempt, for logs and alerts. */
-  readonly onEnd?: ((end: JobEnd<T>) => void) | undefined;
+  readonly onEnd?: ((end: AttemptResult<T>) => void) | undefined;
   /** How long a worker may be unresponsive before others rescue its stalled jobs. Default: 10 s. */
   readonly ttl?: Duration | undefined;
 }
@@ -314,7 +314,7 @@ export type ScheduleTimes =
   | { readonly every: Duration; readonly cron?: undefined; readonly timeZone?: undefined }
   | { readonly every?: undefined; readonly cron: string; readonly timeZone?: string | undefined };
 
-export interface ScheduledRun extends Held {
+export interface ScheduledRun extends LockHandle {
   /**
    * When the run was due, as a Unix timestamp in milliseconds. A catch-up run reports the due time of the earliest
    * missed run.
@@ -443,14 +443,14 @@ export interface Store extends BasicStore, AsyncDisposable {
   lock(
     name: string,
     options?: RequestOptions & { readonly ttl?: Duration | undefined; readonly holders?: number | undefined },
-  ): Promise<Held>;
+  ): Promise<LockHandle>;
   /**
    * Campaigns in an election, and runs `work` each time this process becomes leader. Resolves when `work` returns while
    * the process still leads, or when `signal` is aborted. `value` is what `leader` reports to others.
    */
   lead(
     name: string,
-    work: (term: Held) => unknown,
+    work: (term: LockHandle) => unknown,
     options?: {
       readonly signal?: AbortSignal | undefined;
       readonly ttl?: Duration | undefined;

@@ -3,7 +3,7 @@
  * messaging.
  */
 import type { Histogram, MeterProvider, Span, SpanKind, SpanStatusCode } from '@opentelemetry/api';
-import type { JobEnd } from '../store/types.ts';
+import type { AttemptResult } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { activeSpanKey, openTelemetry, parseTraceparent } from './spans.ts';
 
@@ -81,7 +81,7 @@ async function runAndEndSpan<T>(span: Span, run: () => Promise<T>, errorType: (e
   }
 }
 
-export function recordJobEnd(queue: string, { outcome, error, tookMs, waitedMs }: JobEnd<unknown>): void {
+export function recordJobEnd(queue: string, { outcome, error, tookMs, waitedMs }: AttemptResult<unknown>): void {
   const { metrics } = openTelemetry();
   if (metrics === undefined) return;
   const { processDuration, waitDuration } = getHistograms(metrics);

@@ -17,7 +17,7 @@ export function createValidator(isValid: (value: unknown) => boolean, descriptio
 
 export const ANYTHING: Validator = () => null;
 export const STRING = createValidator((value) => typeof value === 'string', 'a string');
-export const FLAG = createValidator((value) => typeof value === 'boolean', 'true or false');
+export const BOOLEAN = createValidator((value) => typeof value === 'boolean', 'true or false');
 export const FUNCTION = createValidator((value) => typeof value === 'function', 'a function');
 export const COUNT = createValidator(
   (value) => Number.isSafeInteger(value) && Number(value) >= 0,
@@ -104,7 +104,10 @@ export function fields<Given>(
 }
 
 /** Like `fields`, for options that callers share among several functions: it ignores fields that it does not know. */
-export function openFields(validators: Readonly<Record<string, Validator>>, ...required: readonly string[]): Validator {
+export function looseFields(
+  validators: Readonly<Record<string, Validator>>,
+  ...required: readonly string[]
+): Validator {
   const validateStrictly = fields<Record<string, unknown>>(validators, ...required);
   return (value, name) => {
     if (OBJECT(value, name) !== null) return validateStrictly(value, name);

@@ -1,22 +1,22 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { draw, scaled } from './random.ts';
+import { randomAt, scaleRandom } from './random.ts';
 
 const u32 = fc.nat(0xffffffff);
 
 test('draw() depends only on its arguments, not on earlier calls (D1)', () => {
   fc.assert(
     fc.property(u32, u32, u32, fc.maxSafeNat(), fc.array(u32, { maxLength: 10 }), (seed, concern, key, n, others) => {
-      const before = draw(seed, concern, key, n);
-      for (const other of others) draw(other, concern, key, n);
-      expect(draw(seed, concern, key, n)).toBe(before);
+      const before = randomAt(seed, concern, key, n);
+      for (const other of others) randomAt(other, concern, key, n);
+      expect(randomAt(seed, concern, key, n)).toBe(before);
       expect(Number.isInteger(before) && before >= 0 && before <= 0xffffffff).toBe(true);
     }),
   );
 });
 
 test('the random values for a seed are stable across versions (D1)', () => {
-  expect([draw(0, 0, 0, 0), draw(1, 2, 3, 4), draw(0xffffffff, 1, 1, 2 ** 40)]).toMatchInlineSnapshot(`
+  expect([randomAt(0, 0, 0, 0), randomAt(1, 2, 3, 4), randomAt(0xffffffff, 1, 1, 2 ** 40)]).toMatchInlineSnapshot(`
     [
       547014495,
       342406187,
@@ -38,7 +38,7 @@ test('changing any argument, or the high bits of the counter, flips about half o
   for (const [name, vary] of variations) {
     let flippedBits = 0;
     for (let i = 1; i <= 1000; i++) {
-      for (let x = (draw(...base) ^ draw(...vary(i))) >>> 0; x !== 0; x >>>= 1) flippedBits += x & 1;
+      for (let x = (randomAt(...base) ^ randomAt(...vary(i))) >>> 0; x !== 0; x >>>= 1) flippedBits += x & 1;
     }
     expect(flippedBits / 1000, name).toBeGreaterThan(15);
     expect(flippedBits / 1000, name).toBeLessThan(17);
@@ -48,7 +48,7 @@ test('changing any argument, or the high bits of the counter, flips about half o
 test('neighbouring streams are independent (D1)', () => {
   let matchCount = 0;
   for (let n = 0; n < 10_000; n++) {
-    if (scaled(draw(1, 1, 1, n), 2) === scaled(draw(1, 1, 2, n), 2)) matchCount++;
+    if (scaleRandom(randomAt(1, 1, 1, n), 2) === scaleRandom(randomAt(1, 1, 2, n), 2)) matchCount++;
   }
   expect(Math.abs(matchCount - 5000)).toBeLessThan(250);
 });
@@ -56,7 +56,7 @@ test('neighbouring streams are independent (D1)', () => {
 test('the values of one stream are uniformly distributed', () => {
   const buckets = new Array<number>(16).fill(0);
   for (let n = 0; n < 16_000; n++) {
-    const bucket = scaled(draw(42, 1, 0, n), 16);
+    const bucket = scaleRandom(randomAt(42, 1, 0, n), 16);
     buckets[bucket] = (buckets[bucket] ?? 0) + 1;
   }
   for (const size of buckets) expect(Math.abs(size - 1000)).toBeLessThan(150);
@@ -65,10 +65,10 @@ test('the values of one stream are uniformly distributed', () => {
 test('scaled() returns an integer below the bound, and reaches both ends of the range', () => {
   fc.assert(
     fc.property(u32, fc.integer({ min: 1, max: 2 ** 21 }), (value, bound) => {
-      const result = scaled(value, bound);
+      const result = scaleRandom(value, bound);
       expect(Number.isInteger(result) && result >= 0 && result < bound).toBe(true);
-      expect(scaled(0, bound)).toBe(0);
-      expect(scaled(0xffffffff, bound)).toBe(bound - 1);
+      expect(scaleRandom(0, bound)).toBe(0);
+      expect(scaleRandom(0xffffffff, bound)).toBe(bound - 1);
     }),
   );
 });

@@ -3,7 +3,7 @@
  * extra value from one stream therefore does not shift any other stream (zoo rule D1). The mixing function is the
  * finalizer of MurmurHash3.
  */
-export function draw(seed: number, concern: number, key: number, n: number): number {
+export function randomAt(seed: number, concern: number, key: number, n: number): number {
   let hash = mix(seed >>> 0, 0x9e3779b9);
   hash = mix(hash, concern);
   hash = mix(hash, key);
@@ -20,7 +20,7 @@ export function mix(hash: number, value: number): number {
 }
 
 /** Scales a random 32-bit value to an integer in [0, bound). Exact for bounds up to 2^21. */
-export function scaled(value: number, bound: number): number {
+export function scaleRandom(value: number, bound: number): number {
   return Math.floor((value / 0x100000000) * bound);
 }
 

@@ -5,12 +5,12 @@
  * One wrong clock must not move the whole cluster into the future (zoo rule G10). So the clock rejects, and counts,
  * every received or new time that would put it too far ahead of its own physical time.
  */
-import { COUNT, checkArgument, createValidator, openFields } from '../base/argument-checks.ts';
+import { COUNT, checkArgument, createValidator, looseFields } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
-const OPTIONS_VALIDATOR = openFields({ maxDriftMs: COUNT }, 'maxDriftMs');
+const OPTIONS_VALIDATOR = looseFields({ maxDriftMs: COUNT }, 'maxDriftMs');
 const TIME_VALIDATOR = createValidator(
   (value) => isHybridTime(value as HybridTime),
   'a hybrid time, { physicalMs, logical }',
@@ -41,13 +41,13 @@ export interface HybridClockOptions {
  * The result when the clock rejects a time and stays unchanged. `aheadMs` is how far ahead of physical time it would
  * have been.
  */
-export interface DriftRefusal {
+export interface DriftRejection {
   readonly type: 'drift';
   readonly aheadMs: number;
   readonly maxDriftMs: number;
 }
 
-export type HybridReading = { readonly type: 'time'; readonly time: HybridTime } | DriftRefusal;
+export type HybridReading = { readonly type: 'time'; readonly time: HybridTime } | DriftRejection;
 
 export class HybridClock {
   readonly #maxDriftMs: number;

@@ -12,9 +12,13 @@ export {
 export { escapeMarkup } from './chart-drawing.ts';
 export { DottedVersionVectorSet, MAX_SIBLINGS_PER_ID } from './dotted-version-vector-set.ts';
 export * from './event-log/index.ts';
+export type {
+  /** @deprecated Use `DriftRejection`. */
+  DriftRejection as DriftRefusal,
+} from './hybrid-clock.ts';
 export {
   compareHybridTimes,
-  type DriftRefusal,
+  type DriftRejection,
   HYBRID_TIME_ZERO,
   HybridClock,
   type HybridClockOptions,

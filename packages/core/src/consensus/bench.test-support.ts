@@ -1,6 +1,15 @@
 /** A test harness for one replica: the test feeds in events and inspects the effects. */
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
-import type { Effect, Entry, LogRecord, Outbox, Recovered, Replica, ReplicaEvent, ReplicaStatus } from './replica.ts';
+import type {
+  Effect,
+  Entry,
+  LogRecord,
+  Outbox,
+  RecoveredState,
+  Replica,
+  ReplicaEvent,
+  ReplicaStatus,
+} from './replica.ts';
 
 /**
  * The default timing of both protocols. Random values in the bench are always 0, so an election starts after exactly
@@ -63,7 +72,7 @@ export abstract class Bench<Message extends Typed> {
     });
   }
 
-  protected start(recovered: Partial<Recovered>, configuration: Uint8Array = new Uint8Array(0)): void {
+  protected start(recovered: Partial<RecoveredState>, configuration: Uint8Array = new Uint8Array(0)): void {
     const directories = new Map(this.members.map((member) => [member, directoryOf(member)]));
     const snapshot = { snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '' };
     const empty = { boot: 1, term: 0, votedFor: 0, ...snapshot, entries: [], directories, registered: true };

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts';
 import { encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { Archivable, type Archive, list, sortedSet, varint } from './codecs.ts';
-import { isUnclaimed, memberOf } from './configuration.ts';
+import { findConfiguredMember, isUnclaimed } from './configuration.ts';
 import type { Configuration } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
@@ -27,7 +27,7 @@ const LEGACY_ID = ID_RANGE - 1;
 /** Flags an id as tentative: no entry is known to be committed, so a competing bootstrap may still win. */
 const TENTATIVE = ID_RANGE;
 /** Placeholder for the cluster id of a member that has not read its log yet. */
-export const CLUSTER_ID_UNREAD = TENTATIVE;
+export const UNKNOWN_CLUSTER_ID = TENTATIVE;
 /** Flag for the id of an existing cluster that this member is waiting to join. */
 const AWAITING_JOIN = 2 * ID_RANGE;
 /**
@@ -170,7 +170,7 @@ export class ClusterIdentity extends Archivable {
   acceptsMessage(from: number, senderCluster: number | undefined, isFromLeader: boolean): boolean {
     if (senderCluster !== undefined && senderCluster % ID_RANGE === (this.#clusterId || LEGACY_ID)) return true;
     if (!this.#isBootstrapped) return senderCluster === undefined || this.#clusterId === 0 || !isFromLeader;
-    const isMember = memberOf(this.#options.configuration(), from) !== undefined;
+    const isMember = findConfiguredMember(this.#options.configuration(), from) !== undefined;
     if (senderCluster === undefined) return isMember || !isFromLeader;
     if (!isMember) return false;
     if (senderCluster === 0) return !isFromLeader;
@@ -186,7 +186,7 @@ export class ClusterIdentity extends Archivable {
     if (!this.#isFinal || senderCluster === undefined) return;
     if (areDifferentClusters(senderCluster, this.#clusterId)) this.#warnOnce(from);
     const configuration = this.#options.configuration();
-    const reserved = memberOf(configuration, from);
+    const reserved = findConfiguredMember(configuration, from);
     const number = reserved !== undefined && isUnclaimed(reserved) ? from : configuration.nextMember;
     this.#context.send(from, { type: 'stranger', directory, number });
   }

@@ -4,9 +4,9 @@ import {
   applyChanges,
   decodeConfiguration,
   encodeConfiguration,
+  findConfiguredMember,
   initialConfiguration,
   leaveJoint,
-  memberOf,
   votingSets,
   wasRemoved,
 } from './configuration.ts';
@@ -28,7 +28,7 @@ describe('a membership change', () => {
     const next = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
     expect(next.joint).toBe(false);
     expect(votingSets(next)).toEqual([[1, 2, 3]]);
-    expect(memberOf(next, 4)).toMatchObject({ directory: 104, context: CONTEXT, votes: false });
+    expect(findConfiguredMember(next, 4)).toMatchObject({ directory: 104, context: CONTEXT, votes: false });
   });
 
   it('needs a majority of both the old and the new voters if it changes the voters (R14)', () => {
@@ -39,14 +39,14 @@ describe('a membership change', () => {
       [1, 2, 3],
     ]);
     expect(votingSets(leaveJoint(joint))).toEqual([[2, 3, 4]]);
-    expect(memberOf(joint, 1)).toBeDefined();
-    expect(memberOf(leaveJoint(joint), 1)).toBeUndefined();
+    expect(findConfiguredMember(joint, 1)).toBeDefined();
+    expect(findConfiguredMember(leaveJoint(joint), 1)).toBeUndefined();
   });
 
   it('lets a demoted voter vote until the joint configuration ends (R16)', () => {
     const joint = applyChanges(initialConfiguration([1, 2, 3]), [demote(3)]);
     expect(votingSets(joint)[1]).toContain(3);
-    expect(memberOf(leaveJoint(joint), 3)).toMatchObject({ votes: false, voted: false });
+    expect(findConfiguredMember(leaveJoint(joint), 3)).toMatchObject({ votes: false, voted: false });
   });
 
   it('never reuses a member ID, even if its member was removed (R26)', () => {
@@ -61,8 +61,11 @@ describe('a membership change', () => {
     const initial = initialConfiguration([1, 2, 3], (id) => Uint8Array.of(id));
     const next = applyChanges(initial, [readdress(2, CONTEXT)]);
     expect(next.joint).toBe(false);
-    expect(memberOf(next, 2)).toEqual({ ...memberOf(initial, 2), context: CONTEXT });
-    expect([memberOf(next, 1), memberOf(next, 3)]).toEqual([memberOf(initial, 1), memberOf(initial, 3)]);
+    expect(findConfiguredMember(next, 2)).toEqual({ ...findConfiguredMember(initial, 2), context: CONTEXT });
+    expect([findConfiguredMember(next, 1), findConfiguredMember(next, 3)]).toEqual([
+      findConfiguredMember(initial, 1),
+      findConfiguredMember(initial, 3),
+    ]);
     expect(decodeConfiguration(encodeConfiguration(next))).toEqual(next);
   });
 

@@ -36,13 +36,13 @@ export function initialConfiguration(
   return { members, joint: false, nextMember: (members.at(-1)?.id ?? 0) + 1 };
 }
 
-export function memberOf(configuration: Configuration, id: number): ConfiguredMember | undefined {
+export function findConfiguredMember(configuration: Configuration, id: number): ConfiguredMember | undefined {
   return configuration.members.find((member) => member.id === id);
 }
 
 /** Returns the other initial members, or an empty list if `id` is not an initial member. */
 export function initialPeers(configuration: Configuration, id: number): readonly number[] {
-  const isInitial = memberOf(configuration, id)?.directory === 0;
+  const isInitial = findConfiguredMember(configuration, id)?.directory === 0;
   const peers = configuration.members.filter((member) => isInitial && member.directory === 0 && member.id !== id);
   return peers.map((member) => member.id);
 }
@@ -54,7 +54,7 @@ export function isUnclaimed({ directory }: Pick<ConfiguredMember, 'directory'>):
 
 /** Whether this ID belonged to a member that was removed. IDs are never reused. */
 export function wasRemoved(configuration: Configuration, id: number): boolean {
-  return id < configuration.nextMember && memberOf(configuration, id) === undefined;
+  return id < configuration.nextMember && findConfiguredMember(configuration, id) === undefined;
 }
 
 /**
@@ -70,11 +70,13 @@ export function applyChanges(configuration: Configuration, changes: readonly Mem
   let next = configuration;
   for (const change of changes) next = applyChange(next, change);
   if (!next.members.some(({ votes, leaves }) => votes && !leaves)) throw invalidChangeError('no voter would be left');
-  const joint = next.members.some(({ id, votes }) => votes !== (memberOf(configuration, id)?.votes ?? false));
+  const joint = next.members.some(
+    ({ id, votes }) => votes !== (findConfiguredMember(configuration, id)?.votes ?? false),
+  );
   if (!joint) return { ...next, members: next.members.filter(({ leaves }) => !leaves) };
   const members = next.members.map((member) => ({
     ...member,
-    voted: memberOf(configuration, member.id)?.votes ?? false,
+    voted: findConfiguredMember(configuration, member.id)?.votes ?? false,
   }));
   return { ...next, members, joint };
 }
@@ -88,7 +90,7 @@ export function leaveJoint(configuration: Configuration): Configuration {
 
 function applyChange(configuration: Configuration, change: MembershipChange): Configuration {
   const { id } = change;
-  const member = memberOf(configuration, id);
+  const member = findConfiguredMember(configuration, id);
   if (change.type === 'addLearner') return addLearner(configuration, change);
   if (member === undefined) throw invalidChangeError(`member ${id} is not in this cluster`);
   switch (change.type) {
@@ -199,6 +201,6 @@ export function votingSets({ members, joint }: Configuration): readonly (readonl
 }
 
 export function mayVote(configuration: Configuration, id: number): boolean {
-  const member = memberOf(configuration, id);
+  const member = findConfiguredMember(configuration, id);
   return member !== undefined && (member.votes || member.voted);
 }

@@ -1,5 +1,5 @@
 import { Archivable, type Archive, bool, oneOf, varint } from './codecs.ts';
-import type { Fitness } from './replica.ts';
+import type { LeaderEligibility } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
 /**
@@ -10,7 +10,7 @@ const LAST_RESORT_TIMEOUTS = 5;
 /** Maximum backoff between two attempts to transfer leadership, in election timeouts. */
 const MAX_BACKOFF_TIMEOUTS = 16;
 
-export const FITNESS_CODEC = oneOf<Fitness>(['sound', 'impaired', 'unable']);
+export const FITNESS_CODEC = oneOf<LeaderEligibility>(['sound', 'impaired', 'unable']);
 
 /**
  * Keeps leadership away from a member that cannot serve. Only `knowsMembers` affects safety; the rest is for
@@ -26,7 +26,7 @@ export class Eligibility extends Archivable {
    * because it could count votes among the wrong members.
    */
   knowsMembers = true;
-  #fitness: Fitness = 'sound';
+  #fitness: LeaderEligibility = 'sound';
   /** When this member last led or heard from a leader. */
   #leaderSeenUs = 0;
   #transferAttempts = 0;
@@ -37,7 +37,7 @@ export class Eligibility extends Archivable {
     this.#context = context;
   }
 
-  setFitness(fitness: Fitness): void {
+  setFitness(fitness: LeaderEligibility): void {
     if (this.#fitness === 'sound') {
       this.#transferAttempts = 0;
       this.#nextTransferUs = 0;

@@ -2,7 +2,7 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { list, record, varint } from './codecs.ts';
-import type { Accepted, Codec, Entry, Origin } from './replica.ts';
+import type { AcceptedProposal, Codec, Entry, Origin } from './replica.ts';
 
 /** Maximum length of any list in a message. */
 export const LIST_MAX = 1 << 16;
@@ -41,7 +41,7 @@ export function readEntry(reader: ByteReader): Entry {
 
 export const entryCodec: Codec<Entry> = { encode: writeEntry, decode: readEntry };
 export const entriesCodec = list(entryCodec, LIST_MAX);
-export const acceptedCodec = record<Accepted>({ ballot: varint, entry: entryCodec });
+export const acceptedCodec = record<AcceptedProposal>({ ballot: varint, entry: entryCodec });
 
 /** Throws `MalformedBytes` unless the entries have consecutive indexes starting at `first`. */
 export function checkConsecutive(entries: readonly Entry[], first: number): void {

@@ -1,6 +1,6 @@
 import { unreachable } from '../base/assert.ts';
 import { Archivable, type Archive, bool, sortedMap, sortedSet, varint } from './codecs.ts';
-import type { Mark } from './replica.ts';
+import type { WriteSequenceNumber } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
 export type RegistrationMessage =
@@ -47,9 +47,9 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   /** When the required number of peers had acknowledged, or 0 if they have not yet. */
   #quorumReachedUs = 0;
   /** Write sequence number of the `registered` record. 0 before it is written. */
-  #registeredWriteSeq: Mark = 0;
+  #registeredWriteSeq: WriteSequenceNumber = 0;
   /** Write sequence number of the last binding. Replies wait until it is durable. */
-  #bindingWriteSeq: Mark = 0;
+  #bindingWriteSeq: WriteSequenceNumber = 0;
 
   constructor(context: ReplicaContext<RegistrationMessage>, options: RegistrationOptions) {
     super();
@@ -145,7 +145,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     this.#bindingWriteSeq = this.#context.persist({ type: 'directory', member, directory });
   }
 
-  onPersisted(mark: Mark): void {
+  onPersisted(mark: WriteSequenceNumber): void {
     if (this.isRegistered || this.#registeredWriteSeq === 0 || mark < this.#registeredWriteSeq) return;
     this.isRegistered = true;
     this.#options.onRegistered();

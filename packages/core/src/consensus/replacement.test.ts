@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { directoryOf, ELECTION_US, persistEffects } from './bench.test-support.ts';
-import { applyChanges, initialConfiguration, leaveJoint, memberOf, wasRemoved } from './configuration.ts';
+import { applyChanges, findConfiguredMember, initialConfiguration, leaveJoint, wasRemoved } from './configuration.ts';
 import { RaftBench } from './raft/raft-bench.test-support.ts';
 import {
   REPLACEMENT_INTERVAL_US as HOUR_US,
@@ -40,7 +40,7 @@ describe('the leader', () => {
   it('admits a learner with an unused ID in the change that removes the former member (RI38)', () => {
     expect(voterIds(AFTER_ADMISSION)).toEqual([1, 2, 4, 5]);
     expect(wasRemoved(AFTER_ADMISSION, 3)).toBe(true);
-    expect(memberOf(AFTER_ADMISSION, 6)).toMatchObject({ directory: 1_003, votes: false });
+    expect(findConfiguredMember(AFTER_ADMISSION, 6)).toMatchObject({ directory: 1_003, votes: false });
   });
 
   it('makes no replacement decision once it is a follower, or while the configuration may be undone (RI39)', () => {
@@ -115,7 +115,7 @@ describe('the leader', () => {
     const replacements = new Replacements();
     replacements.observe(0, leaderStatus(AFTER_PROMOTION));
     const expired = applyFully(AFTER_PROMOTION, replacements.nextChanges(HOUR_US, leaderStatus(AFTER_PROMOTION)));
-    expect(memberOf(expired, 6)?.context).toEqual(CONTEXT);
+    expect(findConfiguredMember(expired, 6)?.context).toEqual(CONTEXT);
     expect(new Replacements().admit(0, leaderStatus(expired), applicant(6))).toHaveLength(2);
   });
 });

@@ -8,7 +8,7 @@
 import { encodeToBytes } from '../base/bytes.ts';
 import { areDifferentClusters } from './cluster-identity.ts';
 import { Archivable, type Archive, bool, record, sortedMap, varint } from './codecs.ts';
-import { isUnclaimed, memberOf } from './configuration.ts';
+import { findConfiguredMember, isUnclaimed } from './configuration.ts';
 import type { Configuration, ConfiguredMember, MembershipChange, ReplicaStatus } from './replica.ts';
 
 export const REPLACEMENT_INTERVAL_US = 3_600_000_000;
@@ -145,7 +145,7 @@ export class Replacements extends Archivable {
    */
   noticeFor(status: ReplacementStatus, id: number): ReplacementNotice | null {
     const { configuration, cluster = 0 } = status;
-    const member = memberOf(configuration, id);
+    const member = findConfiguredMember(configuration, id);
     if (!this.#rules.isFinal(status) || member === undefined || isUnclaimed(member)) return null;
     const isOriginal = configuration.members.every(({ directory }) => directory === 0);
     return { cluster, member: id, directory: member.directory, isOriginal };
@@ -157,7 +157,7 @@ export class Replacements extends Archivable {
    */
   admit(nowUs: number, status: ReplacementStatus, applicant: Applicant): MembershipChange[] | ReplacementRejection {
     const { configuration } = status;
-    const former = memberOf(configuration, applicant.former);
+    const former = findConfiguredMember(configuration, applicant.former);
     if (status.role !== 'leader') return 'NotLeader';
     if (!this.#mayDecide(status) || former === undefined || former.directory === applicant.directory)
       return 'ChangeUnderWay';

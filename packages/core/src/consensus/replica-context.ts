@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts';
 import { Archivable, type Archive, varint } from './codecs.ts';
-import type { Effect, LogRecord, Mark, Outbox, Rejection } from './replica.ts';
+import type { Effect, LogRecord, Outbox, Rejection, WriteSequenceNumber } from './replica.ts';
 import type { Timing } from './timing.ts';
 
 /** The state that all parts of one replica share: its member ID, the time, the commit index, and the outbox. */
@@ -13,7 +13,7 @@ export class ReplicaContext<Message> extends Archivable {
   boot = 0;
   /** The highest index that this member knows to be committed. */
   commitIndex = 0;
-  #lastWriteSeq: Mark = 0;
+  #lastWriteSeq: WriteSequenceNumber = 0;
 
   constructor(member: number, timing: Timing, outbox: Outbox<Message>) {
     super();
@@ -39,17 +39,17 @@ export class ReplicaContext<Message> extends Archivable {
    * Appends a record to the write-ahead log. Returns its write sequence number, which a message can use as its
    * durability barrier.
    */
-  persist(record: LogRecord): Mark {
+  persist(record: LogRecord): WriteSequenceNumber {
     this.#lastWriteSeq++;
     this.emit({ type: 'persist', mark: this.#lastWriteSeq, record });
     return this.#lastWriteSeq;
   }
 
-  checkPersisted(mark: Mark): void {
+  checkPersisted(mark: WriteSequenceNumber): void {
     assert(mark <= this.#lastWriteSeq, 'only requested writes are persisted');
   }
 
-  send(to: number, message: Message, barrier: Mark = 0): void {
+  send(to: number, message: Message, barrier: WriteSequenceNumber = 0): void {
     this.emit({ type: 'send', to, message, after: barrier });
   }
 

@@ -10,7 +10,7 @@ import type { Timing } from './timing.ts';
  * order. An effect's `after` mark is its durability barrier: the driver holds the effect back until that write is
  * synced. 0 means no barrier.
  */
-export type Mark = number;
+export type WriteSequenceNumber = number;
 
 export interface Origin {
   readonly member: number;
@@ -35,7 +35,7 @@ export interface Entry {
 }
 
 /** Paxos: a proposal that an acceptor has accepted at the entry's index. */
-export interface Accepted {
+export interface AcceptedProposal {
   /** The ballot of this proposal. The entry's term is the ballot that first proposed it. */
   readonly ballot: number;
   readonly entry: Entry;
@@ -93,7 +93,7 @@ export type LogRecord =
   /** Raft: replaces all earlier entries at its index and above. */
   | { readonly type: 'entry'; readonly entry: Entry }
   /** Paxos: replaces only the proposal accepted at the same index. The log may have gaps. */
-  | { readonly type: 'accepted'; readonly accepted: Accepted }
+  | { readonly type: 'accepted'; readonly accepted: AcceptedProposal }
   /** Everything that this log holds up to `index` is committed; Paxos calls that chosen. */
   | { readonly type: 'chosen'; readonly index: number }
   /** `file` contains the state up to `index`, so entries up to there are no longer needed. */
@@ -104,7 +104,7 @@ export type LogRecord =
   | { readonly type: 'registered' };
 
 /** The state recovered from the log at startup. */
-export interface Recovered {
+export interface RecoveredState {
   readonly boot: number;
   readonly term: number;
   readonly votedFor: number;
@@ -114,7 +114,7 @@ export interface Recovered {
   /** Raft's entries, without a gap. */
   readonly entries: readonly Entry[];
   /** Paxos's accepted proposals, by index. */
-  readonly accepted?: readonly Accepted[];
+  readonly accepted?: readonly AcceptedProposal[];
   /** The last index recorded as committed, or 0. The true commit index may be higher. */
   readonly chosenIndex?: number;
   readonly directories: ReadonlyMap<number, number>;
@@ -132,13 +132,13 @@ export type ReplicaCommand =
  * A member's eligibility to lead. A leader that is not `sound` (healthy) transfers leadership. An `impaired` member
  * campaigns only if nobody else is elected, and an `unable` one never does. All of them vote and append.
  */
-export type Fitness = 'sound' | 'impaired' | 'unable';
+export type LeaderEligibility = 'sound' | 'impaired' | 'unable';
 
 export type ReplicaEvent<Message> =
   /** `configuration` is the newest one in the state machine, or empty if there is none. */
   | {
       readonly type: 'start';
-      readonly recovered: Recovered;
+      readonly recovered: RecoveredState;
       readonly configuration: Uint8Array;
       /** Whether the state machine's state is lost, and with it `configuration`. Default: false. */
       readonly isStateLost?: boolean;
@@ -164,12 +164,12 @@ export type ReplicaEvent<Message> =
   /** Changes the membership, which only the leader can do. The result is a `changed` or `rejected` effect. */
   | { readonly type: 'change'; readonly id: number; readonly changes: readonly MembershipChange[] }
   | { readonly type: 'tick' }
-  | { readonly type: 'fitness'; readonly fitness: Fitness }
+  | { readonly type: 'fitness'; readonly fitness: LeaderEligibility }
   /** A peer's connection broke, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
   /** Ends a batch of events. The replica sends proposals only now, so that one message carries many of them. */
   | { readonly type: 'flush' }
-  | { readonly type: 'persisted'; readonly mark: Mark }
+  | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber }
   /** The state machine has applied everything up to `index`. */
   | { readonly type: 'applied'; readonly index: number }
   /** A snapshot at `index` is durable and recorded in the log. The replica may drop the entries up to `through`. */
@@ -208,10 +208,10 @@ export type ReplicaEvent<Message> =
     };
 
 export type Effect<Message> =
-  | { readonly type: 'send'; readonly to: number; readonly message: Message; readonly after: Mark }
-  | { readonly type: 'persist'; readonly mark: Mark; readonly record: LogRecord }
+  | { readonly type: 'send'; readonly to: number; readonly message: Message; readonly after: WriteSequenceNumber }
+  | { readonly type: 'persist'; readonly mark: WriteSequenceNumber; readonly record: LogRecord }
   /** The entry is committed. The driver applies it in index order, once `after` is durable (zoo rule R28). */
-  | { readonly type: 'apply'; readonly entry: Entry; readonly after: Mark }
+  | { readonly type: 'apply'; readonly entry: Entry; readonly after: WriteSequenceNumber }
   /** The driver may answer read `id` from the state machine once it has applied `index`. */
   | { readonly type: 'readReady'; readonly id: number; readonly index: number }
   /** The membership change is complete. Its last configuration is at `index`. */

@@ -1,7 +1,7 @@
 /** Tests how a store on disk is reconciled with its log at startup, and how failed store writes are handled. */
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import type { Entry, Recovered } from '../consensus/replica.ts';
+import type { Entry, RecoveredState } from '../consensus/replica.ts';
 import { DurableKvStateMachine, encodeKvRequest } from '../kv/index.ts';
 import { MemoryStorage } from '../kv/memory-storage.test-support.ts';
 import type { DiskResult } from '../world/world.ts';
@@ -34,10 +34,10 @@ function startCheckpoint() {
 }
 
 describe('a store at index 3', () => {
-  function reconcile(snapshotIndex: number, ...entries: readonly Entry[]): Recovered {
+  function reconcile(snapshotIndex: number, ...entries: readonly Entry[]): RecoveredState {
     const { checkpoints, complete } = startCheckpoint();
     complete(DONE);
-    return checkpoints.reconcile({ snapshotIndex, entries } as Recovered);
+    return checkpoints.reconcile({ snapshotIndex, entries } as RecoveredState);
   }
 
   test('starts if the log contains that index or begins right after it', () => {

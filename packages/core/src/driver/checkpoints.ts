@@ -7,7 +7,7 @@
 import { assert } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
 import { Archivable, type Archive, bool, oneOf, varint, varintOr } from '../consensus/codecs.ts';
-import type { Recovered } from '../consensus/replica.ts';
+import type { RecoveredState } from '../consensus/replica.ts';
 import type { DiskBackedStateMachine } from '../consensus/state-machine.ts';
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
@@ -136,7 +136,7 @@ export class Checkpoints extends Archivable {
    * Reconciles the recovered log with the store, so that the replica continues after the store's last entry. Throws
    * `StoreBehindLog` or `LogBehindStore` if entries are missing.
    */
-  reconcile(recovered: Recovered): Recovered {
+  reconcile(recovered: RecoveredState): RecoveredState {
     const { index, term } = this.#machine.durable;
     const { snapshotIndex, entries, accepted = [] } = recovered;
     if (index < snapshotIndex) {

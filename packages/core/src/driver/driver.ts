@@ -11,7 +11,7 @@
 import { assert, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
 import { Archivable, type Archive, archiveObject, oneOf, orNull, varint } from '../consensus/codecs.ts';
-import type { Effect, Mark, MembershipChange, Replica, ReplicaEvent } from '../consensus/replica.ts';
+import type { Effect, MembershipChange, Replica, ReplicaEvent, WriteSequenceNumber } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { FramesAwaitingSync, Log } from '../log/index.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
@@ -48,7 +48,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
   #phase: DriverStatus['phase'] = 'opening';
   #nextToken = 1;
   #nextId = 1;
-  #persistedMark: Mark = 0;
+  #persistedMark: WriteSequenceNumber = 0;
   #nextGroup: WriteGroup = { records: [], mark: 0, snapshot: null };
   #groupInFlight: WriteGroup | null = null;
   readonly #heldFrames: FramesAwaitingSync;

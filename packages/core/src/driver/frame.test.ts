@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type RaftMessage, raftCodec } from '../consensus/raft/index.ts';
-import { decodeFrame, FrameReader, FrameWriter, framePieces, type ReadResult, wrapFrame } from './frame.ts';
+import { decodeFrame, FrameReader, FrameWriter, type ReadResult, toFrameBuffers, wrapFrame } from './frame.ts';
 
 const MESSAGE: RaftMessage = { type: 'readIndex', boot: 3, batch: 4 };
 
@@ -25,23 +25,23 @@ function concat(pieces: readonly Uint8Array[]): Uint8Array {
 }
 
 it.each([0, 100, 4_096, 70_000])(
-  'framePieces produces the same bytes as wrapFrame for a payload of %i bytes',
+  'toFrameBuffers produces the same bytes as wrapFrame for a payload of %i bytes',
   (length) => {
     const payload = Uint8Array.from({ length }, (_, i) => (i * 31) & 0xff);
-    expect(concat(framePieces(3, payload))).toEqual(wrapFrame(3, payload));
+    expect(concat(toFrameBuffers(3, payload))).toEqual(wrapFrame(3, payload));
   },
 );
 
-it('framePieces caches the frame for the same payload and channel', () => {
+it('toFrameBuffers caches the frame for the same payload and channel', () => {
   const payload = new Uint8Array(5_000).fill(7);
-  const pieces = framePieces(1, payload);
-  expect(framePieces(1, payload)).toBe(pieces);
-  expect(concat(framePieces(2, payload))).toEqual(wrapFrame(2, payload));
+  const pieces = toFrameBuffers(1, payload);
+  expect(toFrameBuffers(1, payload)).toBe(pieces);
+  expect(concat(toFrameBuffers(2, payload))).toEqual(wrapFrame(2, payload));
 });
 
 it('FrameReader reassembles a large frame that arrives in chunks', () => {
   const payload = Uint8Array.from({ length: 70_000 }, (_, i) => (i * 31) & 0xff);
-  const wire = concat(framePieces(3, payload));
+  const wire = concat(toFrameBuffers(3, payload));
   const results: ReadResult[] = [];
   const reader = new FrameReader(100_000);
   for (let offset = 0; offset < wire.length; offset += 16_384) {

@@ -89,7 +89,7 @@ let lastWrapped: WrappedFrame | null = null;
  * Returns a frame as a list of buffers to write in order. A leader sends the same payload to each peer, so the latest
  * frame is cached. The payload must not be modified afterwards.
  */
-export function framePieces(channel: number, payload: Uint8Array): readonly Uint8Array[] {
+export function toFrameBuffers(channel: number, payload: Uint8Array): readonly Uint8Array[] {
   if (lastWrapped?.payload !== payload || lastWrapped.channel !== channel) {
     lastWrapped = { channel, payload, pieces: toPieces(channel, payload) };
   }

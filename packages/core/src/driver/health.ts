@@ -1,6 +1,6 @@
 import { Archivable, type Archive, bool, varint } from '../consensus/codecs.ts';
 import { FITNESS_CODEC } from '../consensus/eligibility.ts';
-import type { Fitness, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
+import type { LeaderEligibility, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DriverEvent } from './options.ts';
 import { ApplyLagMeter, STALL_RULES, StallDetector, type StallRules, type WaitIds } from './stall-detector.ts';
 
@@ -20,14 +20,14 @@ export interface HealthSample {
 }
 
 /**
- * Decides whether a member is healthy enough to lead (its `Fitness`) and to accept requests, and informs its replica.
+ * Decides whether a member is healthy enough to lead (its `LeaderEligibility`) and to accept requests, and informs its replica.
  */
 export class Health extends Archivable {
   readonly #options: HealthOptions;
   readonly #rules: StallRules;
   readonly #stallDetector: StallDetector;
   readonly applyLag: ApplyLagMeter;
-  #fitness: Fitness = 'sound';
+  #fitness: LeaderEligibility = 'sound';
   isDiskStalled = false;
   /** Whether requests that depend on applying an entry are rejected, so that their clients try another member. */
   isRejectingRequests = false;

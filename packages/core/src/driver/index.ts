@@ -4,9 +4,9 @@ export {
   decodeFrame,
   type FrameFault,
   FrameReader,
-  framePieces,
   MAX_FRAME_BYTES,
   type ReadResult,
+  toFrameBuffers,
   wrapFrame,
 } from './frame.ts';
 export type {

@@ -2,7 +2,7 @@
 import { assert } from '../base/assert.ts';
 import { Archivable, type Archive, convertingCodec, list, oneOf, pair, record, varint } from '../consensus/codecs.ts';
 import { entryCodec } from '../consensus/entry-codec.ts';
-import type { Entry, LogRecord, Mark, MembershipChange, ReplicaCommand } from '../consensus/replica.ts';
+import type { Entry, LogRecord, MembershipChange, ReplicaCommand, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { BaseStateMachine } from '../consensus/state-machine.ts';
 import { logRecordCodec } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
@@ -34,7 +34,7 @@ export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<neve
  */
 export interface WriteGroup {
   records: LogRecord[];
-  mark: Mark;
+  mark: WriteSequenceNumber;
   snapshot: { readonly snapshot: SnapshotName; readonly origin: SnapshotOrigin } | null;
 }
 
@@ -59,7 +59,7 @@ const ENTRY_OVERHEAD_BYTES = 128;
 
 interface QueuedEntry {
   readonly entry: Entry;
-  readonly barrier: Mark;
+  readonly barrier: WriteSequenceNumber;
 }
 
 const queuedEntryCodec = record<QueuedEntry>({ entry: entryCodec, barrier: varint });
@@ -90,7 +90,7 @@ export class Applier<Result> extends Archivable {
     return this.#queue.at(-1)?.entry.index ?? 0;
   }
 
-  add(entry: Entry, barrier: Mark): void {
+  add(entry: Entry, barrier: WriteSequenceNumber): void {
     this.#queue.push({ entry, barrier });
   }
 
@@ -99,7 +99,7 @@ export class Applier<Result> extends Archivable {
    * early if `isOverBudget` returns true, because the cost of a command is not known in advance.
    */
   applyBatch(
-    persistedMark: Mark,
+    persistedMark: WriteSequenceNumber,
     isOverBudget: () => boolean,
     onApplied: (entry: Entry, result: Result | null) => void,
   ): number {

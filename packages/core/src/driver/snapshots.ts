@@ -11,7 +11,7 @@
 import { assert, defined } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
 import { Archivable, type Archive, archiveObject, varint } from '../consensus/codecs.ts';
-import type { Recovered } from '../consensus/replica.ts';
+import type { RecoveredState } from '../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { type ChunkRequest, type LoadedChunk, SnapshotReads, SnapshotWriter } from './own-snapshots.ts';
@@ -127,7 +127,7 @@ export class Snapshots extends Archivable {
   // ── at the start ──────────────────────────────────────────────────────────────────────────────────────────
 
   /** Loads the snapshot that the log refers to. Throws `WrongStorage`. */
-  loadAtStartup({ snapshotIndex: index, snapshotTerm: term, snapshotFile: recordedFile }: Recovered): void {
+  loadAtStartup({ snapshotIndex: index, snapshotTerm: term, snapshotFile: recordedFile }: RecoveredState): void {
     if (recordedFile !== snapshotFile(index)) {
       const message = `The log names ${recordedFile}, which belongs to a member that keeps its data on disk. Start it with storage "lmdb".`;
       throw new PolderError('WrongStorage', message);

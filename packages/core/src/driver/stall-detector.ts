@@ -1,6 +1,6 @@
 /** Detects that a member makes no progress although its process is running. SPEC.md, "A stalled disk", explains the limits. */
 import { Archivable, type Archive, varint } from '../consensus/codecs.ts';
-import type { Fitness } from '../consensus/replica.ts';
+import type { LeaderEligibility } from '../consensus/replica.ts';
 
 /**
  * Stall limits, in election timeouts. The checkpoint limit is higher because a checkpoint writes much more than a log
@@ -24,7 +24,7 @@ export interface Stalls {
 /** The rules for handling stalls. Tests replace one rule at a time to inject bugs. */
 export interface StallRules {
   /** Decides whether a member may lead. */
-  readonly fitness: (stalls: Stalls, isRepairing: boolean) => Fitness;
+  readonly fitness: (stalls: Stalls, isRepairing: boolean) => LeaderEligibility;
   /**
    * Given how long a leader has waited for an entry to be applied, returns how much of that time must not count against
    * leases.

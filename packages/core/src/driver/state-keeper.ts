@@ -3,7 +3,7 @@ import { assert, unreachable } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { PolderError } from '../base/error.ts';
 import { Archivable, type Archive, archiveObject, varint } from '../consensus/codecs.ts';
-import type { Effect, Entry, Recovered, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
+import type { Effect, Entry, RecoveredState, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { CHECKPOINT_RULES, type CheckpointProgress, Checkpoints, storeName } from './checkpoints.ts';
 import type { DriverEvent, DriverOptions } from './options.ts';
@@ -37,7 +37,7 @@ export interface DriverPort {
   /** Applies some committed entries. */
   apply(): void;
   /** The contents of the log until the replica has started, then null. */
-  getRecoveredLog(): Recovered | null;
+  getRecoveredLog(): RecoveredState | null;
   startReplica(event: Extract<ReplicaEvent<never>, { type: 'start' }>): void;
   /** Appends the snapshot's record to the log. `onRecordedInLog` follows once it is durable. */
   recordInLog(snapshotRecord: NonNullable<WriteGroup['snapshot']>, file: string): void;
@@ -110,7 +110,7 @@ export class StateKeeper extends Archivable {
   // ── the start ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Opens the state that the log refers to, and then starts the replica. */
-  open(recovered: Recovered): void {
+  open(recovered: RecoveredState): void {
     if (this.#checkpoints !== null) this.#checkpoints.open(recovered.snapshotFile);
     else if (recovered.snapshotIndex === 0) this.#start();
     else this.#snapshots.loadAtStartup(recovered);
@@ -129,7 +129,7 @@ export class StateKeeper extends Archivable {
     this.#startReplica(log, { recovered, configuration: stateMachine.configuration() });
   }
 
-  #startReplica(log: Recovered, start: Omit<Parameters<DriverPort['startReplica']>[0], 'type'>): void {
+  #startReplica(log: RecoveredState, start: Omit<Parameters<DriverPort['startReplica']>[0], 'type'>): void {
     this.snapshotIndex = log.snapshotIndex;
     this.boot = log.boot;
     this.appliedTerm = start.recovered.snapshotTerm;

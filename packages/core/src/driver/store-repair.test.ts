@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { draw } from '../base/random.ts';
+import { randomAt } from '../base/random.ts';
 import { PaxosCluster } from '../verification/protocols/paxos/protocol.ts';
 import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 
@@ -112,7 +112,7 @@ describe.each([
   it.each([1, 2, 3, 4, 5, 6])('is repaired on any member, during writes and power failures (seed %i)', (seed) => {
     const { cluster } = start(seed);
     for (let round = 0; round < 8; round++) {
-      const randomBelow = (stream: number, bound: number): number => draw(seed, stream, 0, round) % bound;
+      const randomBelow = (stream: number, bound: number): number => randomAt(seed, stream, 0, round) % bound;
       const member = 1 + randomBelow(1, 3);
       injectDamage(cluster, member);
       write(cluster, randomBelow(2, 12));

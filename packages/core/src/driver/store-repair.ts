@@ -3,7 +3,7 @@ import { STATE_DAMAGE } from '../base/damage-codes.ts';
 import { PolderError } from '../base/error.ts';
 import { Archivable, type Archive, bool, string, varint } from '../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration } from '../consensus/configuration.ts';
-import type { Recovered } from '../consensus/replica.ts';
+import type { RecoveredState } from '../consensus/replica.ts';
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 
 /**
@@ -33,7 +33,7 @@ export function isCorruptionError(error: unknown, isStarting: boolean): error is
 }
 
 /** Returns the size of the newest configuration in the log, or null if it has none. */
-export function countMembers({ entries, accepted = [] }: Recovered): number | null {
+export function countMembers({ entries, accepted = [] }: RecoveredState): number | null {
   const newest = [...entries, ...accepted.map(({ entry }) => entry)].findLast(isConfiguration);
   return newest === undefined ? null : decodeConfiguration(newest.command).members.length;
 }

@@ -2,7 +2,7 @@
 import { assert, defined } from '../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { type Caller, NOBODY } from './auth/auth.ts';
+import { ANONYMOUS, type Caller } from './auth/auth.ts';
 import { readCommand, writeCommand } from './auth/command.ts';
 import { MAX_TXN_OPS } from './check.ts';
 import { NO_LEASE, readLeaseId, writeLeaseId } from './lease/lease.ts';
@@ -125,7 +125,7 @@ function encode(writer: ByteWriter, request: KvRequest, depth: number): void {
 }
 
 function encodeCaller(writer: ByteWriter, { user, since }: Caller): void {
-  if (user === NOBODY.user) return writer.u8(ANONYMOUS_CLIENT);
+  if (user === ANONYMOUS.user) return writer.u8(ANONYMOUS_CLIENT);
   writer.u8(CLIENT);
   writer.string(user);
   writer.varint(since);
@@ -237,7 +237,7 @@ function decode(reader: ByteReader, depth: number): KvRequest {
     case CLIENT:
       return decodeClient(reader, { user: reader.string(), since: reader.varint() }, depth);
     case ANONYMOUS_CLIENT:
-      return decodeClient(reader, NOBODY, depth);
+      return decodeClient(reader, ANONYMOUS, depth);
     default:
       throw malformedError('holds a request of an unknown kind');
   }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { draw, scaled } from '../base/random.ts';
+import { randomAt, scaleRandom } from '../base/random.ts';
 import type { Entry } from '../consensus/replica.ts';
 import { encodeKvRequest } from './codec.ts';
 import { Compaction } from './compaction.ts';
@@ -17,10 +17,10 @@ const KEYS = 'abcdefgh';
 function createStores(seed: number): readonly [slow: VersionedStore, quick: VersionedStore] {
   const stores = [new VersionedStore(undefined, new Compaction(300)), new VersionedStore()] as const;
   for (let n = 0; n < 60; n++) {
-    const key = utf8(KEYS[scaled(draw(seed, 0, 0, n), KEYS.length)] as string);
+    const key = utf8(KEYS[scaleRandom(randomAt(seed, 0, 0, n), KEYS.length)] as string);
     for (const store of stores) {
       const previous = store.get(key);
-      if (previous !== undefined && draw(seed, 1, 0, n) % 3 === 0) store.delete(previous);
+      if (previous !== undefined && randomAt(seed, 1, 0, n) % 3 === 0) store.delete(previous);
       else store.put(key, utf8(`${n}`));
       store.commit();
       if (n === 20) store.compact(15);

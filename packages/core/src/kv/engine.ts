@@ -9,7 +9,7 @@
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { PolderError } from '../base/error.ts';
-import type { Visit } from './ordered-store.ts';
+import type { ScanVisitor } from './ordered-store.ts';
 
 /**
  * An immutable tree. After a transaction has settled, the engine returns a new tree that includes its changes. Any read
@@ -19,8 +19,8 @@ export interface Tree {
   readonly size: number;
   get(key: Uint8Array): Uint8Array | undefined;
   has(key: Uint8Array): boolean;
-  scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void;
-  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void;
+  scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void;
+  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void;
   /** Counts the keys in [from, to). May take time proportional to the count. */
   count(from: Uint8Array, to: Uint8Array | null): number;
   /**

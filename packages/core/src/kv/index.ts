@@ -1,5 +1,5 @@
-export { type Caller, NOBODY, type Permission, ROOT } from './auth/auth.ts';
-export type { AuthAnswer, AuthCommand } from './auth/command.ts';
+export { ANONYMOUS, type Caller, type Permission, ROOT } from './auth/auth.ts';
+export type { AuthCommand, AuthResult } from './auth/command.ts';
 export { KnownUsers } from './auth/known-users.ts';
 export { AUTHENTICATED_PROBE, ROOT_PROBE } from './auth/rights.ts';
 export { type KeyRange, upperBound } from './bounds.ts';
@@ -18,8 +18,8 @@ export { type DurableKvOptions, DurableKvStateMachine } from './durable-state-ma
 export type { Change, Engine, NewTransaction, Transaction, Tree } from './engine.ts';
 export { KV_ERRORS, type KvErrorCode } from './errors.ts';
 export type { ChecksumState } from './integrity/checksummed-engine.ts';
-export { corruptStore, isCorruptStore } from './integrity/damage.ts';
-export { type HashVerdict, judgeHashes } from './integrity/hash-verdict.ts';
+export { corruptStoreError, isCorruptStore } from './integrity/damage.ts';
+export { compareHashes, type HashVerdict } from './integrity/hash-verdict.ts';
 export { type Lease, type LeaseId, NO_LEASE, readLeaseId, writeLeaseId } from './lease/lease.ts';
 export { LEASE_BYTES } from './lease/lease-table.ts';
 export { type LeaseCounts, Lessor } from './lease/lessor.ts';
@@ -27,7 +27,7 @@ export { EMPTY_TREE } from './memory-engine.ts';
 export { MemoryStore } from './memory-store.ts';
 export { KV_TREES, LARGE_VALUES_TREE, OpenStore } from './open-store.ts';
 export { checkOrderedStore, MAX_CONFORMANCE_KEY_BYTES } from './ordered-store.conformance.ts';
-export type { OrderedStore, Visit } from './ordered-store.ts';
+export type { OrderedStore, ScanVisitor } from './ordered-store.ts';
 export { OverlayStore, type ValueCodec } from './overlay-store.ts';
 export type { LongQuery, LongRange, PairStream } from './query.ts';
 export * from './request.ts';

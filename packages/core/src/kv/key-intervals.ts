@@ -31,14 +31,14 @@ export class KeyIntervals {
   }
 
   has(key: Uint8Array): boolean {
-    return this.endAround(key) !== undefined;
+    return this.findIntervalEnd(key) !== undefined;
   }
 
   /**
    * Returns the exclusive end of the interval that contains `key` (null if unbounded), or undefined if no interval
    * does.
    */
-  endAround(key: Uint8Array): Uint8Array | null | undefined {
+  findIntervalEnd(key: Uint8Array): Uint8Array | null | undefined {
     for (let i = this.#firstEndingAtOrAfter(key); i < this.#intervals.length; i++) {
       const { from, to } = this.#intervals[i] as Interval;
       if (compareBytes(key, from) < 0) return undefined;

@@ -6,7 +6,7 @@
  * Versions from a peer's snapshot or an older release contain their values inline, whatever the size.
  */
 import { assert, defined } from '../base/assert.ts';
-import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
+import type { OrderedStore, PartialCount, ScanVisitor } from './ordered-store.ts';
 import type { OverlayStore, ValueCodec } from './overlay-store.ts';
 import { extractRevisionKey, revisionKey } from './past-key.ts';
 import { LARGE_VALUE_PLACEHOLDER, type Version, type VersionStores } from './version.ts';
@@ -87,11 +87,11 @@ export class VersionsWithValues implements OrderedStore<Version> {
     if (this.#name === 'past' && this.#values.size > 0) this.#values.delete(extractRevisionKey(key));
   }
 
-  scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Version>): void {
+  scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Version>): void {
     this.#versions.scan(from, to, this.#resolvingVisitor(visit));
   }
 
-  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Version>): void {
+  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Version>): void {
     this.#versions.scanBackward(from, to, this.#resolvingVisitor(visit));
   }
 
@@ -124,7 +124,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
     this.#values.close();
   }
 
-  #resolvingVisitor(visit: Visit<Version>): Visit<Version> {
+  #resolvingVisitor(visit: ScanVisitor<Version>): ScanVisitor<Version> {
     return this.#values.size === 0 ? visit : (key, version) => visit(key, this.#resolveValue(version));
   }
 

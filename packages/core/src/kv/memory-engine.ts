@@ -11,7 +11,7 @@ import {
   writeTransaction,
 } from './engine.ts';
 import { MemoryStore } from './memory-store.ts';
-import type { Visit } from './ordered-store.ts';
+import type { ScanVisitor } from './ordered-store.ts';
 
 export class MemoryEngine implements Engine {
   readonly #trees = new Map<string, MemoryStore<Uint8Array>>();
@@ -122,11 +122,11 @@ class MemoryTree implements Tree {
     return this.#store.get(key) !== undefined;
   }
 
-  scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
+  scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     this.#store.scan(from, to, visit);
   }
 
-  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
+  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     this.#store.scanBackward(from, to, visit);
   }
 

@@ -4,7 +4,7 @@
  */
 import { assert, defined } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
-import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
+import type { OrderedStore, PartialCount, ScanVisitor } from './ordered-store.ts';
 
 const MAX_CHUNK_KEYS = 256;
 
@@ -88,7 +88,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     assert(this.delete(key), 'the key to remove exists');
   }
 
-  scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
+  scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Value>): void {
     for (let index = this.#findChunk(from); index < this.#chunks.length; index++) {
       const chunk = defined(this.#chunks[index], 'chunk in bounds');
       const start = lowerBound(chunk.keys, from);
@@ -100,7 +100,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     }
   }
 
-  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
+  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Value>): void {
     const last = this.#chunks.length - 1;
     for (let index = to === null ? last : Math.min(last, this.#findChunk(to)); index >= 0; index--) {
       const chunk = defined(this.#chunks[index], 'chunk in bounds');

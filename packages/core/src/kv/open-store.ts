@@ -4,7 +4,7 @@ import { PolderError } from '../base/error.ts';
 import { readFormat, writeFormat } from '../consensus/rules-version.ts';
 import type { Engine } from './engine.ts';
 import { ChecksummedEngine } from './integrity/checksummed-engine.ts';
-import { corruptStore } from './integrity/damage.ts';
+import { corruptStoreError } from './integrity/damage.ts';
 import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
 import { largeValueCodec, VersionsWithValues } from './large-values.ts';
 import type { Lease } from './lease/lease.ts';
@@ -150,7 +150,7 @@ export class OpenStore {
     this.checksums.settle(outcome);
     for (const [name, overlay] of this.#overlays) {
       if (outcome === 'error') overlay.thaw();
-      else overlay.settled(this.checksums.tree(name));
+      else overlay.onCommitted(this.checksums.tree(name));
     }
     if (outcome === 'done') this.durable = position;
   }
@@ -197,7 +197,7 @@ export class OpenStore {
       this.#load(record);
     } catch (cause) {
       if (!(cause instanceof PolderError) || cause.code !== 'MalformedBytes') throw cause;
-      throw corruptStore(this.name, 'its state record is malformed', cause);
+      throw corruptStoreError(this.name, 'its state record is malformed', cause);
     }
   }
 

@@ -36,7 +36,7 @@ function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> }
       store.thaw();
     } else {
       engine.settle('done');
-      store.settled(engine.tree('t'));
+      store.onCommitted(engine.tree('t'));
     }
     isFrozen = !isFrozen;
   };

@@ -18,9 +18,9 @@ export interface OrderedStore<Value> {
    * Visits [from, to) in ascending order until `visit` returns false. A null `to` means unbounded. `visit` must not
    * change the store.
    */
-  scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void;
+  scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Value>): void;
   /** Visits the same keys in descending order. */
-  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void;
+  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Value>): void;
   /** Returns the number of keys in [from, to). */
   count(from: Uint8Array, to: Uint8Array | null): number;
   /** Counts the keys in [from, to), but stops after roughly `maxCount` keys to bound the running time. */
@@ -42,4 +42,4 @@ export interface PartialCount {
 }
 
 /** A scan callback. It returns false to stop the scan. */
-export type Visit<Value> = (key: Uint8Array, value: Value) => boolean;
+export type ScanVisitor<Value> = (key: Uint8Array, value: Value) => boolean;

@@ -9,7 +9,7 @@ import { assert } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import type { Change, Tree } from './engine.ts';
 import { type Direction, MemoryStore, type StoreCursor } from './memory-store.ts';
-import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
+import type { OrderedStore, PartialCount, ScanVisitor } from './ordered-store.ts';
 
 export interface ValueCodec<Value> {
   /** Encodes into `writer` if one is given, and otherwise into a new buffer. */
@@ -129,11 +129,11 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     if (!existsBelow) this.#setCell(key, TOMBSTONE, null);
   }
 
-  scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
+  scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Value>): void {
     this.#mergeScan(from, to, 'ascending', visit);
   }
 
-  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
+  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Value>): void {
     this.#mergeScan(from, to, 'descending', visit);
   }
 
@@ -218,7 +218,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 
   /** Call when the commit has succeeded. `tree` includes the changes of the frozen layer. */
-  settled(tree: Tree): void {
+  onCommitted(tree: Tree): void {
     assert(this.#frozenLayers.length === 1, 'a frozen layer exists until its commit settles');
     this.#frozenLayers = [];
     this.#frozenBytes = 0;
@@ -319,12 +319,12 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 
   /** Merges the tree and the layers in key order: before each tree key, it visits the layers' keys up to that key. */
-  #mergeScan(from: Uint8Array, to: Uint8Array | null, direction: Direction, visit: Visit<Value>): void {
+  #mergeScan(from: Uint8Array, to: Uint8Array | null, direction: Direction, visit: ScanVisitor<Value>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     const cells = new LayerCursor([this.#active, ...this.#frozenLayers], from, to, direction);
     const sign = direction === 'ascending' ? 1 : -1;
     let shouldContinue = true;
-    const visitTree: Visit<Uint8Array> = (key, bytes) => {
+    const visitTree: ScanVisitor<Uint8Array> = (key, bytes) => {
       let order = -1;
       while (shouldContinue && cells.key !== null && order < 0) {
         order = sign * compareBytes(cells.key, key);
@@ -337,6 +337,11 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     if (direction === 'ascending') this.#tree.scan(from, to, visitTree);
     else this.#tree.scanBackward(from, to, visitTree);
     while (shouldContinue && cells.key !== null) shouldContinue = cells.visit(visit);
+  }
+
+  /** @deprecated Use `onCommitted`. */
+  settled(tree: Tree): void {
+    this.onCommitted(tree);
   }
 }
 
@@ -357,7 +362,7 @@ class LayerCursor<Value> {
   }
 
   /** Visits the current entry, unless it is a deletion, and advances. */
-  visit(visit: Visit<Value>): boolean {
+  visit(visit: ScanVisitor<Value>): boolean {
     const current = this.#current;
     assert(current !== null && current.key !== null, 'the cursor has an entry');
     const { key, value: cell } = current;

@@ -3,10 +3,10 @@ import { utf8 } from '../base/bytes.ts';
 import {
   type Compare,
   encodeKvRequest,
+  type InternalRequest,
   type KvRequest,
   type KvResult,
   KvStateMachine,
-  type OwnRequest,
   type RangeRequest,
   type TxnRequest,
 } from './index.ts';
@@ -69,7 +69,7 @@ const range: RangeRequest = { type: 'range', ...ALL_KEYS };
 const isUnmodified: Compare = { ...ALL_KEYS, target: 'mod', result: 'less', modRevision: 1_000 };
 const valueIsY: Compare = { ...ALL_KEYS, target: 'value', result: 'equal', value: utf8('y') };
 
-const LONG_QUERIES: [string, OwnRequest][] = [
+const LONG_QUERIES: [string, InternalRequest][] = [
   ['a range', range],
   ['a sorted range', { ...range, sortTarget: 'mod', sortOrder: 'descend' }],
   ['a transaction', { type: 'txn', compare: [isUnmodified], success: [range, { ...range, limit: 5 }], failure: [] }],

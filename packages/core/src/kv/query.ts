@@ -11,7 +11,7 @@ import { hasFilter, toKeyValue } from './execute-range.ts';
 import type { CountCache } from './key-count.ts';
 import { checkRevision, type QueryState, runQueryInSteps } from './query-steps.ts';
 import { RangeReader } from './range-reader.ts';
-import type { KeyValue, KvRequest, KvResult, OwnRequest, RangeRequest, RangeResponse } from './request.ts';
+import type { InternalRequest, KeyValue, KvRequest, KvResult, RangeRequest, RangeResponse } from './request.ts';
 import type { VersionsView } from './versioned-store.ts';
 
 /** The placeholder log position of a query. */
@@ -71,7 +71,7 @@ export class LongRange implements PairStream {
    * a sorted read, which would have to sort again.
    */
   again(): PairStream | null {
-    const pairs = this.#reader.following();
+    const pairs = this.#reader.forkRemaining();
     let buffered = this.#bufferedPairs;
     if (pairs === null) return null;
     return {
@@ -142,7 +142,7 @@ export function runQuery(state: KvState, query: KvRequest, countCache: CountCach
 
 function runAuthorizedQuery(
   state: KvState,
-  request: OwnRequest,
+  request: InternalRequest,
   countCache: CountCache,
   caller: Caller | null,
 ): KvResult | LongRange | LongQuery {

@@ -37,7 +37,7 @@ function readInSteps(
   while (!reader.isDone) {
     kvs.push(...reader.next(view));
     if (kvs.length === 0 || reader.isDone) continue;
-    const copy = reader.following();
+    const copy = reader.forkRemaining();
     if (copy === null) continue;
     const secondRead: KeyValue[] = [];
     while (!copy.isDone) secondRead.push(...copy.next(view));

@@ -89,7 +89,7 @@ export class RangeReader {
   }
 
   /** Returns an independent source of the remaining pairs, or null if creating one would be too expensive. */
-  following(): PairSource | null {
+  forkRemaining(): PairSource | null {
     return this.#pairs?.copy() ?? null;
   }
 }

@@ -4,7 +4,7 @@
  * no revision exceeds.
  */
 import type { Caller } from './auth/auth.ts';
-import { type AuthAnswer, type AuthCommand, isAuthQuery } from './auth/command.ts';
+import { type AuthCommand, type AuthResult, isAuthQuery } from './auth/command.ts';
 import type { KvErrorCode } from './errors.ts';
 import type { Lease, LeaseId } from './lease/lease.ts';
 
@@ -119,16 +119,16 @@ export interface AuthRequest {
  * A bare request, not attributed to any caller. The server's own internal requests have this form and skip permission
  * checks. A `ClientRequest` adds a caller to it.
  */
-export type OwnRequest = RequestOp | CompactRequest | LeaseRequest | AuthRequest;
+export type InternalRequest = RequestOp | CompactRequest | LeaseRequest | AuthRequest;
 
 /** A client's request. It is executed only if the caller has permission at that moment. */
 export interface ClientRequest {
   readonly type: 'client';
   readonly caller: Caller;
-  readonly request: OwnRequest;
+  readonly request: InternalRequest;
 }
 
-export type KvRequest = OwnRequest | ClientRequest;
+export type KvRequest = InternalRequest | ClientRequest;
 
 export interface KeyValue {
   readonly key: Uint8Array;
@@ -207,7 +207,7 @@ export interface LeaseListResponse {
 export interface AuthResponse {
   readonly type: 'auth';
   readonly header: ResponseHeader;
-  readonly answer: AuthAnswer;
+  readonly answer: AuthResult;
 }
 
 export type LeaseResponse = LeaseGrantResponse | LeaseRevokeResponse | LeaseGetResponse | LeaseListResponse;

@@ -16,7 +16,7 @@ import { SessionTable } from '../consensus/sessions.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import { AuthTable } from './auth/auth-table.ts';
 import { successor } from './bounds.ts';
-import { corruptStore } from './integrity/damage.ts';
+import { corruptStoreError } from './integrity/damage.ts';
 import { type Lease, leaseCodec, NO_LEASE, readLeaseId, writeLeaseId } from './lease/lease.ts';
 import type { LeaseTable } from './lease/lease-table.ts';
 import type { OrderedStore } from './ordered-store.ts';
@@ -165,7 +165,7 @@ export class KvSnapshotSource implements SnapshotSource {
     });
     // Fail now if items are missing. Otherwise the user would find out only on trying to restore the backup.
     if (writer.length === 0 && position.itemCount !== store.size) {
-      const error = corruptStore(
+      const error = corruptStoreError(
         'The store',
         `the tree "${position.section}" has ${position.itemCount} keys instead of ${store.size}`,
       );

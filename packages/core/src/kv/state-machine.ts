@@ -19,7 +19,7 @@ import { CountCache } from './key-count.ts';
 import { type LeaseStores, LeaseTable, leaseStoresInMemory } from './lease/lease-table.ts';
 import { LongDeletion } from './long-deletion.ts';
 import { type LongQuery, type LongRange, runQuery } from './query.ts';
-import { isReadOnly, type KvRequest, type KvResult, type OwnRequest } from './request.ts';
+import { type InternalRequest, isReadOnly, type KvRequest, type KvResult } from './request.ts';
 import { KV_RULES } from './rules.ts';
 import { type Head, type KvScalars, KvSnapshotSource, KvSnapshotStage } from './snapshot.ts';
 import type { VersionStores } from './version.ts';
@@ -125,7 +125,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /** Returns why a client's request would be rejected now, or null if it would be allowed. */
-  refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
+  refusal(caller: Caller, request: InternalRequest): KvErrorCode | null {
     return checkPermission(this.#state, caller, request);
   }
 
@@ -248,7 +248,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     while (this.#store.continueCompaction());
     return new KvSnapshotSource(
       this.#scalars(),
-      { ...this.#store.view(), leases: this.#leases.view() },
+      { ...this.#store.view(), leases: this.#leases.snapshotWithoutKeys() },
       this.#onCorruption,
     );
   }

@@ -7,7 +7,7 @@ import { ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { mix } from '../base/random.ts';
 import { successor } from './bounds.ts';
-import { corruptStore } from './integrity/damage.ts';
+import { corruptStoreError } from './integrity/damage.ts';
 import { writeLeaseId } from './lease/lease.ts';
 import { isCompacted, type Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -62,7 +62,7 @@ export class VersionsHash {
       // Detect lost keys locally. Otherwise they would show up as a hash mismatch, which stops the whole cluster.
       const { size } = this.#view[section];
       if (this.#versionCount !== size)
-        throw corruptStore('The store', `the tree "${section}" has ${this.#versionCount} keys instead of ${size}`);
+        throw corruptStoreError('The store', `the tree "${section}" has ${this.#versionCount} keys instead of ${size}`);
       this.#versionCount = 0;
       this.#sectionIndex++;
       this.#lastKey = EMPTY_BYTES;

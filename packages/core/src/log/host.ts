@@ -9,7 +9,7 @@
 import { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { Archivable, type Archive, list, oneOf } from '../consensus/codecs.ts';
-import type { Codec, Mark, Recovered } from '../consensus/replica.ts';
+import type { Codec, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskResult, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
 import { Journal } from './journal.ts';
@@ -33,7 +33,7 @@ type WorldInput =
   | { readonly type: 'wake' };
 
 /** Events that every replica receives. */
-type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; readonly mark: Mark };
+type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber };
 
 /**
  * The owner calls `start` once, forwards frames and disk results, and then calls `turn` to run one iteration. The host
@@ -93,7 +93,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
   }
 
   /** Called once the log has been read. Starts the replica from the recovered records. */
-  protected abstract onOpen(recovered: Recovered): void;
+  protected abstract onOpen(recovered: RecoveredState): void;
   protected abstract step(event: Event | CommonEvent): void;
   /** Returns the event for a frame, or null to ignore it. Throws a `PolderError` if the frame is malformed. */
   protected abstract decode(from: number, reader: ByteReader): Event | null;

@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts';
 import { Archivable, type Archive, archiveObject, bool, bytes, list, record, varint } from '../consensus/codecs.ts';
-import type { LogRecord, Mark, Recovered } from '../consensus/replica.ts';
+import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult, Network, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
 import { Log } from './log.ts';
@@ -21,9 +21,9 @@ export interface JournalOptions {
   /** Only tests replace these rules, to inject bugs. */
   readonly rules?: LogRules;
   /** Called with the log's recovered contents. Nothing may be appended before this call. */
-  readonly onOpen: (recovered: Recovered) => void;
+  readonly onOpen: (recovered: RecoveredState) => void;
   /** Called when all records up to this write sequence number are durable. */
-  readonly onDurable: (mark: Mark) => void;
+  readonly onDurable: (mark: WriteSequenceNumber) => void;
 }
 
 /** The term of all entries. Only Raft and Paxos need terms. */
@@ -33,7 +33,7 @@ interface HeldFrame {
   readonly to: number;
   readonly frame: Uint8Array;
   /** The write sequence number that must be durable before the frame is sent. */
-  readonly requiredMark: Mark;
+  readonly requiredMark: WriteSequenceNumber;
 }
 
 const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, requiredMark: varint });
@@ -51,12 +51,12 @@ export class FramesAwaitingSync extends Archivable {
     this.#network = network;
   }
 
-  send(to: number, frame: Uint8Array, requiredMark: Mark, persistedMark: Mark): void {
+  send(to: number, frame: Uint8Array, requiredMark: WriteSequenceNumber, persistedMark: WriteSequenceNumber): void {
     if (requiredMark > persistedMark) this.#heldFrames.push({ to, frame, requiredMark });
     else this.#network.send(to, frame);
   }
 
-  release(persistedMark: Mark): void {
+  release(persistedMark: WriteSequenceNumber): void {
     const held = this.#heldFrames;
     if (held.length === 0) return;
     this.#heldFrames = held.filter(({ requiredMark }) => requiredMark > persistedMark);
@@ -81,8 +81,8 @@ export class Journal extends Archivable {
   readonly #log: Log;
   #nextToken = 1;
   #lastIndex = 0;
-  #persistedMark: Mark = 0;
-  #nextBatch: { records: LogRecord[]; mark: Mark } = { records: [], mark: 0 };
+  #persistedMark: WriteSequenceNumber = 0;
+  #nextBatch: { records: LogRecord[]; mark: WriteSequenceNumber } = { records: [], mark: 0 };
   #hasBatchInFlight = false;
   /** The index to compact through once the batch in flight is durable. */
   #compactThrough = 0;
@@ -107,7 +107,7 @@ export class Journal extends Archivable {
   }
 
   /** The highest write sequence number whose records are durable. */
-  get persisted(): Mark {
+  get persisted(): WriteSequenceNumber {
     return this.#persistedMark;
   }
 
@@ -126,7 +126,7 @@ export class Journal extends Archivable {
     return this.#nextBatch.records.reduce((bytes, record) => bytes + sizeOf(record), 0);
   }
 
-  append(command: Uint8Array, mark: Mark = this.#nextBatch.mark): void {
+  append(command: Uint8Array, mark: WriteSequenceNumber = this.#nextBatch.mark): void {
     this.#nextBatch.records.push({
       type: 'entry',
       entry: { term: TERM, index: ++this.#lastIndex, origin: null, command },
@@ -140,17 +140,17 @@ export class Journal extends Archivable {
   }
 
   /** Compacts the log through `index`. The most recent records must contain the whole state up to that index. */
-  beginAfter(index: number): void {
+  compactThrough(index: number): void {
     this.#nextBatch.records.push({ type: 'snapshot', index, term: TERM, file: '' });
   }
 
   /** Compacts everything before the last record, which must contain the whole state. */
-  beginWithLast(): void {
-    if (this.#lastIndex > 1) this.beginAfter(this.#lastIndex - 1);
+  compactBeforeLast(): void {
+    if (this.#lastIndex > 1) this.compactThrough(this.#lastIndex - 1);
   }
 
   /** Sends a frame as soon as the write sequence number `requiredMark` is durable. */
-  send(to: number, frame: Uint8Array, requiredMark: Mark): void {
+  send(to: number, frame: Uint8Array, requiredMark: WriteSequenceNumber): void {
     this.#frames.send(to, frame, requiredMark, this.#persistedMark);
   }
 

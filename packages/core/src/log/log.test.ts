@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { defined } from '../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes } from '../base/bytes.ts';
-import { draw, scaled } from '../base/random.ts';
-import type { Entry, LogRecord, Recovered } from '../consensus/replica.ts';
+import { randomAt, scaleRandom } from '../base/random.ts';
+import type { Entry, LogRecord, RecoveredState } from '../consensus/replica.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import type { DiskOperation } from '../world/world.ts';
 import { Log } from './index.ts';
@@ -42,7 +42,7 @@ class LogHarness {
     while (!this.isIdle) this.step();
   }
 
-  open(): Recovered {
+  open(): RecoveredState {
     this.log.open();
     this.runUntilIdle();
     if (this.log.failure !== null) throw this.log.failure;
@@ -62,7 +62,7 @@ function entry(index: number, term = 1, size = 20): LogRecord {
   return { type: 'entry', entry: { term, index, origin, command: new Uint8Array(size).fill(index) } };
 }
 
-const indexes = (recovered: Recovered): number[] => recovered.entries.map((each: Entry) => each.index);
+const indexes = (recovered: RecoveredState): number[] => recovered.entries.map((each: Entry) => each.index);
 const upTo = (last: number): number[] => Array.from({ length: last }, (_, i) => i + 1);
 
 function clone(disk: SimulatedDisk): SimulatedDisk {
@@ -78,7 +78,7 @@ function listFiles(disk: SimulatedDisk): string[] {
   return result.type === 'names' ? [...result.names] : [];
 }
 
-function reopen(disk: SimulatedDisk): { recovered: Recovered | null; code: string; message: string } {
+function reopen(disk: SimulatedDisk): { recovered: RecoveredState | null; code: string; message: string } {
   const machine = new LogHarness(disk);
   machine.log.open();
   machine.runUntilIdle();
@@ -88,7 +88,7 @@ function reopen(disk: SimulatedDisk): { recovered: Recovered | null; code: strin
 
 function seededRandom(seed: number): (bound: number) => number {
   let n = 0;
-  return (bound) => scaled(draw(seed, 1, 0, n++), bound);
+  return (bound) => scaleRandom(randomAt(seed, 1, 0, n++), bound);
 }
 
 const loseUnsynced = (): number => 0;
@@ -155,7 +155,7 @@ describe('a log', () => {
     machine.open();
     machine.write(1, accepted(5, 1), accepted(2, 1), accepted(3, 1));
     machine.write(2, accepted(3, 4), { type: 'chosen', index: 2 });
-    const ballots = ({ accepted: proposals = [] }: Recovered) =>
+    const ballots = ({ accepted: proposals = [] }: RecoveredState) =>
       proposals.map(({ entry, ballot }) => [entry.index, ballot]);
     const recovered = new LogHarness(clone(machine.disk)).open();
     expect(recovered.chosenIndex).toBe(2);

@@ -21,7 +21,7 @@ import {
   string,
   varint,
 } from '../consensus/codecs.ts';
-import type { LogRecord, Mark, Recovered } from '../consensus/replica.ts';
+import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { DiskQueue } from './disk-queue.ts';
 import {
@@ -94,15 +94,15 @@ export class Log extends Archivable {
   #state: (typeof STATES)[number] = 'closed';
   #activity: (typeof ACTIVITIES)[number] = 'idle';
   #failure: PolderError | null = null;
-  #recovered: Recovered | null = null;
+  #recovered: RecoveredState | null = null;
   readonly #hardState = new HardState();
   /** All durable segments, oldest first. New batches go into the last one. */
   #segments: Segment[] = [];
   /** The new segment that the current batch starts, or null if it appends to the last one. */
   #pendingSegment: Segment | null = null;
   #lastBatchOrdinal = 0;
-  #persistedMark: Mark = 0;
-  #pendingMark: Mark = 0;
+  #persistedMark: WriteSequenceNumber = 0;
+  #pendingMark: WriteSequenceNumber = 0;
   #durableSnapshotIndex = 0;
   #compactThrough = 0;
   /** The buffer that batches reuse, or null if each allocates its own. */
@@ -135,7 +135,7 @@ export class Log extends Archivable {
   }
 
   /** The contents of the log when it was opened; null after `releaseRecovered`. */
-  get recovered(): Recovered | null {
+  get recovered(): RecoveredState | null {
     return this.#recovered;
   }
 
@@ -151,7 +151,7 @@ export class Log extends Archivable {
   }
 
   /** The highest write sequence number whose records are durable. */
-  get persisted(): Mark {
+  get persisted(): WriteSequenceNumber {
     return this.#persistedMark;
   }
 
@@ -185,7 +185,7 @@ export class Log extends Archivable {
   }
 
   /** Writes one batch with one append and one sync. If the last segment is full, it first starts a new one. */
-  write(records: readonly LogRecord[], mark: Mark): void {
+  write(records: readonly LogRecord[], mark: WriteSequenceNumber): void {
     assert(this.#state === 'open' && !this.busy, 'a log writes when open, one batch at a time');
     assert(records.length > 0, 'a batch holds at least one record');
     assert(mark >= this.#persistedMark, 'write sequence numbers never decrease');
@@ -365,7 +365,7 @@ export class Log extends Archivable {
   }
 
   /** Returns the operations that make one batch durable. */
-  #prepareBatch(records: readonly StoredRecord[], mark: Mark): DiskOperation[] {
+  #prepareBatch(records: readonly StoredRecord[], mark: WriteSequenceNumber): DiskOperation[] {
     const operations: DiskOperation[] = [];
     let segment = defined(this.#segments.at(-1), 'an open log has a segment');
     if (segment.sizeBytes >= this.#segmentBytes) {

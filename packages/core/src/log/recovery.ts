@@ -5,7 +5,7 @@ import { ByteReader, equalBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { Archivable, type Archive, archiveObject, list, oneOf, record, varint } from '../consensus/codecs.ts';
 import { acceptedCodec, entryCodec } from '../consensus/entry-codec.ts';
-import type { Accepted, Entry, Recovered } from '../consensus/replica.ts';
+import type { AcceptedProposal, Entry, RecoveredState } from '../consensus/replica.ts';
 import { isVersionUpgrade } from '../consensus/rules-version.ts';
 import {
   type Batch,
@@ -47,7 +47,7 @@ export class Recovery extends Archivable {
   readonly #rules: LogRules;
   #entries: Entry[] = [];
   /** Accepted Paxos proposals by index. */
-  #acceptedByIndex = new Map<number, Accepted>();
+  #acceptedByIndex = new Map<number, AcceptedProposal>();
   #chosenIndex = 0;
 
   constructor(rules: LogRules) {
@@ -82,7 +82,7 @@ export class Recovery extends Archivable {
   }
 
   /** `boot` is the current incarnation number. Throws `CorruptLog` if entries are missing. */
-  finish(boot: number): Recovered {
+  finish(boot: number): RecoveredState {
     const state = this.hardState;
     const entries = this.#entries.filter((entry) => entry.index > state.snapshotIndex);
     const first = entries[0];
@@ -119,11 +119,11 @@ export class Recovery extends Archivable {
     this.#chosenIndex = field(varint, this.#chosenIndex);
   }
 
-  #addAccepted(accepted: Accepted): void {
+  #addAccepted(accepted: AcceptedProposal): void {
     this.#acceptedByIndex.set(accepted.entry.index, accepted);
   }
 
-  #acceptedInOrder(): Accepted[] {
+  #acceptedInOrder(): AcceptedProposal[] {
     return [...this.#acceptedByIndex.values()].sort((a, b) => a.entry.index - b.entry.index);
   }
 

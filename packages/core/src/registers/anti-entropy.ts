@@ -22,7 +22,7 @@ import {
   varintOr,
 } from '../consensus/codecs.ts';
 import { minBlockingSetSize } from '../consensus/epochs.ts';
-import type { Mark } from '../consensus/replica.ts';
+import type { WriteSequenceNumber } from '../consensus/replica.ts';
 import type { Cursor, Participation, RegisterMessage } from './message.ts';
 import { COLLECTED_TOMBSTONE, type CollectedTombstone, formatDot } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
@@ -190,7 +190,7 @@ export class AntiEntropy extends Archivable {
 
   // ── pushing writes ────────────────────────────────────────────────────────────────────────────────────────
 
-  push(version: Version, after: Mark): void {
+  push(version: Version, after: WriteSequenceNumber): void {
     for (const peer of this.#context.peers) this.#context.send(peer, { type: 'push', version }, after);
   }
 

@@ -9,7 +9,7 @@
  * once.
  */
 import { Archivable, type Archive, json, map, record, varint } from '../consensus/codecs.ts';
-import type { Moment } from './effects.ts';
+import type { ClockReadings } from './effects.ts';
 
 /** Whether this member's wall clock is trusted for tags, or else the direction of its skew. */
 export type ClockState = 'trusted' | 'ahead' | 'behind';
@@ -25,7 +25,7 @@ interface OffsetBounds {
   readonly maxMs: number;
 }
 
-const MOMENT = record<Moment>({ monotonicUs: varint, wallMs: varint });
+const MOMENT = record<ClockReadings>({ monotonicUs: varint, wallMs: varint });
 
 /**
  * Measures clock skew. Call `onRequestSent` when a request is sent. The request carries the current `wallMs`, which
@@ -35,7 +35,7 @@ export class ClockSkewMonitor extends Archivable {
   #options: ClockSkewOptions;
   /** The members whose clocks are compared, or null for all members. */
   #voters: readonly number[] | null = null;
-  #probeSentAt = new Map<number, Moment>();
+  #probeSentAt = new Map<number, ClockReadings>();
   #offsets = new Map<number, OffsetBounds>();
 
   constructor(options: ClockSkewOptions) {
@@ -52,18 +52,18 @@ export class ClockSkewMonitor extends Archivable {
     }
   }
 
-  onRequestSent(peer: number, now: Moment): void {
+  onRequestSent(peer: number, now: ClockReadings): void {
     if (this.#voters === null || this.#voters.includes(peer)) this.#probeSentAt.set(peer, now);
   }
 
   /** Records a response: the peer's clock read `wallMs` while it handled the request sent at `requestWallMs`. */
-  onResponse(peer: number, requestWallMs: number, wallMs: number, now: Moment): void {
+  onResponse(peer: number, requestWallMs: number, wallMs: number, now: ClockReadings): void {
     const sentAt = this.#probeSentAt.get(peer);
     if (sentAt?.wallMs !== requestWallMs) return;
     this.#offsets.set(peer, { minMs: wallMs - monotonicMs(now), maxMs: wallMs - monotonicMs(sentAt) });
   }
 
-  stateAt(now: Moment): ClockState {
+  stateAt(now: ClockReadings): ClockState {
     const { majority, maxDriftMs } = this.#options;
     const offsetMs = now.wallMs - monotonicMs(now);
     let [ahead, behind] = [0, 0];
@@ -78,7 +78,7 @@ export class ClockSkewMonitor extends Archivable {
   /**
    * Whether a majority, including this member, has been measured to be within the drift limit of this member's clock.
    */
-  isConfirmedAt(now: Moment): boolean {
+  isConfirmedAt(now: ClockReadings): boolean {
     const { majority, maxDriftMs } = this.#options;
     const offsetMs = now.wallMs - monotonicMs(now);
     const peersWithinLimit = [...this.#offsets.values()].filter(
@@ -93,6 +93,6 @@ export class ClockSkewMonitor extends Archivable {
   }
 }
 
-function monotonicMs({ monotonicUs }: Moment): number {
+function monotonicMs({ monotonicUs }: ClockReadings): number {
   return monotonicUs / 1_000;
 }

@@ -1,4 +1,9 @@
 /** Aliases for the names that earlier releases exported. */
+
+export type {
+  /** @deprecated Use `ClockReadings`. */
+  ClockReadings as Moment,
+} from './effects.ts';
 export {
   /** @deprecated Use `getRetryTag`. */
   getRetryTag as repeatedTag,

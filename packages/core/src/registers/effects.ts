@@ -1,12 +1,12 @@
 /** The events that a replica receives and the effects that it emits. It performs no I/O itself. */
 
 import type { Membership } from '../consensus/epochs.ts';
-import type { Mark } from '../consensus/replica.ts';
+import type { WriteSequenceNumber } from '../consensus/replica.ts';
 import type { RegisterMessage } from './message.ts';
 import type { RegisterRecord } from './record.ts';
 import type { RegisterOutcome, RegisterRequest } from './request.ts';
 
-export interface Moment {
+export interface ClockReadings {
   /** Monotonic time, which never decreases. Used for timeouts. */
   readonly monotonicUs: number;
   /** Wall-clock time, which may jump. Used for tags, within the drift limit. */
@@ -37,7 +37,7 @@ export type RegisterEvent =
   | { readonly type: 'move'; readonly membership: Membership }
   /** The log has failed permanently. Every request in flight fails as `NotApplied` or `Unknown`. */
   | { readonly type: 'failed' }
-  | { readonly type: 'persisted'; readonly mark: Mark };
+  | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber };
 
 export type RegisterEffect =
   /** `addressee`: the only data directory that may process the message, or 0 for any. */
@@ -49,10 +49,15 @@ export type RegisterEffect =
       readonly addressee: number;
       readonly message: RegisterMessage;
       /** The write sequence number that must be durable before the message is sent. */
-      readonly after: Mark;
+      readonly after: WriteSequenceNumber;
     }
-  | { readonly type: 'persist'; readonly mark: Mark; readonly record: RegisterRecord }
-  | { readonly type: 'answer'; readonly id: number; readonly outcome: RegisterOutcome; readonly after: Mark };
+  | { readonly type: 'persist'; readonly mark: WriteSequenceNumber; readonly record: RegisterRecord }
+  | {
+      readonly type: 'answer';
+      readonly id: number;
+      readonly outcome: RegisterOutcome;
+      readonly after: WriteSequenceNumber;
+    };
 
 export interface RegisterOutbox {
   put(effect: RegisterEffect): void;

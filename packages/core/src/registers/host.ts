@@ -4,7 +4,7 @@ import { type ByteReader, encodeShortLived } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { Archivable, type Archive, archiveObject, json, messages, record, varint } from '../consensus/codecs.ts';
 import { type Membership, membershipCodec } from '../consensus/epochs.ts';
-import type { Recovered } from '../consensus/replica.ts';
+import type { RecoveredState } from '../consensus/replica.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../log/index.ts';
 import type { RegisterEffect, RegisterEvent } from './effects.ts';
 import { readRegisterMessage, writeRegisterMessage } from './message.ts';
@@ -136,7 +136,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     return this.#replica.siblings(key);
   }
 
-  protected override onOpen(recovered: Recovered): void {
+  protected override onOpen(recovered: RecoveredState): void {
     this.step({ type: 'start', boot: recovered.boot, records: this.#scheduler.recover(recovered) });
   }
 
@@ -222,7 +222,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     this.#scheduler.onPieceLogged(command.length);
     const { finishesCheckpoints } = this.#options.rules ?? REGISTER_RULES;
     if (finishesCheckpoints ? !isLast : piece.standing === null) return;
-    this.journal.beginAfter(coveredIndex);
+    this.journal.compactThrough(coveredIndex);
     this.#checkpoint.count++;
     this.#scheduler.onCheckpointCompleted();
   }
@@ -308,7 +308,7 @@ class CheckpointScheduler extends Archivable {
   }
 
   /** Returns the pieces of the last complete checkpoint, and then the records that it does not cover. */
-  recover({ entries, snapshotIndex }: Recovered): RegisterRecord[] {
+  recover({ entries, snapshotIndex }: RecoveredState): RegisterRecord[] {
     const pieces: RegisterRecord[] = [];
     const records: RegisterRecord[] = [];
     for (const { command } of entries) {

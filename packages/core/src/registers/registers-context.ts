@@ -5,11 +5,11 @@ import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HybridClock, type HybridTime, successorOf, VectorClock } from '../clocks/index.ts';
 import { Archivable, type Archive, archiveObject, json, list, record, varint } from '../consensus/codecs.ts';
 import { initialMembership, type Membership } from '../consensus/epochs.ts';
-import type { Mark } from '../consensus/replica.ts';
+import type { WriteSequenceNumber } from '../consensus/replica.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
 import { laterTime } from './causal-context.ts';
 import { ClockSkewMonitor, type ClockState } from './clock-skew-monitor.ts';
-import type { Moment, RegisterOutbox } from './effects.ts';
+import type { ClockReadings, RegisterOutbox } from './effects.ts';
 import type { RegisterMessage } from './message.ts';
 import {
   type Bucket,
@@ -75,7 +75,7 @@ export const COUNTERS = [
 
 interface PendingRecord {
   /** The write sequence number. The record is durable once the log reports this number. */
-  readonly mark: Mark;
+  readonly mark: WriteSequenceNumber;
   readonly record: RegisterRecord;
   readonly continuation: Continuation;
 }
@@ -105,11 +105,11 @@ export class RegistersContext extends Archivable {
   readonly #buckets: readonly Bucket[];
   readonly #maxDriftMs: number;
   readonly #outbox: RegisterOutbox;
-  now: Moment = { monotonicUs: 0, wallMs: 0 };
+  now: ClockReadings = { monotonicUs: 0, wallMs: 0 };
   boot = 0;
   /** The wall-clock time at which this process started. */
   startWallMs = 0;
-  #lastWriteSequence: Mark = 0;
+  #lastWriteSequence: WriteSequenceNumber = 0;
   #pendingRecords: PendingRecord[] = [];
   #lastDotSequence = 0;
   /** For each key with a version that is not durable yet, the latest tag time issued. */
@@ -233,7 +233,12 @@ export class RegistersContext extends Archivable {
    * Sends a message once the write sequence number `requiredMark` is durable. The message is addressed to the peer's
    * current data directory, so that a later incarnation of the peer ignores it.
    */
-  send(to: number, message: RegisterMessage, requiredMark: Mark = 0, addressee = this.store.boundDirectory(to)): void {
+  send(
+    to: number,
+    message: RegisterMessage,
+    requiredMark: WriteSequenceNumber = 0,
+    addressee = this.store.boundDirectory(to),
+  ): void {
     if (addressee === 0 && message.type !== 'join') return;
     this.#outbox.put({
       type: 'send',
@@ -250,7 +255,7 @@ export class RegistersContext extends Archivable {
   }
 
   /** Logs a record. Once it is durable, it is applied to the store and `onDurable` is called. */
-  persist(record: RegisterRecord, continuation: Continuation, onDurable: OnDurable): Mark {
+  persist(record: RegisterRecord, continuation: Continuation, onDurable: OnDurable): WriteSequenceNumber {
     const mark = ++this.#lastWriteSequence;
     this.#outbox.put({ type: 'persist', mark, record });
     if (this.rules.logsFirst) this.#pendingRecords.push({ mark, record, continuation });
@@ -261,7 +266,7 @@ export class RegistersContext extends Archivable {
     return mark;
   }
 
-  onPersisted(mark: Mark, onDurable: OnDurable): void {
+  onPersisted(mark: WriteSequenceNumber, onDurable: OnDurable): void {
     while ((this.#pendingRecords[0]?.mark ?? Number.POSITIVE_INFINITY) <= mark) {
       const { record, continuation } = defined(this.#pendingRecords.shift(), 'a record is pending');
       this.#apply(record);

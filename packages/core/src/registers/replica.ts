@@ -10,7 +10,7 @@ import { AntiEntropy } from './anti-entropy.ts';
 import { Audit } from './audit.ts';
 import type { ClockState } from './clock-skew-monitor.ts';
 import { Coordinator } from './coordinator.ts';
-import type { Moment, RegisterEvent, RegisterOutbox } from './effects.ts';
+import type { ClockReadings, RegisterEvent, RegisterOutbox } from './effects.ts';
 import type { CheckpointPiece } from './feed.ts';
 import type { RegisterMessage } from './message.ts';
 import type { RegistersOptions } from './options.ts';
@@ -80,7 +80,7 @@ export class Registers extends Archivable {
     return this.#context.storeId;
   }
 
-  step(now: Moment, event: RegisterEvent): void {
+  step(now: ClockReadings, event: RegisterEvent): void {
     this.#context.now = now;
     switch (event.type) {
       case 'start':

@@ -4,7 +4,7 @@
  */
 
 export * from './deprecated.ts';
-export { BUGS, SEARCHES, type SearchName, searchOf } from './protocols/catalog.ts';
+export { BUGS, getSearchScenario, SEARCHES, type SearchName } from './protocols/catalog.ts';
 export * from './protocols/comparison/index.ts';
 export { PAXOS_BUGS } from './protocols/paxos/bugs/bugs.ts';
 export type { PaxosSimulationOptions } from './protocols/paxos/protocol.ts';
@@ -35,9 +35,9 @@ export {
 } from './protocols/raft/searches.ts';
 export * from './protocols/registers/index.ts';
 export type { Outcome } from './protocols/store/cluster.ts';
-export { noSabotage, type Sabotage } from './protocols/store/sabotage.ts';
+export { type BugHooks, createEmptyBugHooks } from './protocols/store/sabotage.ts';
 // Timeouts that are ten times shorter than the defaults.
-export { QUICK } from './protocols/store/types.ts';
+export { FAST_TIMING } from './protocols/store/types.ts';
 export { type KeyOptions, kv, type Mix, READ_HEAVY, WRITE_HEAVY } from './protocols/store/workloads/kv.ts';
 export { withLeases } from './protocols/store/workloads/leases.ts';
 export { type Bug, type Detection, type DetectOptions, detect } from './protocols/zoo/bug.ts';

@@ -1,9 +1,9 @@
 /** Looks up a bug from the zoo (the collection of injected bugs) that can be injected into any Raft cluster. */
-import { BUGS, noSabotage } from '@polder/core/simulation';
+import { BUGS, createEmptyBugHooks } from '@polder/core/simulation';
 import type { Instrumentation } from './engine.ts';
 
 export function findRaftBug(id: string): Instrumentation['bug'] {
   const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
-  if (caughtBy !== undefined && 'raft' in caughtBy) return { ...noSabotage(), ...caughtBy.raft };
+  if (caughtBy !== undefined && 'raft' in caughtBy) return { ...createEmptyBugHooks(), ...caughtBy.raft };
   throw new Error(`The page cannot inject the bug "${id}". Choose a zoo bug that applies to Raft members.`);
 }

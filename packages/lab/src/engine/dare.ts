@@ -82,10 +82,10 @@ export class Writers implements Actor<unknown> {
   constructor(run: AnyRun) {
     this.#run = run;
     this.#actorId = run.simulation.attach(this);
-    this.wake();
+    this.schedulePoll();
   }
 
-  wake(): void {
+  schedulePoll(): void {
     const { simulation } = this.#run;
     if (!this.#state.isAwake) simulation.timer(this.#actorId, simulation.nowUs + POLL_US, 0);
     this.#state.isAwake = true;
@@ -101,7 +101,7 @@ export class Writers implements Actor<unknown> {
       if (writer.sinceUs === null && this.#isTurnOf(i)) writer.sinceUs = simulation.nowUs;
       if (writer.sinceUs !== null) this.#sendRequest(i, writer);
     }
-    this.wake();
+    this.schedulePoll();
   }
 
   /** Does nothing, because outcomes are read from the history. */
@@ -149,9 +149,9 @@ export class Writers implements Actor<unknown> {
    * late and restore an old value, even in a cluster without any bug.
    */
   #sendRequest(client: number, writer: Writer): void {
-    const reachable = this.#reachableMembers(client);
-    const [member] = reachable;
-    if (member === undefined || reachable.includes(writer.member)) return;
+    const reachableIds = this.#reachableMembers(client);
+    const [member] = reachableIds;
+    if (member === undefined || reachableIds.includes(writer.member)) return;
     const { read } = writer;
     // A client reads again after abandoning a write, or if the other client has written since its read began.
     const shouldWrite = read !== null && writer.member === 0 && writer.askedUs > this.#state.last.atUs;
@@ -170,12 +170,12 @@ export class Writers implements Actor<unknown> {
   #reachableMembers(client: number): number[] {
     const { simulation } = this.#run;
     const { ids, network, size } = simulation;
-    const home = defined(WRITERS[client], 'there are two clients').homeOf(size);
+    const homeMember = defined(WRITERS[client], 'there are two clients').getHomeMember(size);
     const cuts = ids.flatMap((from) => ids.flatMap((to): Link[] => (network.isBlocked(from, to) ? [[from, to]] : [])));
-    const reachable = partitionGroups(size, cuts).find((group) => group.includes(home)) ?? [];
+    const reachable = partitionGroups(size, cuts).find((group) => group.includes(homeMember)) ?? [];
     const preferenceRank = (id: number): number => {
       const status = simulation.member(id).status() as { readonly leads?: boolean; readonly term?: number } | null;
-      const offset = Math.abs(id - home);
+      const offset = Math.abs(id - homeMember);
       return status?.leads === true ? -1 - (status.term ?? 0) : Math.min(offset, size - offset);
     };
     return reachable.filter((id) => simulation.member(id).alive).sort((a, b) => preferenceRank(a) - preferenceRank(b));

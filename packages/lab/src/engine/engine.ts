@@ -3,11 +3,11 @@ import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario, Spec } fr
 import type { ProtocolAdapter, Recorder } from './recorder.ts';
 
 /** Returns the currently attached recorder, or null. Instrumented members report through this function. */
-export type RecorderHook = () => Recorder | null;
+export type GetRecorder = () => Recorder | null;
 
 /** What the page installs in the members: access to the recorder, and optionally an injected bug. */
 export interface Instrumentation {
-  readonly tap: RecorderHook;
+  readonly getRecorder: GetRecorder;
   readonly bug: RaftSimulationOptions['sabotage'];
 }
 
@@ -19,13 +19,13 @@ export type Campaigns = Readonly<Record<string, (instrumentation: Instrumentatio
 
 export interface Engine extends ProtocolAdapter {
   /** Creates a fault-free cluster for the user to break. It runs slowly enough to watch. */
-  readonly cluster: (members: number, instrumentation: Instrumentation) => AnySpec;
+  readonly createCluster: (members: number, instrumentation: Instrumentation) => AnySpec;
   /**
    * Whether the cluster's clients send their own requests, because the page does not know the protocol's operations.
    */
   readonly hasOwnClients?: boolean;
   /** Loads the scenarios of `polder hunt`, keyed by their names in traces. The first one is the default. */
-  readonly campaigns: () => Promise<Campaigns>;
+  readonly loadCampaigns: () => Promise<Campaigns>;
 }
 
 /** Number of clients of a fault-free cluster. Each write gets its own client, so that no pending write is abandoned. */

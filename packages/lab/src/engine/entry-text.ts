@@ -10,8 +10,10 @@ export function toLogEntry({ index, term, origin, command }: Entry): LogEntry {
 
 /** Returns the label of the first write, with an ellipsis if there are more. */
 export function formatEntries(entries: readonly Entry[]): string {
-  const [first = '', ...more] = entries.map((entry) => toLogEntry(entry).text).filter((each) => each !== '');
-  return more.length === 0 ? first : `${first} …`;
+  const [firstLabel = '', ...otherLabels] = entries
+    .map((entry) => toLogEntry(entry).text)
+    .filter((each) => each !== '');
+  return otherLabels.length === 0 ? firstLabel : `${firstLabel} …`;
 }
 
 export function formatCommand(command: Uint8Array): string {

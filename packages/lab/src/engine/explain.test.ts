@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { replaceIdsWithNames } from '../run/scene.ts';
-import { newRun } from './session.test-support.ts';
+import { createTestRun } from './session.test-support.ts';
 
 test('member numbers are replaced by the letters shown in the picture', () => {
   expect(replaceIdsWithNames('Member 2 sends vote {term: 2} to members 1, 3 and 4.')).toBe(
@@ -12,7 +12,7 @@ test('member numbers are replaced by the letters shown in the picture', () => {
 });
 
 test('a paused run explains what its members have just done', async () => {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   run.begin({ protocol: 'raft', members: 5, seed: 1, course: 'calm' });
   await settle();
   run.pause();

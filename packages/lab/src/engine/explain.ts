@@ -12,9 +12,9 @@ const MAX_SENTENCES = 3;
  * the recorder restarts at each of them.
  */
 export function explain(timeline: Timeline<ProtocolTypes>, changeEvents: readonly number[], event: number): string[] {
-  const first = Math.max(0, event - LOOKBACK_EVENTS);
-  const starts = [first, ...new Set(changeEvents.filter((each) => each > first && each < event))];
-  const sentences = starts.flatMap((start, i) => {
+  const firstEvent = Math.max(0, event - LOOKBACK_EVENTS);
+  const segmentStarts = [firstEvent, ...new Set(changeEvents.filter((each) => each > firstEvent && each < event))];
+  const sentences = segmentStarts.flatMap((start, i) => {
     // Seeking from event 0 makes the timeline load the checkpoint that was taken after the change.
     timeline.seek(0);
     timeline.seek(start);
@@ -23,7 +23,7 @@ export function explain(timeline: Timeline<ProtocolTypes>, changeEvents: readonl
     // Skips what happened before `start`, which the recorder reports on its first observation.
     recorder.observe();
     const skippedSteps = recorder.steps.length;
-    const end = starts[i + 1] ?? event;
+    const end = segmentStarts[i + 1] ?? event;
     while (run.simulation.events < end && run.step());
     recorder.observe();
     return narrateStory(recorder.steps.slice(skippedSteps)).map(({ text }) => replaceIdsWithNames(text));

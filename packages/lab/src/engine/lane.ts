@@ -57,25 +57,25 @@ export class Lane {
   run(untilUs: number, maxEvents: number): RecordingPart {
     this.#withRecorder(() => {
       const timeline = this.#timeline;
-      timeline.seek(timeline.known);
+      timeline.seek(timeline.computedEvents);
       const lastEvent = timeline.event + maxEvents;
-      while (!timeline.run.over && timeline.event < lastEvent && timeline.run.simulation.nowUs < untilUs) {
+      while (!timeline.run.hasEnded && timeline.event < lastEvent && timeline.run.simulation.nowUs < untilUs) {
         const { event } = timeline;
         if (timeline.seek(event + 1) > event) this.#recorder.onEvent();
       }
-      if (timeline.run.over) this.#recorder.onOver();
+      if (timeline.run.hasEnded) this.#recorder.onRunEnded();
     });
     return this.#recorder.takePart();
   }
 
   /** Changes the run at this time, and discards everything after it. */
-  change(atUs: number, change: Change): RecordingPart {
+  applyChange(atUs: number, change: Change): RecordingPart {
     this.#withRecorder(() => {
       const event = this.#rewind(atUs);
       this.#changes = [...this.#changes.filter((applied) => applied.atUs <= atUs), { atUs, change, event }];
       this.#timeline.change((run) => {
         catchUp(run, atUs);
-        this.#recorder.change(() => apply(run, change, this.#recorder));
+        this.#recorder.recordChange(() => applyToRun(run, change, this.#recorder));
       });
     });
     return this.#recorder.takePart();
@@ -137,10 +137,10 @@ function catchUp({ simulation }: AnyRun, atUs: number): void {
 /** Reapplies a change to another run that has had the same events. */
 export function reapply(run: AnyRun, { atUs, change }: AppliedChange): void {
   catchUp(run, atUs);
-  apply(run, change, null);
+  applyToRun(run, change, null);
 }
 
-function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
+function applyToRun(run: AnyRun, change: Change, recorder: Recorder | null): void {
   switch (change.type) {
     case 'stop':
       return run.inject({ type: 'crash', member: change.member, power: false });
@@ -173,8 +173,8 @@ function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
       });
     case 'members': {
       const { member, add, promote, remove } = change;
-      const verbs = Object.entries({ add, promote, remove });
-      const changes = verbs.flatMap(([verb, ids]) => ids.map((id) => `${verb} ${id}`)).join();
+      const idsByAction = Object.entries({ add, promote, remove });
+      const changes = idsByAction.flatMap(([verb, ids]) => ids.map((id) => `${verb} ${id}`)).join();
       return run.inject({
         type: 'control',
         member,
@@ -186,7 +186,7 @@ function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
       const queued = run.simulation.network.inFlight.find(
         ({ timeUs, event }) => timeUs === dueUs && event.from === from && event.member === to,
       );
-      if (queued !== undefined) redirect(run, queued, arrivesUs, recorder);
+      if (queued !== undefined) rescheduleFrame(run, queued, arrivesUs, recorder);
       return;
     }
     default:
@@ -203,11 +203,16 @@ function cutLinks(run: AnyRun, links: readonly Link[], recorder: Recorder | null
   run.inject(fault);
   for (const queued of network.inFlight) {
     const { from, member } = queued.event;
-    if (network.isBlocked(from, member)) redirect(run, queued, [], recorder);
+    if (network.isBlocked(from, member)) rescheduleFrame(run, queued, [], recorder);
   }
 }
 
-function redirect(run: AnyRun, queued: QueuedFrame, arrivesUs: readonly number[], recorder: Recorder | null): void {
+function rescheduleFrame(
+  run: AnyRun,
+  queued: QueuedFrame,
+  arrivesUs: readonly number[],
+  recorder: Recorder | null,
+): void {
   run.simulation.network.redirect(queued, arrivesUs);
-  recorder?.onRedirected(queued, arrivesUs);
+  recorder?.onRescheduled(queued, arrivesUs);
 }

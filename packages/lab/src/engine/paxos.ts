@@ -2,61 +2,61 @@
 import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core';
 import { generalPaxos, kv, type PaxosSimulationOptions, paxos, paxosStorm, scenario } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
-import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY, type RecorderHook, TIMING } from './engine.ts';
+import { type AnyScenario, type AnySpec, CLIENTS, type Engine, type GetRecorder, LATENCY, TIMING } from './engine.ts';
 import { formatCommand, formatEntries } from './entry-text.ts';
+import { createTracingOptions } from './instrumented-store.ts';
 import type { MessageLabel } from './recorder.ts';
-import { tapOptions } from './tapped-store.ts';
 
 type Sabotage = NonNullable<PaxosSimulationOptions['sabotage']>;
 
 /** Returns simulation options that make the members report to the recorder. */
-export const createPaxosOptions = (tap: RecorderHook, bug?: Sabotage): PaxosSimulationOptions => {
+export const createPaxosOptions = (getRecorder: GetRecorder, bug?: Sabotage): PaxosSimulationOptions => {
   const isVote = (message: PaxosMessage, role: string): boolean => message.type === 'promise' && role === 'candidate';
-  return tapOptions(tap, isVote, bug);
+  return createTracingOptions(getRecorder, isVote, bug);
 };
 
 export const engine: Engine = {
-  cluster: (members, { tap }) =>
+  createCluster: (members, { getRecorder }) =>
     scenario({
-      replicas: paxos(members, { timing: TIMING, ...createPaxosOptions(tap) }),
+      replicas: paxos(members, { timing: TIMING, ...createPaxosOptions(getRecorder) }),
       clients: CLIENTS,
       latency: LATENCY,
       paceUs: TIMING.electionTimeoutUs,
     }).workload(kv.registers()).spec as unknown as AnySpec,
-  campaigns: () =>
+  loadCampaigns: () =>
     Promise.resolve({
-      paxos: ({ tap }) => generalPaxos(createPaxosOptions(tap)) as unknown as AnyScenario,
-      'paxos-storm': ({ tap }) => paxosStorm(createPaxosOptions(tap)) as unknown as AnyScenario,
+      paxos: ({ getRecorder }) => generalPaxos(createPaxosOptions(getRecorder)) as unknown as AnyScenario,
+      'paxos-storm': ({ getRecorder }) => paxosStorm(createPaxosOptions(getRecorder)) as unknown as AnyScenario,
     }),
-  getQuorumRule: () => ({ by: 'promise' }),
+  getQuorumRule: () => ({ electedBy: 'promise' }),
   labelMessage: (frame, sender) => labelMessage(decodeFrame(paxosCodec, frame).message, sender),
 };
 
 function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel {
   switch (message.type) {
     case 'prepare':
-      return { word: 'promise?', tone: 'ask' };
+      return { label: 'promise?', tone: 'ask' };
     case 'promise':
-      return { word: 'yes', tone: 'yes' };
+      return { label: 'yes', tone: 'yes' };
     case 'preempted':
-      return { word: 'no', tone: 'no' };
+      return { label: 'no', tone: 'no' };
     case 'accept': {
-      const word = formatEntries(message.entries);
-      return { word, tone: word === '' ? 'lead' : 'entry' };
+      const label = formatEntries(message.entries);
+      return { label, tone: label === '' ? 'lead' : 'entry' };
     }
     case 'accepted': {
       const ackedEntries = sender.log.filter(({ index }) => index >= message.firstIndex && index <= message.lastIndex);
       return ackedEntries.some(({ text }) => text !== '')
-        ? { word: 'got it', tone: 'got' }
-        : { word: '', tone: 'quiet' };
+        ? { label: 'got it', tone: 'got' }
+        : { label: '', tone: 'quiet' };
     }
     case 'forward':
-      return { word: message.proposals.map(({ command }) => formatCommand(command)).join(', '), tone: 'entry' };
+      return { label: message.proposals.map(({ command }) => formatCommand(command)).join(', '), tone: 'entry' };
     case 'takeOver':
-      return { word: 'take over', tone: 'ask' };
+      return { label: 'take over', tone: 'ask' };
     case 'snapshotChunk':
-      return { word: 'snapshot', tone: 'entry' };
+      return { label: 'snapshot', tone: 'entry' };
     default:
-      return { word: '', tone: 'quiet' };
+      return { label: '', tone: 'quiet' };
   }
 }

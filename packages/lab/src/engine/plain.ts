@@ -8,12 +8,12 @@ import type { AnyScenario, AnySpec, Engine } from './engine.ts';
 const MAX_THINK_TIME_US = 4_000;
 const FOREVER_US = 1e12;
 
-export function createPlainEngine(scenario: AnyScenario): Engine {
+export function createGenericEngine(scenario: AnyScenario): Engine {
   return {
-    cluster: (members) => withoutFaults(scenario, members),
+    createCluster: (members) => withoutFaults(scenario, members),
     hasOwnClients: true,
-    campaigns: () => Promise.resolve({ [scenario.name]: () => scenario }),
-    labelMessage: (_, __, kind) => ({ word: kind, tone: 'entry' }),
+    loadCampaigns: () => Promise.resolve({ [scenario.name]: () => scenario }),
+    labelMessage: (_, __, kind) => ({ label: kind, tone: 'entry' }),
     showsState: true,
   };
 }
@@ -35,17 +35,17 @@ function withoutFaults({ spec }: AnyScenario, members: number): AnySpec {
 }
 
 /** Loads the code that `polder lab --scenario` serves. Throws an error with a message for the user. */
-export async function loadCustomEngine(name: string, code: string | null): Promise<Engine> {
+export async function loadCustomEngine(name: string, scriptPath: string | null): Promise<Engine> {
   const advice = 'Open the address that "polder lab --scenario FILE" prints.';
-  if (code === null) throw new Error(`This page does not have the scenario "${name}". ${advice}`);
+  if (scriptPath === null) throw new Error(`This page does not have the scenario "${name}". ${advice}`);
   let scenario: AnyScenario;
   // Keep this in a variable. If it were inlined below, Vite would try to resolve the file at build time.
   const scriptUrl = import.meta.url;
   try {
     // The scenario's code is served next to the HTML page, one directory above this script.
-    ({ scenario } = await import(/* @vite-ignore */ new URL(`../${code}`, scriptUrl).href));
+    ({ scenario } = await import(/* @vite-ignore */ new URL(`../${scriptPath}`, scriptUrl).href));
   } catch (cause) {
     throw new Error(`The scenario "${name}" cannot be loaded: ${String(cause)}. ${advice}`, { cause });
   }
-  return createPlainEngine(scenario);
+  return createGenericEngine(scenario);
 }

@@ -4,7 +4,7 @@ import { type ProtocolTypes, parseTrace, Run, type RunOptions, type Trace } from
 import type { ProtocolId, Setup } from '../run/setup.ts';
 import { decodeTrace } from '../run/trace-link.ts';
 import { createDareCluster, Writers } from './dare.ts';
-import type { Engine, RecorderHook } from './engine.ts';
+import type { Engine, GetRecorder } from './engine.ts';
 import { engine as raft } from './raft.ts';
 import type { ProtocolAdapter } from './recorder.ts';
 import { withWatcher } from './watch.ts';
@@ -21,61 +21,62 @@ const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promis
 };
 
 /** Loads the engine for the setup's protocol. `scriptPath` is the path of the user's own scenario, or null. */
-export async function loadEngine({ protocol, scenario = '' }: Setup, code: string | null): Promise<Engine> {
-  return protocol === 'own' ? (await import('./plain.ts')).loadCustomEngine(scenario, code) : ENGINES[protocol]();
+export async function loadEngine({ protocol, scenario = '' }: Setup, scriptPath: string | null): Promise<Engine> {
+  return protocol === 'own' ? (await import('./plain.ts')).loadCustomEngine(scenario, scriptPath) : ENGINES[protocol]();
 }
 
 export interface PreparedRun {
   /** Creates the run, identically each time. */
-  readonly begin: () => Run<ProtocolTypes>;
+  readonly createRun: () => Run<ProtocolTypes>;
   readonly adapter: ProtocolAdapter;
 }
 
-export async function prepareRun(setup: Setup, engine: Engine, tap: RecorderHook): Promise<PreparedRun> {
+export async function prepareRun(setup: Setup, engine: Engine, getRecorder: GetRecorder): Promise<PreparedRun> {
   const { course, seed, members, variant } = setup;
   const instrumentation = {
-    tap,
+    getRecorder,
     bug: setup.bug === undefined ? undefined : (await import('./bugs.ts')).findRaftBug(setup.bug),
   };
-  const onFault: NonNullable<RunOptions['onFault']> = (_, fault) => tap()?.onFault(fault);
+  const onFault: NonNullable<RunOptions['onFault']> = (_, fault) => getRecorder()?.onFault(fault);
   if (course === 'calm') {
     if (variant === 'dare') {
-      const spec = withWatcher(createDareCluster(members, instrumentation), tap);
-      const begin = (): Run<ProtocolTypes> => {
+      const spec = withWatcher(createDareCluster(members, instrumentation), getRecorder);
+      const createRun = (): Run<ProtocolTypes> => {
         const run = new Run(spec, seed, {
           trace: createEmptyTrace(setup, spec.name),
           onFault: (atUs, fault) => {
             onFault(atUs, fault);
-            writers.wake();
+            writers.schedulePoll();
           },
         });
         const writers = new Writers(run);
         return run;
       };
-      return { begin, adapter: raft };
+      return { createRun, adapter: raft };
     }
-    const cluster = variant === undefined ? engine.cluster : (await import('./variants.ts')).CLUSTERS[variant];
-    const spec = withWatcher(cluster(members, instrumentation), tap);
-    if (engine.hasOwnClients === true) return { begin: () => new Run(spec, seed, { onFault }), adapter: engine };
+    const createCluster =
+      variant === undefined ? engine.createCluster : (await import('./variants.ts')).CLUSTERS[variant];
+    const spec = withWatcher(createCluster(members, instrumentation), getRecorder);
+    if (engine.hasOwnClients === true) return { createRun: () => new Run(spec, seed, { onFault }), adapter: engine };
     const trace = createEmptyTrace(setup, spec.name);
-    return { begin: () => new Run(spec, seed, { trace, onFault }), adapter: engine };
+    return { createRun: () => new Run(spec, seed, { trace, onFault }), adapter: engine };
   }
-  const campaigns = await engine.campaigns();
+  const campaigns = await engine.loadCampaigns();
   if (course === 'hunt') {
     const spec = withWatcher(
       defined(Object.values(campaigns)[0], 'every protocol has a campaign')(instrumentation).spec,
-      tap,
+      getRecorder,
     );
-    return { begin: () => new Run(spec, seed, { onFault }), adapter: engine };
+    return { createRun: () => new Run(spec, seed, { onFault }), adapter: engine };
   }
   const trace = parseTrace(await decodeTrace(course.slice('trace-'.length)));
   const protocolCampaign = campaigns[trace.scenario];
   const zoo = protocolCampaign === undefined ? await import('../views/zoo/bug-scenario.ts') : null;
-  const zooCampaign = await zoo?.findTraceCampaign(trace.scenario, setup.keepsRule === true);
-  const campaign = protocolCampaign ?? zooCampaign?.campaign;
+  const zooCampaign = await zoo?.findScenarioForTrace(trace.scenario, setup.keepsRule === true);
+  const campaign = protocolCampaign ?? zooCampaign?.buildScenario;
   if (campaign === undefined) throw new Error(`The page does not have the scenario "${trace.scenario}" of this trace.`);
-  const spec = withWatcher(campaign(instrumentation).spec, tap);
-  return { begin: () => new Run(spec, trace.seed, { trace, onFault }), adapter: zooCampaign?.adapter ?? engine };
+  const spec = withWatcher(campaign(instrumentation).spec, getRecorder);
+  return { createRun: () => new Run(spec, trace.seed, { trace, onFault }), adapter: zooCampaign?.adapter ?? engine };
 }
 
 /** Returns an empty trace. The user's changes are injected while it runs. */

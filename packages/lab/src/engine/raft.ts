@@ -11,14 +11,14 @@ import {
 import type { MemberState } from '../run/recording.ts';
 import { type AnySpec, CLIENTS, type Engine, type Instrumentation, LATENCY, TIMING } from './engine.ts';
 import { formatCommand, formatEntries } from './entry-text.ts';
+import { createTracingOptions } from './instrumented-store.ts';
 import type { MessageLabel } from './recorder.ts';
-import { tapOptions } from './tapped-store.ts';
 
 /** Returns simulation options that make the members report to the recorder. */
-export const createRaftOptions = ({ tap, bug }: Instrumentation): RaftSimulationOptions => {
+export const createRaftOptions = ({ getRecorder, bug }: Instrumentation): RaftSimulationOptions => {
   const isVote = (message: RaftMessage, role: string): boolean =>
     message.type === 'voteReply' && message.granted && role === (message.preVote ? 'precandidate' : 'candidate');
-  return tapOptions(tap, isVote, bug);
+  return createTracingOptions(getRecorder, isVote, bug);
 };
 
 /**
@@ -45,8 +45,8 @@ export function createCluster(
 export const ONLY_ELECTION_SAFETY: ReadonlySet<string> = new Set(['Election Safety']);
 
 export const engine: Engine = {
-  cluster: (members, instrumentation) => createCluster(members, instrumentation) as unknown as AnySpec,
-  campaigns: async () => (await import('./raft-campaigns.ts')).campaigns,
+  createCluster: (members, instrumentation) => createCluster(members, instrumentation) as unknown as AnySpec,
+  loadCampaigns: async () => (await import('./raft-campaigns.ts')).campaigns,
   labelMessage: (frame, sender, _, __, receiver) =>
     labelMessage(decodeFrame(raftCodec, frame).message, sender, receiver),
 };
@@ -57,28 +57,28 @@ const hasPendingRead = ({ read }: MemberState): boolean => read?.answer === null
 function labelMessage(message: RaftMessage, sender: MemberState, receiver: MemberState): MessageLabel {
   switch (message.type) {
     case 'requestVote':
-      return { word: message.preVote ? 'may I?' : 'vote?', tone: 'ask' };
+      return { label: message.preVote ? 'may I?' : 'vote?', tone: 'ask' };
     case 'voteReply':
-      return message.granted ? { word: 'yes', tone: 'yes' } : { word: 'no', tone: 'no' };
+      return message.granted ? { label: 'yes', tone: 'yes' } : { label: 'no', tone: 'no' };
     case 'append': {
-      const word = formatEntries(message.entries);
-      if (word !== '') return { word, tone: 'entry' };
-      return { word: hasPendingRead(sender) ? 'do I lead?' : '', tone: 'lead' };
+      const label = formatEntries(message.entries);
+      if (label !== '') return { label, tone: 'entry' };
+      return { label: hasPendingRead(sender) ? 'do I lead?' : '', tone: 'lead' };
     }
     case 'appended': {
       const ackedEntries = sender.log.filter(({ index }) => index > sender.commitIndex && index <= message.matchIndex);
-      if (ackedEntries.some(({ text }) => text !== '')) return { word: 'got it', tone: 'got' };
-      return hasPendingRead(receiver) ? { word: 'yes', tone: 'got' } : { word: '', tone: 'quiet' };
+      if (ackedEntries.some(({ text }) => text !== '')) return { label: 'got it', tone: 'got' };
+      return hasPendingRead(receiver) ? { label: 'yes', tone: 'got' } : { label: '', tone: 'quiet' };
     }
     case 'conflict':
-      return { word: 'no match', tone: 'no' };
+      return { label: 'no match', tone: 'no' };
     case 'forward':
-      return { word: message.proposals.map(({ command }) => formatCommand(command)).join(', '), tone: 'entry' };
+      return { label: message.proposals.map(({ command }) => formatCommand(command)).join(', '), tone: 'entry' };
     case 'snapshotChunk':
-      return { word: 'snapshot', tone: 'entry' };
+      return { label: 'snapshot', tone: 'entry' };
     case 'timeoutNow':
-      return { word: 'take over', tone: 'ask' };
+      return { label: 'take over', tone: 'ask' };
     default:
-      return { word: '', tone: 'quiet' };
+      return { label: '', tone: 'quiet' };
   }
 }

@@ -21,7 +21,7 @@ import type { Watcher } from './watch.ts';
 /** The label and colour of a message. */
 export interface MessageLabel {
   /** The label's text, which may be empty. */
-  readonly word: string;
+  readonly label: string;
   /** The message's category, which determines its colour. */
   readonly tone: Tone;
 }
@@ -67,7 +67,7 @@ export class Recorder implements Watcher {
   readonly recording: Recording;
   readonly #getRun: () => AnyRun;
   readonly #adapter: ProtocolAdapter;
-  #part = newPart();
+  #pendingPart = createEmptyPart();
   #states: MemberState[];
   #commitIndex = 0;
   #typicalLatencyUs = 1_000;
@@ -94,8 +94,8 @@ export class Recorder implements Watcher {
 
   /** Returns what was recorded since the last call. */
   takePart(): RecordingPart {
-    const part: RecordingPart = { ...this.#part, endUs: Math.max(this.recording.endUs, this.#nowUs) };
-    this.#part = newPart();
+    const part: RecordingPart = { ...this.#pendingPart, endUs: Math.max(this.recording.endUs, this.#nowUs) };
+    this.#pendingPart = createEmptyPart();
     this.recording.add(part);
     return part;
   }
@@ -105,8 +105,8 @@ export class Recorder implements Watcher {
     const run = this.#getRun();
     const { simulation } = run;
     this.#recordedSteps = simulation.steps;
-    this.#part.events.push(simulation.nowUs);
-    this.#part.hashes.push(simulation.fingerprint);
+    this.#pendingPart.events.push(simulation.nowUs);
+    this.#pendingPart.hashes.push(simulation.fingerprint);
     // A member that stops itself processes no further input, so the per-iteration callback will not report it.
     for (const id of simulation.stopped.keys()) this.#recordMember(id);
     this.#recordHistory();
@@ -115,9 +115,11 @@ export class Recorder implements Watcher {
   #recordHistory(): void {
     const { clients } = this.#getRun();
     if (clients === null) return;
-    const recordedCount = this.recording.history.length + this.#part.history.length;
+    const recordedCount = this.recording.history.length + this.#pendingPart.history.length;
     for (const event of clients.history.slice(recordedCount)) {
-      this.#part.history.push(event.type === 'invoke' ? { ...event, member: clients.memberOf(event.process) } : event);
+      this.#pendingPart.history.push(
+        event.type === 'invoke' ? { ...event, member: clients.memberOf(event.process) } : event,
+      );
       if (event.f === 'read' && event.type !== 'invoke') this.#recordReadResult(event);
     }
   }
@@ -134,17 +136,17 @@ export class Recorder implements Watcher {
     this.#updateState(member, { read: { process, answer } });
   }
 
-  onOver(): void {
+  onRunEnded(): void {
     this.#recordHistory();
     const { violation } = this.#getRun().report();
-    this.#part.ending = { violation };
+    this.#pendingPart.ending = { violation };
     // A violation ends the run before the members' last states are recorded.
     for (const id of this.#getRun().simulation.ids) this.#recordMember(id);
     if (violation !== null) this.#addMoment('violation', 0, violation.sentence);
   }
 
   /** Discards the recording after the current time, calls `applyChange` to change the run, and records the effects. */
-  change(applyChange: () => void): void {
+  recordChange(applyChange: () => void): void {
     this.takePart();
     this.recording.truncate(this.#nowUs);
     this.#states = this.#statesAt(this.#nowUs);
@@ -157,7 +159,7 @@ export class Recorder implements Watcher {
   }
 
   /** Records the new arrival times of a frame in flight. */
-  onRedirected({ timeUs, event: { from, member } }: QueuedFrame, arrivesUs: readonly number[]): void {
+  onRescheduled({ timeUs, event: { from, member } }: QueuedFrame, arrivesUs: readonly number[]): void {
     const atUs = this.#nowUs;
     const originalFlight = this.recording.flights.findLast(
       (flight) => flight.from === from && flight.to === member && flight.arrivesUs.includes(timeUs),
@@ -166,7 +168,7 @@ export class Recorder implements Watcher {
     const share = (atUs - originalFlight.sentUs) / Math.max(1, timeUs - originalFlight.sentUs);
     const redirectedAt = { atUs, share };
     const copies = [...originalFlight.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
-    this.#part.redirected.push({
+    this.#pendingPart.redirected.push({
       ...originalFlight,
       redirectedAt,
       arrivesUs: copies,
@@ -188,12 +190,23 @@ export class Recorder implements Watcher {
       firstUs === undefined
         ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalLatencyUs), share: LOST_AT_FRACTION }
         : null;
-    const id = this.recording.flights.length + this.#part.flights.length;
+    const id = this.recording.flights.length + this.#pendingPart.flights.length;
     const { kind, content } = this.#decode(frame);
     const [sender = NEW_MEMBER, receiver = NEW_MEMBER] = [this.#states[from], this.#states[to]];
-    const label = this.#adapter.labelMessage(frame, sender, kind, content, receiver);
+    const appearance = this.#adapter.labelMessage(frame, sender, kind, content, receiver);
     const facts = toFieldRows(content);
-    this.#part.flights.push({ id, from, to, sentUs, arrivesUs, lost, redirectedAt: null, kind, facts, ...label });
+    this.#pendingPart.flights.push({
+      id,
+      from,
+      to,
+      sentUs,
+      arrivesUs,
+      lost,
+      redirectedAt: null,
+      kind,
+      facts,
+      ...appearance,
+    });
     for (const entry of this.#adapter.extractEntries?.(content) ?? []) this.onEntry(from, entry);
   }
 
@@ -214,11 +227,11 @@ export class Recorder implements Watcher {
     }
   }
 
-  onTimerSet(member: number, us: number): void {
+  onTimerSet(member: number, delayUs: number): void {
     if (!this.#isNewStep) return;
     const { role } = this.#states[member] ?? NEW_MEMBER;
-    const untilUs = role === 'leader' ? Number.POSITIVE_INFINITY : this.#nowUs + us;
-    this.#part.timers.push([member, { atUs: this.#nowUs, untilUs }]);
+    const deadlineUs = role === 'leader' ? Number.POSITIVE_INFINITY : this.#nowUs + delayUs;
+    this.#pendingPart.timers.push([member, { atUs: this.#nowUs, deadlineUs }]);
   }
 
   onBatchProcessed(member: number): void {
@@ -228,12 +241,12 @@ export class Recorder implements Watcher {
   onFault(fault: Fault): void {
     const atUs = this.#nowUs;
     if (!this.#isNewStep && this.#isFaultRecorded(atUs, fault)) return;
-    this.#part.faults.push({ atUs, fault });
+    this.#pendingPart.faults.push({ atUs, fault });
     const member = 'member' in fault ? fault.member : 0;
     if (fault.type === 'partition' || fault.type === 'heal') {
-      const before = this.#part.cuts.at(-1) ?? this.recording.cuts.at(-1);
-      const links: readonly Link[] = fault.type === 'heal' ? [] : [...(before?.links ?? []), ...fault.links];
-      this.#part.cuts.push({ atUs, links });
+      const previousCut = this.#pendingPart.cuts.at(-1) ?? this.recording.cuts.at(-1);
+      const links: readonly Link[] = fault.type === 'heal' ? [] : [...(previousCut?.links ?? []), ...fault.links];
+      this.#pendingPart.cuts.push({ atUs, links });
     }
     if (fault.type === 'crash') this.#updateState(member, { up: false, role: 'follower', leader: 0, votes: [] });
     this.#addMoment('fault', member, fault.type === 'control' ? fault.command.type : fault.type);
@@ -247,7 +260,7 @@ export class Recorder implements Watcher {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
       each.atUs === atUs && JSON.stringify(each.fault) === JSON.stringify(fault);
     const isEarlier = this.#getRun().simulation.steps < this.#recordedSteps;
-    return isEarlier || this.#part.faults.some(isSameFault) || this.recording.faults.some(isSameFault);
+    return isEarlier || this.#pendingPart.faults.some(isSameFault) || this.recording.faults.some(isSameFault);
   }
 
   /** Called when a member votes for a candidate whose election is not decided yet. */
@@ -288,19 +301,19 @@ export class Recorder implements Watcher {
 
   /** Records a member's current state, and the notable moments that follow from it. */
   #recordMember(member: number): void {
-    const simulated = this.#getRun().simulation.member(member);
-    const before = this.#states[member] ?? NEW_MEMBER;
-    const { alive: up, paused } = simulated;
-    const status = simulated.status() as Status | null;
+    const simulatedMember = this.#getRun().simulation.member(member);
+    const previous = this.#states[member] ?? NEW_MEMBER;
+    const { alive: up, paused } = simulatedMember;
+    const status = simulatedMember.status() as Status | null;
     if (status === null) return this.#updateState(member, { up, paused, role: 'follower', leader: 0, votes: [] });
     const state = this.#adapter.toMemberState?.({ ...status }) ?? status;
     const { role = status.leads === true ? 'leader' : 'follower', term = 0, leader = 0, commitIndex = 0 } = state;
-    const { log = before.log, state: lines } = state;
+    const { log = previous.log, state: lines } = state;
     const isCandidate = role === 'candidate' || role === 'precandidate';
     // A Paxos candidate adopts its new ballot only when it has the others' promises.
-    const isNewTerm = term !== before.term && before.quorumRule?.by !== 'promise';
-    const isNewCampaign = isCandidate && (role !== before.role || isNewTerm);
-    const votes = isNewCampaign ? [member] : isCandidate || role === 'leader' ? before.votes : [];
+    const isNewTerm = term !== previous.term && previous.quorumRule?.electedBy !== 'promise';
+    const isNewElection = isCandidate && (role !== previous.role || isNewTerm);
+    const votes = isNewElection ? [member] : isCandidate || role === 'leader' ? previous.votes : [];
     const membership = this.#toMembership(status.configuration);
     const stateLines = this.#adapter.showsState === true ? this.#formatState(status) : lines;
     this.#updateState(member, {
@@ -315,8 +328,8 @@ export class Recorder implements Watcher {
       membership,
       ...(stateLines === undefined ? {} : { state: stateLines }),
     });
-    if (isNewCampaign) this.#addMoment('asks', member, role);
-    if (role === 'leader' && before.role !== 'leader') this.#addMoment('elected', member, `term ${term}`);
+    if (isNewElection) this.#addMoment('asks', member, role);
+    if (role === 'leader' && previous.role !== 'leader') this.#addMoment('elected', member, `term ${term}`);
     this.#recordCommits(member, commitIndex);
   }
 
@@ -354,20 +367,20 @@ export class Recorder implements Watcher {
   }
 
   #updateState(member: number, updates: Partial<MemberState>): void {
-    const before = this.#states[member] ?? NEW_MEMBER;
+    const previous = this.#states[member] ?? NEW_MEMBER;
     const names = Object.keys(updates) as (keyof MemberState)[];
-    if (before !== NEW_MEMBER && names.every((name) => isSame(before[name], updates[name]))) return;
-    const state = { ...before, ...updates, atUs: this.#nowUs };
+    if (previous !== NEW_MEMBER && names.every((name) => isShallowEqual(previous[name], updates[name]))) return;
+    const state = { ...previous, ...updates, atUs: this.#nowUs };
     this.#states[member] = state;
-    this.#part.members.push([member, state]);
+    this.#pendingPart.members.push([member, state]);
   }
 
   #addMoment(type: Moment['type'], member: number, text: string, index = 0): void {
-    this.#part.moments.push({ atUs: this.#nowUs, type, member, text, index });
+    this.#pendingPart.moments.push({ atUs: this.#nowUs, type, member, text, index });
   }
 }
 
-function newPart(): Mutable<RecordingPart> {
+function createEmptyPart(): Mutable<RecordingPart> {
   return {
     endUs: 0,
     events: [],
@@ -395,7 +408,7 @@ function formatValue(value: Json): string {
   return printableText(typeof value === 'string' ? value : JSON.stringify(value));
 }
 
-function isSame(a: unknown, b: unknown): boolean {
+function isShallowEqual(a: unknown, b: unknown): boolean {
   if (!Array.isArray(a) || !Array.isArray(b)) return a === b;
   return a.length === b.length && a.every((each, i) => each === b[i]);
 }

@@ -25,7 +25,7 @@ export class DirectEngine implements Engine {
 }
 
 /** Returns a store connected to an in-process engine, and a function that runs the engine until it is idle. */
-export function newRun(): { readonly run: RunStore; readonly settle: () => Promise<void> } {
+export function createTestRun(): { readonly run: RunStore; readonly settle: () => Promise<void> } {
   const engine = new DirectEngine();
   return { run: new RunStore(engine), settle: () => engine.settle() };
 }

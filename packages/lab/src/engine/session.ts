@@ -25,8 +25,8 @@ export class Session {
     try {
       await this.#handle(message);
     } catch (error) {
-      const sentence = error instanceof Error ? error.message : String(error);
-      this.#post({ type: 'failed', sentence, requestId: message.type === 'open' ? message.requestId : null });
+      const errorMessage = error instanceof Error ? error.message : String(error);
+      this.#post({ type: 'failed', errorMessage, requestId: message.type === 'open' ? message.requestId : null });
     }
   }
 
@@ -38,7 +38,7 @@ export class Session {
         this.#untilUs = message.untilUs;
         return;
       case 'change':
-        return this.#change(message);
+        return this.#applyChange(message);
       case 'fork':
         this.#fork();
         return;
@@ -55,8 +55,8 @@ export class Session {
       return this.#runAhead();
     } catch (error) {
       this.#lanes = [];
-      const sentence = `The engine has stopped: ${error instanceof Error ? error.message : String(error)}`;
-      this.#post({ type: 'failed', sentence, requestId: null });
+      const errorMessage = `The engine has stopped: ${error instanceof Error ? error.message : String(error)}`;
+      this.#post({ type: 'failed', errorMessage, requestId: null });
       return false;
     }
   }
@@ -76,8 +76,8 @@ export class Session {
     const { setup, first } = plan;
     const recorderSlot: RecorderSlot = { recorder: null };
     const engine = await loadEngine(setup, code);
-    const { begin, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
-    const lane = new Lane(new Timeline(begin), recorderSlot, adapter);
+    const { createRun, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
+    const lane = new Lane(new Timeline(createRun), recorderSlot, adapter);
     this.#lanes = [lane];
     this.#untilUs = 0;
     this.#post({ type: 'opened', size: lane.size, requestId });
@@ -91,15 +91,15 @@ export class Session {
   }
 
   #replay(changes: Plan['changes']): void {
-    for (const change of changes) this.#change(change);
+    for (const change of changes) this.#applyChange(change);
   }
 
-  #change({ atUs, change }: TimedChange): void {
+  #applyChange({ atUs, change }: TimedChange): void {
     // First simulate up to the time of the change, even if the page's playback has not reached that time.
     this.#runUntil(atUs);
     const [lane] = this.#lanes;
     if (lane === undefined) return;
-    const part = lane.change(atUs, change);
+    const part = lane.applyChange(atUs, change);
     this.#post({ type: 'changed', atUs });
     this.#post({ type: 'part', lane: 0, part });
   }

@@ -1,15 +1,15 @@
 /** The clusters that lessons need; see `VARIANTS` in run/setup.ts. */
-import { noSabotage, type RaftSimulationOptions } from '@polder/core/simulation';
+import { createEmptyBugHooks, type RaftSimulationOptions } from '@polder/core/simulation';
 import type { Variant } from '../run/setup.ts';
 import type { AnySpec, Engine, Instrumentation } from './engine.ts';
 import { createCluster, ONLY_ELECTION_SAFETY } from './raft.ts';
 import { splitAppendsByTerm } from './split-appends.ts';
 
-export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine['cluster'] } = {
+export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine['createCluster'] } = {
   'full-messages': (members, instrumentation) =>
     createLenientCluster(members, {
       ...instrumentation,
-      bug: { ...(instrumentation.bug ?? noSabotage()), outbox: splitAppendsByTerm },
+      bug: { ...(instrumentation.bug ?? createEmptyBugHooks()), outbox: splitAppendsByTerm },
     }),
   leases: (members, instrumentation) => createLenientCluster(members, instrumentation, { leaseReads: true }),
   joining: (members, instrumentation) => createLenientCluster(members, instrumentation, { initial: 3 }),

@@ -7,7 +7,7 @@ export interface Watcher {
   /** Called before a member handles a frame. */
   onReceived(member: number, frame: Uint8Array): void;
   /** Called when a member sets its single timer, with the delay in microseconds. */
-  onTimerSet(member: number, us: number): void;
+  onTimerSet(member: number, delayUs: number): void;
   /** Called when a member has processed a batch of input. */
   onBatchProcessed(member: number): void;
 }
@@ -15,21 +15,21 @@ export interface Watcher {
 /** Returns the same spec, with members that report to the currently attached watcher. */
 export function withWatcher<Types extends ProtocolTypes>(
   spec: Spec<Types>,
-  watcher: () => Watcher | null,
+  getWatcher: () => Watcher | null,
 ): Spec<Types> {
   const { replicas } = spec.options;
   const getProtocol = typeof replicas === 'function' ? replicas : () => replicas;
   const options = {
     ...spec.options,
     replicas: (seed: number, members?: number, edition?: number) =>
-      instrumentProtocol(getProtocol(seed, members, edition), watcher),
+      instrumentProtocol(getProtocol(seed, members, edition), getWatcher),
   };
   return { ...spec, options };
 }
 
 function instrumentProtocol<Types extends ProtocolTypes>(
   protocol: Protocol<Types>,
-  watcher: () => Watcher | null,
+  getWatcher: () => Watcher | null,
 ): Protocol<Types> {
   return {
     ...protocol,
@@ -41,24 +41,24 @@ function instrumentProtocol<Types extends ProtocolTypes>(
         const { clock } = world;
         const send = (to: number, frame: Uint8Array): void => {
           world.network.send(to, frame);
-          watcher()?.onSent(member, to, frame);
+          getWatcher()?.onSent(member, to, frame);
         };
         const wakeAt = (atUs: number): void => {
           clock.wakeAt(atUs);
-          watcher()?.onTimerSet(member, atUs - clock.monotonicUs());
+          getWatcher()?.onTimerSet(member, atUs - clock.monotonicUs());
         };
         const { disk, random } = world;
         const observedWorld = { disk, random, network: { send }, clock: { ...clock, wakeAt } };
         const process = create({ ...environment, world: observedWorld });
         const onFrame = process.onFrame.bind(process);
         process.onFrame = (from, frame) => {
-          watcher()?.onReceived(member, frame);
+          getWatcher()?.onReceived(member, frame);
           onFrame(from, frame);
         };
         const turn = process.turn.bind(process);
         process.turn = () => {
           turn();
-          watcher()?.onBatchProcessed(member);
+          getWatcher()?.onBatchProcessed(member);
         };
         return process;
       };

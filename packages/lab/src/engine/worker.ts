@@ -8,17 +8,17 @@ let isWorking = false;
 let messageChain = Promise.resolve();
 
 /** Runs the simulation in slices, so that messages from the page are handled in between. */
-function work(): void {
+function runNextSlice(): void {
   isWorking = session.runSlice();
   if (isWorking) port2.postMessage(null);
 }
 
-port1.onmessage = work;
+port1.onmessage = runNextSlice;
 
 onmessage = ({ data }: MessageEvent<ToEngine>): void => {
   messageChain = messageChain
     .then(() => session.handle(data))
     .then(() => {
-      if (!isWorking) work();
+      if (!isWorking) runNextSlice();
     });
 };

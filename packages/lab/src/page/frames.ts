@@ -11,14 +11,14 @@ export function usePlaybackLoop(run: RunStore, isSuspended: boolean): void {
     if (isSuspended) return;
     const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
     let lastFrameMs = performance.now();
-    let frame = requestAnimationFrame(function next(now) {
-      frame = requestAnimationFrame(next);
+    let frameId = requestAnimationFrame(function onFrame(now) {
+      frameId = requestAnimationFrame(onFrame);
       if (reducedMotion.matches && now - lastFrameMs < STEP_MS) return;
       if (reducedMotion.matches) stepForward(run);
       else run.tick(Math.min(0.1, (now - lastFrameMs) / 1_000));
       lastFrameMs = now;
     });
-    return () => cancelAnimationFrame(frame);
+    return () => cancelAnimationFrame(frameId);
   }, [isSuspended]);
 }
 

@@ -7,9 +7,9 @@ import { enterView } from '../run/enter-view.ts';
 import { rememberScenario } from '../run/own-scenario.ts';
 import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
-import { isOwnScenario, publicAddress } from '../save/link-for-others.ts';
+import { getPublicUrl, isOwnScenario } from '../save/link-for-others.ts';
 import { Strip } from '../strip/strip.tsx';
-import { Transport } from '../strip/transport.tsx';
+import { PlaybackControls } from '../strip/transport.tsx';
 import { listenForFileDrops } from './drops.ts';
 import { usePlaybackLoop } from './frames.ts';
 import { Icon, Logo } from './icons.tsx';
@@ -65,8 +65,8 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
 
 /** Opens a dropped file in the Runs view, whichever view is open. */
 async function openFile(run: RunStore, file: File): Promise<void> {
-  const { openDropped } = await import('../views/runs/view.tsx');
-  openDropped(run, file);
+  const { openDroppedFile } = await import('../views/runs/view.tsx');
+  openDroppedFile(run, file);
   if (!location.hash.startsWith('#runs')) location.hash = '#runs';
 }
 
@@ -105,16 +105,16 @@ function ViewFrame({ entry, run }: { readonly entry: ViewEntry; readonly run: Ru
   useEffect(() => {
     if (view === null) void Promise.resolve(entry.load()).then(setView);
   }, []);
-  const Time = view?.Time;
+  const Footer = view?.Footer;
   return (
     <section class={`view view-${entry.id}`} aria-label={entry.name}>
-      <div class="words">{view !== null && <view.Words run={run} />}</div>
+      <div class="words">{view !== null && <view.Sidebar run={run} />}</div>
       <div class="stage">{view !== null && <view.Stage run={run} />}</div>
       <div class="time">
-        {Time !== undefined && <Time run={run} />}
-        {view !== null && Time === undefined && (
+        {Footer !== undefined && <Footer run={run} />}
+        {view !== null && Footer === undefined && (
           <>
-            <Transport run={run} />
+            <PlaybackControls run={run} />
             <Strip run={run} />
           </>
         )}
@@ -159,7 +159,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   );
   const { members, seed, course, bug } = run.setup.value;
   const runLabel = course.startsWith('trace-') ? 'trace' : course === 'hunt' ? `hunted seed ${seed}` : `seed ${seed}`;
-  const save = async (reason: string): Promise<void> => {
+  const openSaveDialog = async (reason: string): Promise<void> => {
     setSaveDialog({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason });
   };
   const openSetup = async (): Promise<void> => {
@@ -167,7 +167,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   };
   const shareLink = async (): Promise<void> => {
     writeHash(run.address(view.id));
-    if (view.hasRun && isOwnScenario(location.hash)) return save(OWN_SCENARIO_NOTICE);
+    if (view.hasRun && isOwnScenario(location.hash)) return openSaveDialog(OWN_SCENARIO_NOTICE);
     // Strip the scenario parameters from the link, because a view without a run needs no scenario.
     isCopied.value = await share(run, location.hash.replace(/\bown=\d+&|&scenario=[^&]*/g, ''));
     setTimeout(() => (isCopied.value = false), 2_000);
@@ -178,7 +178,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
         <Logo />
         <span>Polder</span>
       </a>
-      <Views view={view} />
+      <ViewMenu view={view} />
       {view.isLive !== true && (
         <>
           <button type="button" class="text setup" aria-keyshortcuts="S" onClick={() => void openSetup()}>
@@ -201,7 +201,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
         class="round quiet"
         aria-label="Save the run or the picture"
         aria-keyshortcuts="E"
-        onClick={() => void save('')}
+        onClick={() => void openSaveDialog('')}
       >
         <Icon name="save" />
       </button>
@@ -215,14 +215,14 @@ function Header({ run, view }: HeaderProps): JSX.Element {
 }
 
 /** The list of views. In a narrow window it is a menu, which the browser opens and closes. */
-function Views({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
+function ViewMenu({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
   // The URL contains the server's secret if and only if the server is connected to a real cluster.
   const hasRealCluster = new URLSearchParams(location.search).has('secret');
   const listedViews = VIEWS.filter(
     ({ id, isListed, isLive }) => id === view.id || (isListed && (hasRealCluster || !isLive)),
   );
   const menu = useRef<HTMLDivElement>(null);
-  const publicUrl = publicAddress();
+  const publicUrl = getPublicUrl();
   return (
     <nav aria-label="Views">
       <button type="button" class="text menu" popovertarget="views">

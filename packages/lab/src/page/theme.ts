@@ -5,12 +5,12 @@ import { readStored, writeStored } from '../run/local-storage.ts';
 const STORAGE_KEY = 'polder-theme';
 
 /** Incremented on every theme change, for views that draw on a canvas with the style sheet's colours. */
-export const themeChanges = signal(0);
+export const themeVersion = signal(0);
 
 export function initTheme(): void {
   const theme = new URLSearchParams(location.search).get('theme') ?? readStored(STORAGE_KEY);
   if (theme === 'light' || theme === 'dark') document.documentElement.dataset['theme'] = theme;
-  matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => themeChanges.value++);
+  matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => themeVersion.value++);
 }
 
 export function switchTheme(): void {
@@ -18,6 +18,6 @@ export function switchTheme(): void {
   const isDark =
     (dataset['theme'] ?? (matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light')) === 'dark';
   dataset['theme'] = isDark ? 'light' : 'dark';
-  themeChanges.value++;
+  themeVersion.value++;
   writeStored(STORAGE_KEY, dataset['theme']);
 }

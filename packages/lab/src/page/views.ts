@@ -13,11 +13,11 @@ export interface ViewProps {
 /** Every view fills the same layout slots, so that the picture never moves. */
 export interface View {
   /** The left column: the caption and the controls. */
-  readonly Words: ComponentType<ViewProps>;
+  readonly Sidebar: ComponentType<ViewProps>;
   /** The picture. */
   readonly Stage: ComponentType<ViewProps>;
   /** The row below the sidebar and the picture. Default: the playback controls and timeline of the simulated run. */
-  readonly Time?: ComponentType<ViewProps>;
+  readonly Footer?: ComponentType<ViewProps>;
 }
 
 export interface ViewEntry {

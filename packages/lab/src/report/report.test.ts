@@ -14,7 +14,7 @@ describe('a saved run', () => {
 
   beforeAll(async () => {
     const setup = { ...(await traceToSetup(TRACE, null)), bug: 'r9-leader-reads-unconfirmed' };
-    const replayed = await replay({ setup, code: null, changes: [], untilUs: null }, () => {});
+    const replayed = await replay({ setup, scenarioPath: null, changes: [], untilUs: null }, () => {});
     replayedRun = { ...replayed, name: 'a run', broken: null };
   });
 
@@ -22,14 +22,20 @@ describe('a saved run', () => {
     const { run, files, story } = loadReport({ shown: { told: content }, hints: [], link: '' });
     if (run?.recording == null) expect.fail('expected the report to contain a run');
     const leaders = sceneAt(run.recording, atUs, 0).members.filter(({ role }) => role === 'leader');
-    return { leaders: leaders.map(({ name, term }) => `${name} ${term}`), finding: files.opened.value?.finding, story };
+    return {
+      leaders: leaders.map(({ name, term }) => `${name} ${term}`),
+      finding: files.openedFile.value?.finding,
+      story,
+    };
   };
 
   test('shows the leaders over time, the verdict and the story', () => {
-    const end = viewAt(replayedRun, replayedRun.violation?.atUs ?? 0);
-    expect(end.leaders).toEqual(['B 2', 'C 1']);
-    expect(end.finding?.title.replaceAll('\u00a0', ' ')).toBe('Client 3 read x = 1, but x = 2 was already written.');
-    expect(end.story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
+    const finalView = viewAt(replayedRun, replayedRun.violation?.atUs ?? 0);
+    expect(finalView.leaders).toEqual(['B 2', 'C 1']);
+    expect(finalView.finding?.title.replaceAll('\u00a0', ' ')).toBe(
+      'Client 3 read x = 1, but x = 2 was already written.',
+    );
+    expect(finalView.story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
     expect(viewAt(replayedRun, 130_000).leaders).toEqual(['C 1']);
     expect(viewAt(replayedRun, 1_000).leaders).toEqual([]);
   });

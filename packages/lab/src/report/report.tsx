@@ -10,16 +10,16 @@ import { ThemeButton } from '../page/theme-button.tsx';
 import { Ring } from '../ring/ring.tsx';
 import type { RunStore } from '../run/store.ts';
 import { Strip } from '../strip/strip.tsx';
-import { Transport } from '../strip/transport.tsx';
+import { PlaybackControls } from '../strip/transport.tsx';
 import type { FileViewer } from '../views/runs/files.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
 import { findLastMark, getMarkTime, loadReport, type ReportState } from './saved-run.ts';
 
 export function Report({ content }: { readonly content: ReportContent }): JSX.Element {
-  const [{ files, run, story }] = useState<ReportState>(() => loadReport(content));
+  const [{ viewer, run, story }] = useState<ReportState>(() => loadReport(content));
   useEffect(() => {
-    document.title = files.opened.value?.finding.title ?? '';
+    document.title = viewer.openedFile.value?.finding.title ?? '';
     addEventListener('keydown', onKey);
   }, []);
   return (
@@ -35,7 +35,7 @@ export function Report({ content }: { readonly content: ReportContent }): JSX.El
       <main>
         <section class={`view report${run === null ? ' still' : ''}`}>
           <div class="words">
-            <TextColumn files={files} run={run} story={story} content={content} />
+            <TextColumn viewer={viewer} run={run} story={story} content={content} />
           </div>
           <div class="stage">
             {run !== null && (
@@ -43,11 +43,11 @@ export function Report({ content }: { readonly content: ReportContent }): JSX.El
                 <Ring scene={run.scene.value} />
               </div>
             )}
-            <Controls files={files} />
-            <Diagram files={files} />
-            {run === null && <Overview files={files} />}
+            <Controls viewer={viewer} />
+            <Diagram viewer={viewer} />
+            {run === null && <Overview viewer={viewer} />}
           </div>
-          {run !== null && <PlaybackBar files={files} run={run} />}
+          {run !== null && <PlaybackBar viewer={viewer} run={run} />}
         </section>
       </main>
     </>
@@ -59,8 +59,8 @@ interface TextColumnProps extends Omit<ReportState, 'run'> {
   readonly content: ReportContent;
 }
 
-function TextColumn({ files, run, story, content: { hints, link } }: TextColumnProps): JSX.Element {
-  const opened = files.opened.value;
+function TextColumn({ viewer, run, story, content: { hints, link } }: TextColumnProps): JSX.Element {
+  const openedFile = viewer.openedFile.value;
   const atUs = run?.atUs.value ?? 0;
   const currentIndex = story.findLastIndex((moment) => moment.atUs <= atUs);
   const list = useRef<HTMLOListElement>(null);
@@ -72,8 +72,8 @@ function TextColumn({ files, run, story, content: { hints, link } }: TextColumnP
   return (
     <div class="file-words">
       <div class="about-file">
-        <p class="file-name">{opened?.name}</p>
-        {opened !== null && <FindingView finding={opened.finding} files={files} />}
+        <p class="file-name">{openedFile?.name}</p>
+        {openedFile !== null && <FindingView finding={openedFile.finding} viewer={viewer} />}
         {story.length > 0 && (
           <section class="order whole-story" aria-label="What happened">
             <h2>What happened</h2>
@@ -107,19 +107,19 @@ function TextColumn({ files, run, story, content: { hints, link } }: TextColumnP
           </p>
         )}
       </div>
-      {run === null && <SelectedEvent files={files} />}
+      {run === null && <SelectedEvent viewer={viewer} />}
     </div>
   );
 }
 
 /** Keeps the playhead and the diagram's selection in sync. */
-function PlaybackBar({ files, run }: { readonly files: FileViewer; readonly run: RunStore }): JSX.Element {
+function PlaybackBar({ viewer, run }: { readonly viewer: FileViewer; readonly run: RunStore }): JSX.Element {
   usePlaybackLoop(run, false);
   /** The diagram mark that playback selected last. Any other selection was made by the user. */
   const playbackMark = useRef(-1);
   useSignalEffect(() => {
-    const selectedMark = files.selectedMark.value;
-    const atUs = getMarkTime(files, selectedMark);
+    const selectedMark = viewer.selectedMark.value;
+    const atUs = getMarkTime(viewer, selectedMark);
     if (atUs === null || selectedMark === playbackMark.current) return;
     playbackMark.current = selectedMark;
     run.pause();
@@ -127,13 +127,13 @@ function PlaybackBar({ files, run }: { readonly files: FileViewer; readonly run:
   });
   useSignalEffect(() => {
     const atUs = run.atUs.value;
-    if (getMarkTime(files, files.selectedMark.peek()) === atUs) return;
-    playbackMark.current = findLastMark(files, atUs);
-    files.select(playbackMark.current);
+    if (getMarkTime(viewer, viewer.selectedMark.peek()) === atUs) return;
+    playbackMark.current = findLastMark(viewer, atUs);
+    viewer.select(playbackMark.current);
   });
   return (
     <div class="time">
-      <Transport run={run} />
+      <PlaybackControls run={run} />
       <Strip run={run} />
     </div>
   );

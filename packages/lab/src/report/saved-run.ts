@@ -4,7 +4,7 @@ import { DEFAULT_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
 import { FileViewer } from '../views/runs/files.ts';
-import { LAST_MOMENTS, type ReplayedRun, renumberSteps, toOpenedFile } from '../views/runs/replayed-run.ts';
+import { LAST_MOMENTS_TITLE, type ReplayedRun, renumberSteps, toOpenedFile } from '../views/runs/replayed-run.ts';
 import { narrateSteps } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
 import { createRecordedEngine } from './recorded-engine.ts';
@@ -32,7 +32,7 @@ export function loadReport({ shown }: ReportContent): ReportState {
   const run = createRunStore(replayedRun);
   const { finding, ...opened } = toOpenedFile(replayedRun);
   // Drop the finding's list of final moments, because the full story already includes them.
-  const order = finding.order?.title === LAST_MOMENTS ? null : finding.order;
+  const order = finding.order?.title === LAST_MOMENTS_TITLE ? null : finding.order;
   files.show({ ...opened, finding: { ...finding, order } });
   return {
     files,
@@ -52,14 +52,14 @@ function createRunStore(replayedRun: ReplayedRun): RunStore {
 }
 
 /** Returns the time of a mark in the current chart, or null if there is no such mark. */
-export function getMarkTime(files: FileViewer, mark: number): number | null {
-  const chart = files.chart.peek();
+export function getMarkTime(viewer: FileViewer, mark: number): number | null {
+  const chart = viewer.chart.peek();
   const x = chart?.marks[mark]?.x;
   return x === undefined || chart?.clock == null ? null : Math.round(timeAt(chart.clock, x));
 }
 
 /** Returns the index of the last replica event in the chart at or before this time, or -1. */
-export function findLastMark(files: FileViewer, atUs: number): number {
-  const marks = files.chart.peek()?.marks ?? [];
-  return marks.findLastIndex(({ id }, i) => id >= 0 && (getMarkTime(files, i) ?? 0) <= atUs);
+export function findLastMark(viewer: FileViewer, atUs: number): number {
+  const marks = viewer.chart.peek()?.marks ?? [];
+  return marks.findLastIndex(({ id }, i) => id >= 0 && (getMarkTime(viewer, i) ?? 0) <= atUs);
 }

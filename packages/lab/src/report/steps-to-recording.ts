@@ -53,7 +53,7 @@ function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Flight[
     const { to, message, arrivesUs } = event;
     const lost =
       arrivesUs.length > 0 ? null : { atUs: atUs + Math.round(LOST_AT_FRACTION * medianUs), share: LOST_AT_FRACTION };
-    const [word, tone] = labelMessage(message.kind, message.content, hasRoles);
+    const [label, tone] = labelMessage(message.kind, message.content, hasRoles);
     return {
       id,
       from: member,
@@ -63,7 +63,7 @@ function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Flight[
       lost,
       redirectedAt: null,
       kind: message.kind,
-      word,
+      label,
       tone,
       facts: [],
     };
@@ -74,7 +74,7 @@ function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Flight[
  * The label and colour of each message kind, as in the lab's ring. Only election messages get a text, because the
  * others are routine.
  */
-const LABELS: Readonly<Record<string, readonly [word: string, tone: Tone]>> = {
+const LABELS: Readonly<Record<string, readonly [label: string, tone: Tone]>> = {
   requestVote: ['vote?', 'ask'],
   prepare: ['promise?', 'ask'],
   voteReply: ['vote', 'yes'],
@@ -87,7 +87,7 @@ const LABELS: Readonly<Record<string, readonly [word: string, tone: Tone]>> = {
   registered: ['', 'quiet'],
 };
 
-function labelMessage(kind: string, content: Json, hasRoles: boolean): readonly [word: string, tone: Tone] {
+function labelMessage(kind: string, content: Json, hasRoles: boolean): readonly [label: string, tone: Tone] {
   const hasEntries = typeof content === 'object' && content !== null && 'entries' in content;
   return (hasRoles && !hasEntries ? LABELS[kind] : undefined) ?? [kind, 'entry'];
 }

@@ -4,12 +4,12 @@ import { distance, type Layout, lerp, type Point } from './layout.ts';
 
 export interface ClientShape extends Point {
   readonly name: string;
-  readonly mood: SceneClient['mood'];
+  readonly bubbleStyle: SceneClient['bubbleStyle'];
   /** Half of the figure's width, in pixels. */
   readonly halfWidth: number;
   readonly bubble: (Point & { readonly width: number; readonly height: number; readonly text: string }) | null;
   /** The SVG path to the replica that the client talks to, or empty. */
-  readonly line: string;
+  readonly connectorPath: string;
   readonly label: string;
 }
 
@@ -33,23 +33,27 @@ export function clientPosition(side: number, { isNarrow, centre, positions, widt
   return { x, y: second.y < centre.y - 1 ? second.y + 126 : second.y - 70 };
 }
 
-function clientShape({ name, mood, says, member }: SceneClient, side: number, layout: Layout): ClientShape {
+function clientShape(
+  { name, bubbleStyle, bubbleText, member }: SceneClient,
+  side: number,
+  layout: Layout,
+): ClientShape {
   const { isNarrow, positions, width: stageWidth } = layout;
   const halfWidth = getHalfWidth(isNarrow);
   const { x, y } = clientPosition(side, layout);
   const height = isNarrow ? 24 : 32;
-  const width = Math.round(says.length * (isNarrow ? 6.9 : 8.2) + (isNarrow ? 16 : 24));
+  const width = Math.round(bubbleText.length * (isNarrow ? 6.9 : 8.2) + (isNarrow ? 16 : 24));
   const corner = { x: Math.max(1, Math.min(stageWidth - width - 1, x - width / 2)), y: y - halfWidth - height - 10 };
   const position = positions[member - 1];
   return {
     name,
-    mood,
+    bubbleStyle,
     x,
     y,
     halfWidth,
-    bubble: says === '' ? null : { ...corner, width, height, text: says },
-    line: position === undefined ? '' : linePath({ x, y }, halfWidth, position, layout),
-    label: `Client ${name}${says === '' ? '' : `: ${says}`}`,
+    bubble: bubbleText === '' ? null : { ...corner, width, height, text: bubbleText },
+    connectorPath: position === undefined ? '' : getConnectorPath({ x, y }, halfWidth, position, layout),
+    label: `Client ${name}${bubbleText === '' ? '' : `: ${bubbleText}`}`,
   };
 }
 
@@ -57,11 +61,11 @@ function clientShape({ name, mood, says, member }: SceneClient, side: number, la
  * Returns the path from a client to a replica. In a wide picture, the path to a distant replica bends inwards, so that
  * it does not appear to end at a nearer replica.
  */
-function linePath(from: Point, halfWidth: number, to: Point, { isNarrow, centre, halo }: Layout): string {
+function getConnectorPath(from: Point, halfWidth: number, to: Point, { isNarrow, centre, haloRadius }: Layout): string {
   const isAbove = to.y < from.y && Math.abs(to.x - from.x) >= Math.abs(centre.x - from.x) - 1;
   const controlPoint =
     isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : lerp(from, to, 0.5);
   const start = lerp(from, controlPoint, (halfWidth + 10) / distance(from, controlPoint));
-  const end = lerp(to, controlPoint, (halo + 7) / distance(to, controlPoint));
+  const end = lerp(to, controlPoint, (haloRadius + 7) / distance(to, controlPoint));
   return `M${start.x} ${start.y}Q${controlPoint.x} ${controlPoint.y} ${end.x} ${end.y}`;
 }

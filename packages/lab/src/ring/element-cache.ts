@@ -11,7 +11,7 @@ export function createElementCache(): ElementCache {
   const cache = new Map<string, { readonly data: unknown; readonly element: JSX.Element }>();
   return (name, data, create) => {
     const cached = cache.get(name);
-    if (cached !== undefined && isEqual(cached.data, data)) return cached.element;
+    if (cached !== undefined && isDeepEqual(cached.data, data)) return cached.element;
     const element = create(data);
     cache.set(name, { data, element });
     return element;
@@ -19,10 +19,10 @@ export function createElementCache(): ElementCache {
 }
 
 /** Compares plain data. */
-export function isEqual(a: unknown, b: unknown): boolean {
+export function isDeepEqual(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
   const names = Object.keys(a);
   if (names.length !== Object.keys(b).length) return false;
-  return names.every((name) => isEqual(a[name as keyof typeof a], b[name as keyof typeof b]));
+  return names.every((name) => isDeepEqual(a[name as keyof typeof a], b[name as keyof typeof b]));
 }

@@ -20,39 +20,49 @@ export interface Layout extends Size {
   readonly radiusX: number;
   readonly radiusY: number;
   /** Radius of a replica's disc, and of the ring around it. */
-  readonly disc: number;
-  readonly halo: number;
+  readonly discRadius: number;
+  readonly haloRadius: number;
   readonly positions: readonly ReplicaPosition[];
 }
 
 /** Below this picture width, descriptions are drawn under the replicas. */
 const NARROW_WIDTH = 720;
 /** The height of the row reserved for the clients' speech bubbles in a narrow picture. */
-const BUBBLES_ROW = 26;
+const BUBBLE_ROW_HEIGHT = 26;
 
 export function computeLayout(members: number, { width, height }: Size, hasClients = false): Layout {
   const isNarrow = width < NARROW_WIDTH;
-  const disc = isNarrow ? Math.max(23, Math.min(38, Math.min(width, height) * 0.068)) : members > 5 ? 34 : 42;
-  const halo = disc + (isNarrow ? 5 : 10);
+  const discRadius = isNarrow ? Math.max(23, Math.min(38, Math.min(width, height) * 0.068)) : members > 5 ? 34 : 42;
+  const haloRadius = discRadius + (isNarrow ? 5 : 10);
   const angles = Array.from({ length: members }, (_, i) => (i * 2 * Math.PI) / members);
   const maxDepth = Math.max(...angles.map((angle) => -Math.cos(angle)));
   const maxExtent = Math.max(...angles.map((angle) => Math.sin(angle)), 0.5);
   const bottomSpace = isNarrow ? 44 : 0;
   const margin = isNarrow ? 6 : 44;
-  const topSpace = isNarrow && hasClients ? BUBBLES_ROW : 0;
-  const freeHeight = height - 2 * (halo + margin) - bottomSpace - topSpace;
-  const sideMargin = isNarrow ? halo + 26 : halo + 150;
+  const topSpace = isNarrow && hasClients ? BUBBLE_ROW_HEIGHT : 0;
+  const freeHeight = height - 2 * (haloRadius + margin) - bottomSpace - topSpace;
+  const sideMargin = isNarrow ? haloRadius + 26 : haloRadius + 150;
   const radiusX = Math.min((width / 2 - sideMargin) / maxExtent, 250);
   const radiusY = Math.min(freeHeight / (1 + maxDepth), isNarrow ? radiusX : 250);
   const x = width / 2;
-  const y = topSpace + halo + margin + radiusY + Math.max(0, (freeHeight - radiusY * (1 + maxDepth)) / 2);
+  const y = topSpace + haloRadius + margin + radiusY + Math.max(0, (freeHeight - radiusY * (1 + maxDepth)) / 2);
   const positions = angles.map((angle, i): ReplicaPosition => {
     const isRight = Math.sin(angle) > -0.01;
     const side = isNarrow && i > 0 ? 'below' : isRight ? 'right' : 'left';
     return { id: i + 1, angle, side, x: x + Math.sin(angle) * radiusX, y: y - Math.cos(angle) * radiusY };
   });
   const clampedRadiusX = isNarrow ? radiusX : Math.min(radiusX, radiusY);
-  return { width, height, isNarrow, centre: { x, y }, radiusX: clampedRadiusX, radiusY, disc, halo, positions };
+  return {
+    width,
+    height,
+    isNarrow,
+    centre: { x, y },
+    radiusX: clampedRadiusX,
+    radiusY,
+    discRadius,
+    haloRadius,
+    positions,
+  };
 }
 
 export function lerp(a: Point, b: Point, fraction: number): Point {
@@ -64,9 +74,9 @@ export function distance(a: Point, b: Point): number {
 }
 
 /** Returns the part of the line between two replicas that neither of them covers. */
-export function chordEndpoints({ positions, halo }: Layout, from: number, to: number): readonly [Point, Point] {
+export function chordEndpoints({ positions, haloRadius }: Layout, from: number, to: number): readonly [Point, Point] {
   const a = positions[from - 1] ?? { x: 0, y: 0 };
   const b = positions[to - 1] ?? { x: 0, y: 0 };
-  const gap = (halo + 7) / Math.max(1, distance(a, b));
+  const gap = (haloRadius + 7) / Math.max(1, distance(a, b));
   return [lerp(a, b, gap), lerp(a, b, 1 - gap)];
 }

@@ -3,9 +3,9 @@ import type { Pen as Surface } from '../page/drawings.ts';
 import type { ArcShape, MessageShape } from './shapes.ts';
 
 /** The style sheet's colours and font, by CSS variable name. */
-export type Palette = Readonly<Record<(typeof COLOURS)[number], string>>;
+export type Palette = Readonly<Record<(typeof CSS_VARIABLES)[number], string>>;
 
-const COLOURS = [
+const CSS_VARIABLES = [
   'sheet',
   'paper',
   'ink',
@@ -22,7 +22,7 @@ const COLOURS = [
 
 export function readPalette(element: Element): Palette {
   const style = getComputedStyle(element);
-  return Object.fromEntries(COLOURS.map((name) => [name, style.getPropertyValue(`--${name}`).trim()])) as Palette;
+  return Object.fromEntries(CSS_VARIABLES.map((name) => [name, style.getPropertyValue(`--${name}`).trim()])) as Palette;
 }
 
 export interface Pen {
@@ -38,9 +38,9 @@ export function drawMessages(pen: Pen, messages: readonly MessageShape[], select
     // Undoing the translation is faster than `save` and `restore` for each message.
     context.translate(message.x, message.y);
     context.globalAlpha = Math.max(0, message.opacity);
-    if (message.word === '') drawDot(pen, message);
+    if (message.label === '') drawDot(pen, message);
     else drawLabel(pen, message);
-    if (message.isLost) drawLoss(pen, message.word === '' ? 0 : 18);
+    if (message.isLost) drawLossMarker(pen, message.label === '' ? 0 : 18);
     if (String(message.id) === selectedId) drawFocus(pen);
     context.translate(-message.x, -message.y);
   }
@@ -106,7 +106,7 @@ function drawDot(pen: Pen, message: MessageShape): void {
 
 function drawLabel(pen: Pen, message: MessageShape): void {
   const { context, palette, isNarrow } = pen;
-  const { tone, word } = message;
+  const { tone, label } = message;
   const colour = messageColour(pen, message);
   drawTrail(pen, message, colour);
   // Messages that count towards a quorum are filled.
@@ -114,7 +114,7 @@ function drawLabel(pen: Pen, message: MessageShape): void {
   const textColour = tone === 'yes' ? palette['on-ask'] : tone === 'got' ? palette['on-lead'] : palette.ink;
   context.font = `${fill === palette.sheet ? 500 : 600} ${isNarrow ? 12 : 13}px ${palette.sans}`;
   const height = isNarrow ? 19 : 24;
-  const width = Math.max(height * 1.4, context.measureText(word).width + (isNarrow ? 13 : 19));
+  const width = Math.max(height * 1.4, context.measureText(label).width + (isNarrow ? 13 : 19));
   context.beginPath();
   // Entries look like the cells of a log; other messages are round.
   context.roundRect(-width / 2, -height / 2, width, height, tone === 'entry' ? 4 : height / 2);
@@ -126,10 +126,10 @@ function drawLabel(pen: Pen, message: MessageShape): void {
   context.fillStyle = textColour;
   context.textAlign = 'center';
   context.textBaseline = 'middle';
-  context.fillText(word, 0, 0.5);
+  context.fillText(label, 0, 0.5);
 }
 
-function drawLoss({ context, palette, isNarrow }: Pen, offset: number): void {
+function drawLossMarker({ context, palette, isNarrow }: Pen, offset: number): void {
   const radius = isNarrow ? 6.5 : 9;
   context.save();
   context.translate(offset * (isNarrow ? 0.8 : 1), offset * -0.7);

@@ -5,17 +5,17 @@ import { memberName, type Scene } from '../run/scene.ts';
 import { memberLook } from './shapes.ts';
 
 /** A sentence, as a list of strings and member IDs. Each ID is rendered as that member's name. */
-export type Words = readonly (string | number)[];
+export type SentenceParts = readonly (string | number)[];
 
 /** Returns a sentence as plain text. */
-export function toPlainText(words: Words): string {
+export function toPlainText(words: SentenceParts): string {
   return words.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
 }
 
 /** The replica whose name is hovered, or 0. */
 export const hoveredMember = signal(0);
 
-export function Sentence({ words, scene }: { readonly words: Words; readonly scene: Scene }): JSX.Element {
+export function Sentence({ words, scene }: { readonly words: SentenceParts; readonly scene: Scene }): JSX.Element {
   return (
     <>
       {words.map((part, i) => {

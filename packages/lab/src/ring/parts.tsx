@@ -33,28 +33,28 @@ export interface ReplicaProps {
 
 export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element {
   const { id, x, y, name, look, isByzantine, votes, label, hint, read } = replica;
-  const { disc, halo, isNarrow } = layout;
+  const { discRadius, haloRadius, isNarrow } = layout;
   const isDim = hoveredMember.value !== 0 && hoveredMember.value !== id;
   return (
-    <g class={`replica ${look}${isDim ? ' dim' : ''}${replica.isMarked ? ' marked' : ''}`}>
+    <g class={`replica ${look}${isDim ? ' dim' : ''}${replica.isHighlighted ? ' marked' : ''}`}>
       <g class="press" {...buttonProps(label, hint, onPress && (() => onPress(id)))}>
-        <circle class="reach" cx={x} cy={y} r={halo + 4} />
-        {(look === 'leader' || look === 'alone') && <circle class="halo" cx={x} cy={y} r={halo} />}
-        {look === 'follower' && <circle class="track" cx={x} cy={y} r={halo} />}
-        {votes?.map(({ path, rim, isGranted }, i) => (
+        <circle class="reach" cx={x} cy={y} r={haloRadius + 4} />
+        {(look === 'leader' || look === 'alone') && <circle class="halo" cx={x} cy={y} r={haloRadius} />}
+        {look === 'follower' && <circle class="track" cx={x} cy={y} r={haloRadius} />}
+        {votes?.map(({ path, outlinePath, isGranted }, i) => (
           <g key={i}>
-            {isGranted && <path class="vote rim" stroke-width={isNarrow ? 6 : 8} d={rim} />}
+            {isGranted && <path class="vote rim" stroke-width={isNarrow ? 6 : 8} d={outlinePath} />}
             <path class={isGranted ? 'vote got' : 'vote'} stroke-width={isNarrow ? 3.5 : 5} d={path} />
           </g>
         ))}
-        <circle class="disc" cx={x} cy={y} r={disc} />
-        <text class="name" x={x} y={y + disc * 0.2} font-size={disc * 0.55} text-anchor="middle">
+        <circle class="disc" cx={x} cy={y} r={discRadius} />
+        <text class="name" x={x} y={y + discRadius * 0.2} font-size={discRadius * 0.55} text-anchor="middle">
           {name}
         </text>
         {(look === 'stopped' || isByzantine) && (
           <Badge
-            x={x + disc * 0.72}
-            y={y + disc * 0.72}
+            x={x + discRadius * 0.72}
+            y={y + discRadius * 0.72}
             radius={isNarrow ? 8 : 11}
             sign={isByzantine ? 'not equal' : 'cross'}
           />
@@ -81,10 +81,10 @@ function Bubble({ read }: { readonly read: ReadShape }): JSX.Element {
 }
 
 export function Client({ client }: { readonly client: ClientShape }): JSX.Element {
-  const { x, y, halfWidth, name, mood, bubble, line, label } = client;
+  const { x, y, halfWidth, name, bubbleStyle, bubble, connectorPath, label } = client;
   return (
-    <g class={`client ${mood}`} role="img" aria-label={label}>
-      {line !== '' && <path class="talk" d={line} />}
+    <g class={`client ${bubbleStyle}`} role="img" aria-label={label}>
+      {connectorPath !== '' && <path class="talk" d={connectorPath} />}
       <rect
         class="person"
         x={x - halfWidth}

@@ -7,7 +7,7 @@ import type { JSX, SVGAttributes } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { drawOn } from '../page/drawings.ts';
 import { useSize } from '../page/size.ts';
-import { themeChanges } from '../page/theme.ts';
+import { themeVersion } from '../page/theme.ts';
 import type { Link } from '../run/recording.ts';
 import type { Scene } from '../run/scene.ts';
 import { createElementCache } from './element-cache.ts';
@@ -15,7 +15,7 @@ import { computeLayout, type Point } from './layout.ts';
 import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts';
 import { hoveredMember } from './names.tsx';
 import { Chord, Client, PartitionRiver, Replica, SideLabel } from './parts.tsx';
-import { cutBetween, sideOfLine } from './river.ts';
+import { linksIsolating, sideOfLine } from './river.ts';
 import { type MessageShape, messageLabel, type RingShapes, ringShapes } from './shapes.ts';
 import { type SideLabelShape, sideLabelShapes } from './sides.ts';
 
@@ -25,7 +25,7 @@ export interface RingActions {
   /** Called with all links that a line through the ring crosses. */
   readonly onCut?: (links: readonly Link[]) => void;
   readonly onHeal?: () => void;
-  readonly onMessage?: (flight: number) => void;
+  readonly onMessage?: (messageId: number) => void;
 }
 
 export interface RingProps extends RingActions {
@@ -163,10 +163,10 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
         getCachedElement(`client ${client.name}`, client, () => <Client key={client.name} client={client} />),
       )}
       {replicas.map((replica) => {
-        const { disc, halo, isNarrow } = layout;
+        const { discRadius, haloRadius, isNarrow } = layout;
         return getCachedElement(
           `replica ${replica.id}`,
-          { replica, disc, halo, isNarrow, isInteractive: onReplica !== undefined },
+          { replica, discRadius, haloRadius, isNarrow, isInteractive: onReplica !== undefined },
           ({ isInteractive }) => (
             <Replica
               key={replica.id}
@@ -198,22 +198,22 @@ function lineLength([a, b]: Line): number {
 
 function findCrossedLinks({ layout, replicas }: RingShapes, line: Line): readonly Link[] {
   const group = layout.positions.filter((position) => sideOfLine(line, position) > 0).map(({ id }) => id);
-  return cutBetween(group, replicas.length);
+  return linksIsolating(group, replicas.length);
 }
 
 interface FocusTargetsProps {
   readonly messages: readonly MessageShape[];
   readonly selectedId: string;
-  readonly onMessage: (flight: number) => void;
+  readonly onMessage: (messageId: number) => void;
 }
 
 /** Invisible buttons over the messages, because canvas content cannot be focused. */
 function FocusTargets({ messages, selectedId, onMessage }: FocusTargetsProps): JSX.Element {
   return (
     <>
-      {messages.map(({ flight, id, copy, x, y }) => (
+      {messages.map(({ flight, id, copyIndex, x, y }) => (
         <button
-          key={`${id}:${copy}`}
+          key={`${id}:${copyIndex}`}
           type="button"
           class="grip"
           style={{ transform: `translate(${x}px, ${y}px)` }}
@@ -227,10 +227,16 @@ function FocusTargets({ messages, selectedId, onMessage }: FocusTargetsProps): J
 }
 
 /** The canvas with the moving parts. */
-function Messages({ shapes, picked }: { readonly shapes: RingShapes; readonly picked: string }): JSX.Element {
+function Messages({
+  shapes,
+  picked: selectedId,
+}: {
+  readonly shapes: RingShapes;
+  readonly picked: string;
+}): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const palette = useRef<{ readonly theme: number; readonly colours: Palette } | null>(null);
-  const theme = themeChanges.value;
+  const theme = themeVersion.value;
   const hoveredId = hoveredMember.value;
   const { width, height, isNarrow } = shapes.layout;
   // A layout effect, so that the messages are drawn in the same frame as the replicas.
@@ -241,8 +247,8 @@ function Messages({ shapes, picked }: { readonly shapes: RingShapes; readonly pi
     const { colours } = palette.current;
     drawOn(element, { width, height }, (context) => {
       const pen = { context, palette: colours, isNarrow };
-      drawArcs(pen, shapes.arcs, shapes.layout.halo, hoveredId);
-      drawMessages(pen, shapes.messages, picked);
+      drawArcs(pen, shapes.arcs, shapes.layout.haloRadius, hoveredId);
+      drawMessages(pen, shapes.messages, selectedId);
     });
   });
   return <canvas ref={canvas} aria-hidden="true" />;

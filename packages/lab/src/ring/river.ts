@@ -33,7 +33,7 @@ export function partitionGroups(members: number, cuts: readonly Link[]): number[
 }
 
 /** Returns all directed links between `group` and the other members. */
-export function cutBetween(group: readonly number[], members: number): Link[] {
+export function linksIsolating(group: readonly number[], members: number): Link[] {
   const others = Array.from({ length: members }, (_, i) => i + 1).filter((id) => !group.includes(id));
   return group.flatMap((a) =>
     others.flatMap((b): Link[] => [
@@ -44,21 +44,21 @@ export function cutBetween(group: readonly number[], members: number): Link[] {
 }
 
 /** Caches the last river of each layout, which stays the same over many frames. */
-const rivers = new WeakMap<Layout, { readonly cuts: readonly Link[]; readonly river: River | null }>();
+const riverCache = new WeakMap<Layout, { readonly cuts: readonly Link[]; readonly river: River | null }>();
 
 /**
  * Returns the river between the two sides of a partition, or null unless there are exactly two sides, each contiguous
  * on the ring.
  */
 export function getRiver(layout: Layout, cuts: readonly Link[]): River | null {
-  const last = rivers.get(layout);
-  if (last?.cuts === cuts) return last.river;
-  const river = newRiver(layout, cuts);
-  rivers.set(layout, { cuts, river });
+  const cached = riverCache.get(layout);
+  if (cached?.cuts === cuts) return cached.river;
+  const river = createRiver(layout, cuts);
+  riverCache.set(layout, { cuts, river });
   return river;
 }
 
-function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
+function createRiver(layout: Layout, cuts: readonly Link[]): River | null {
   const members = layout.positions.length;
   const groups = partitionGroups(members, cuts);
   const [a, b] = groups;
@@ -73,13 +73,13 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
   // The river ends outside the picture.
   const outerScale = layout.isNarrow ? 3.2 : Math.max(3.2, 800 / layout.radiusY);
   const anchors = [
-    onRing(layout, entryAngle, outerScale + 1.8),
-    onRing(layout, entryAngle, outerScale),
-    onRing(layout, entryAngle, 1),
+    pointOnRing(layout, entryAngle, outerScale + 1.8),
+    pointOnRing(layout, entryAngle, outerScale),
+    pointOnRing(layout, entryAngle, 1),
     bend,
-    onRing(layout, exitAngle, 1),
-    onRing(layout, exitAngle, outerScale),
-    onRing(layout, exitAngle, outerScale + 1.8),
+    pointOnRing(layout, exitAngle, 1),
+    pointOnRing(layout, exitAngle, outerScale),
+    pointOnRing(layout, exitAngle, outerScale + 1.8),
   ];
   const centreLine = smooth(anchors);
   const width = layout.isNarrow ? 22 : 50;
@@ -95,7 +95,7 @@ function adjustGapAngle({ isNarrow, positions }: Layout, angle: number): number 
   return isBelowReplica ? angle + Math.sin(angle) * (1.15 / positions.length) : angle;
 }
 
-function onRing({ centre, radiusX, radiusY }: Layout, angle: number, scale: number): Point {
+function pointOnRing({ centre, radiusX, radiusY }: Layout, angle: number, scale: number): Point {
   return { x: centre.x + Math.sin(angle) * radiusX * scale, y: centre.y - Math.cos(angle) * radiusY * scale };
 }
 

@@ -19,7 +19,7 @@ export interface ReplicaShape extends ReplicaPosition {
   readonly name: string;
   readonly look: Look;
   readonly isByzantine: boolean;
-  readonly isMarked: boolean;
+  readonly isHighlighted: boolean;
   /** The replica's role and term, as label text. */
   readonly role: string;
   readonly term: string;
@@ -50,7 +50,7 @@ export interface ReadShape extends Point {
 
 export interface VoteShape {
   readonly path: string;
-  readonly rim: string;
+  readonly outlinePath: string;
   readonly isGranted: boolean;
 }
 
@@ -71,10 +71,10 @@ export interface MessageShape extends Point {
   readonly flight: SceneFlight;
   readonly id: number;
   /** Distinguishes the copies of a duplicated message. */
-  readonly copy: number;
+  readonly copyIndex: number;
   /** The end of the message's trail, relative to its position. */
   readonly trail: Point;
-  readonly word: string;
+  readonly label: string;
   readonly tone: Tone;
   readonly isLost: boolean;
   /** From 0 (invisible) to 1 (opaque). */
@@ -99,17 +99,17 @@ export interface RingShapes {
 }
 
 /** With more labelled messages than this in flight, the labels are hidden. */
-const LABELS_MAX = 8;
+const MAX_LABELS = 8;
 /** Maximum log entries shown, and maximum characters of each. */
-const CELLS_MAX = 3;
-const TEXT_MAX = 12;
+const MAX_LOG_CELLS = 3;
+const MAX_CELL_LENGTH = 12;
 /** Maximum lines of a replica's state, and characters per line, by the description's position. */
-const LINES = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 } } as const;
+const STATE_TEXT_LIMITS = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 } } as const;
 /**
  * Width in pixels for the log entries under a replica: `few` for rings of up to five replicas, and `many` for larger
  * rings.
  */
-const NARROW_CELLS = { few: 118, many: 82 } as const;
+const LOG_WIDTH_BELOW = { few: 118, many: 82 } as const;
 const ELLIPSIS = { text: '…', look: 'earlier', width: 12 } as const;
 /** The width that a client occupies beside the first replica in a narrow picture. */
 const CLIENT_WIDTH = 44;
@@ -127,7 +127,7 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
       ? []
       : [replicaShape(member, placeDescription(position, layout, river), scene, layout)];
   });
-  const showsLabels = scene.flights.filter(({ word }) => word !== '').length <= LABELS_MAX;
+  const showsLabels = scene.flights.filter(({ label }) => label !== '').length <= MAX_LABELS;
   const messages = scene.flights
     .filter((flight, i, all) => !flight.isLost || (flight.tone !== 'quiet' && !isSuperseded(flight, all.slice(i + 1))))
     .map((flight) => messageShape(flight, layout, river, showsLabels));
@@ -177,27 +177,27 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
   const { name, isByzantine, log, paused, role, term, votes, read, pendingWrite } = member;
   const bubble = pendingWrite === undefined ? read && (read.answer ?? 'x?') : `${pendingWrite} waits`;
   const look = memberLook(member);
-  const { halo } = layout;
+  const { haloRadius } = layout;
   const { side, x, y } = position;
   const isCandidate = role === 'candidate' || role === 'precandidate';
   const clampedX =
     scene.showsTerms === true ? Math.max(ROLE_HALF_WIDTH, Math.min(layout.width - ROLE_HALF_WIDTH, x)) : x;
-  const textX = side === 'below' ? clampedX : side === 'right' ? x + halo + 18 : x - halo - 18;
+  const textX = side === 'below' ? clampedX : side === 'right' ? x + haloRadius + 18 : x - haloRadius - 18;
   const lift = log.length > 0 ? 8 : 0;
-  const textY = side === 'below' ? y + halo + 17 : y + 5 - lift;
-  const isPlain = member.state !== undefined;
-  const roleName = paused ? 'paused' : isPlain && look === 'follower' ? '' : ROLES[look];
+  const textY = side === 'below' ? y + haloRadius + 17 : y + 5 - lift;
+  const isRoleless = member.state !== undefined;
+  const roleName = paused ? 'paused' : isRoleless && look === 'follower' ? '' : ROLES[look];
   const roleText = member.title || roleName + (isByzantine === true ? ', lies' : '');
-  const { count, length } = LINES[side === 'below' ? 'below' : 'beside'];
+  const { count, length } = STATE_TEXT_LIMITS[side === 'below' ? 'below' : 'beside'];
   const action = look === 'stopped' ? 'start' : 'stop';
   return {
     ...position,
     name,
     look,
     isByzantine: isByzantine === true,
-    isMarked: scene.highlightedMember === member.id,
+    isHighlighted: scene.highlightedMember === member.id,
     role: roleText,
-    term: isPlain || !(scene.showsTerms ?? !layout.isNarrow) ? '' : `term ${term}`,
+    term: isRoleless || !(scene.showsTerms ?? !layout.isNarrow) ? '' : `term ${term}`,
     votes: isCandidate
       ? scene.members.map((voter, i) => voteShape(position, layout, i, scene, votes.includes(voter.id)))
       : null,
@@ -210,12 +210,12 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
     anchor: side === 'below' ? 'middle' : side === 'right' ? 'start' : 'end',
     textX,
     textY,
-    label: `Replica ${name}, ${isPlain ? roleText || 'running' : `${roleText}, term ${term}`}.${readLabel(read)}`,
+    label: `Replica ${name}, ${isRoleless ? roleText || 'running' : `${roleText}, term ${term}`}.${describeRead(read)}`,
     hint: `Press Enter to ${action} it.`,
   };
 }
 
-function readLabel(read: Read | undefined): string {
+function describeRead(read: Read | undefined): string {
   if (read === undefined) return '';
   return read.answer === null ? ' A client asks it for x.' : ` A client has heard from it: ${read.answer}.`;
 }
@@ -225,12 +225,12 @@ function readShape(
   text: string,
   isAnswered: boolean,
   { x, y, angle }: ReplicaPosition,
-  { disc, isNarrow, width: stageWidth }: Layout,
+  { discRadius, isNarrow, width: stageWidth }: Layout,
 ): ReadShape {
   const height = isNarrow ? 20 : 26;
   const width = Math.round(text.length * (isNarrow ? 6.8 : 7.6) + (isNarrow ? 14 : 20));
   const side = Math.sin(angle) > -0.01 ? 1 : -1;
-  const tip = { x: x + side * disc * 0.66, y: y - disc * 0.72 };
+  const tip = { x: x + side * discRadius * 0.66, y: y - discRadius * 0.72 };
   const left = side > 0 ? tip.x + 2 : tip.x - 2 - width;
   const clampedX = Math.max(0, Math.min(stageWidth - width, left));
   const tailBaseX = Math.max(clampedX + 12, Math.min(clampedX + width - 12, tip.x + side * 14));
@@ -250,18 +250,20 @@ function cellShapes(
   const edge = isNarrow && hasClients ? CLIENT_WIDTH : 0;
   const gap = isNarrow ? 4 : 5;
   const cellWidth = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
-  const widthBelow = NARROW_CELLS[positions.length > 5 ? 'many' : 'few'];
+  const widthBelow = LOG_WIDTH_BELOW[positions.length > 5 ? 'many' : 'few'];
   const space = side === 'below' ? widthBelow : (side === 'right' ? width - corner.x : corner.x) - edge;
-  const newest = log.slice(-CELLS_MAX).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
-    const truncated = truncate(text, TEXT_MAX);
+  const newestCells = log.slice(-MAX_LOG_CELLS).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
+    const truncated = truncate(text, MAX_CELL_LENGTH);
     return {
       text: truncated,
       look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting',
       width: cellWidth(truncated),
     };
   });
-  const rowWidth = (row: typeof newest): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
-  const rows = newest.map((_, i) => (newest.length - i < log.length ? [ELLIPSIS, ...newest.slice(i)] : newest));
+  const rowWidth = (row: typeof newestCells): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
+  const rows = newestCells.map((_, i) =>
+    newestCells.length - i < log.length ? [ELLIPSIS, ...newestCells.slice(i)] : newestCells,
+  );
   const cells = rows.find((row) => rowWidth(row) <= space) ?? (log.length === 0 ? [] : [ELLIPSIS]);
   const usedWidth = rowWidth(cells);
   const centred = Math.max(0, Math.min(width - usedWidth, corner.x - usedWidth / 2));
@@ -280,14 +282,14 @@ function truncate(text: string, maxLength: number): string {
 /** Returns one of the arcs around a candidate. The arc is filled once the corresponding member has granted its vote. */
 function voteShape(
   { x, y }: ReplicaPosition,
-  { halo, isNarrow }: Layout,
+  { haloRadius, isNarrow }: Layout,
   i: number,
   { members }: Scene,
   isGranted: boolean,
 ): VoteShape {
   const sector = (2 * Math.PI) / members.length;
   const gap = isNarrow ? 0.14 : 0.1;
-  const radius = halo + (isNarrow ? 1 : 2);
+  const radius = haloRadius + (isNarrow ? 1 : 2);
   const arc = (inset: number): string => {
     const from = i * sector + gap + inset;
     const to = (i + 1) * sector - gap - inset;
@@ -295,7 +297,7 @@ function voteShape(
       `${(x + Math.sin(angle) * radius).toFixed(1)} ${(y - Math.cos(angle) * radius).toFixed(1)}`;
     return `M${point(from)}A${radius} ${radius} 0 0 1 ${point(to)}`;
   };
-  return { path: arc(0.025), rim: arc(0), isGranted };
+  return { path: arc(0.025), outlinePath: arc(0), isGranted };
 }
 
 /**
@@ -303,22 +305,24 @@ function voteShape(
  * that the user can heal them.
  */
 function chordShapes(scene: Scene, layout: Layout, river: River | null): ChordShape[] {
-  const isPlain = scene.members.some(({ state }) => state !== undefined);
-  const senders = scene.members.filter(({ up, role }) => up && (isPlain || role !== 'follower'));
+  const isRoleless = scene.members.some(({ state }) => state !== undefined);
+  const senders = scene.members.filter(({ up, role }) => up && (isRoleless || role !== 'follower'));
   const side = new Set(river?.sides[0]);
-  const isAcross = (a: number, b: number): boolean => side.has(a) !== side.has(b);
+  const crossesPartition = (a: number, b: number): boolean => side.has(a) !== side.has(b);
   const links = senders.flatMap(({ id, role, membership }) =>
     scene.members
-      .filter((other) => other.id !== id && other.up && !isAcross(id, other.id) && isMember(other.id, membership))
-      .filter((other) => !isPlain || id < other.id)
+      .filter(
+        (other) => other.id !== id && other.up && !crossesPartition(id, other.id) && isMember(other.id, membership),
+      )
+      .filter((other) => !isRoleless || id < other.id)
       .map((other) => ({
         link: [id, other.id] as Link,
-        tone: isPlain ? ('plain' as const) : role === 'leader' ? ('lead' as const) : ('ask' as const),
+        tone: isRoleless ? ('plain' as const) : role === 'leader' ? ('lead' as const) : ('ask' as const),
       })),
   );
   const drawnLinks = new Set(links.map(({ link }) => link.join()));
   const cuts = scene.cuts
-    .filter((link) => !isAcross(link[0], link[1]) && !drawnLinks.has(link.join()))
+    .filter((link) => !crossesPartition(link[0], link[1]) && !drawnLinks.has(link.join()))
     .map((link) => ({ link, tone: 'cut' as const }));
   return [...links, ...cuts].map(({ link, tone }) => {
     const [from, to] = chordEndpoints(layout, ...link);
@@ -335,45 +339,47 @@ function isMember(id: number, membership: Membership | null | undefined): boolea
 }
 
 function messageShape(flight: SceneFlight, layout: Layout, river: River | null, showsLabels: boolean): MessageShape {
-  const { id, copy, from, to, isLost, share, tone, word } = flight;
+  const { id, copyIndex, from, to, isLost, progress, tone, label } = flight;
   const [start, end] = chordEndpoints(layout, from, to);
   // The engine does not know where the partition is drawn, so a lost message's path is scaled to end at the river bank.
   const riverScale = flight.lost !== null && river !== null ? fractionToBank(river, start, end) / flight.lost.share : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));
   // A label needs some space before the river.
-  const space = riverScale === 1 || word === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
-  const point = lerp(start, end, Math.max(0, Math.min(1, share * riverScale - space)));
+  const space = riverScale === 1 || label === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
+  const point = lerp(start, end, Math.max(0, Math.min(1, progress * riverScale - space)));
   const direction = { x: (end.x - start.x) / length, y: (end.y - start.y) / length };
   // Messages keep to the left, so that those in opposite directions do not overlap.
   const offset = layout.isNarrow ? 2.5 : 4;
   // A lost message keeps a trail back to its sender.
-  const trail = isLost ? share * riverScale * length : Math.min(share * length, layout.isNarrow ? 26 : 46);
+  const trail = isLost ? progress * riverScale * length : Math.min(progress * length, layout.isNarrow ? 26 : 46);
   return {
     flight,
     id,
-    copy,
+    copyIndex,
     x: point.x + direction.y * offset,
     y: point.y - direction.x * offset,
     trail: { x: -direction.x * trail, y: -direction.y * trail },
-    word: showsLabels ? word : '',
+    label: showsLabels ? label : '',
     tone,
     isLost,
-    opacity: isLost ? 1 : Math.min(1, (share - FADE_IN.from) / (FADE_IN.to - FADE_IN.from), (1 - share) / FADE_OUT),
+    opacity: isLost
+      ? 1
+      : Math.min(1, (progress - FADE_IN.from) / (FADE_IN.to - FADE_IN.from), (1 - progress) / FADE_OUT),
   };
 }
 
 /** Returns the screen reader label of a message. */
-export function messageLabel({ from, to, word }: SceneFlight): string {
-  return `Message from ${memberName(from)} to ${memberName(to)}: ${word === '' ? 'heartbeat' : word}`;
+export function messageLabel({ from, to, label }: SceneFlight): string {
+  return `Message from ${memberName(from)} to ${memberName(to)}: ${label === '' ? 'heartbeat' : label}`;
 }
 
 function ringLabel({ members, cuts }: Scene): string {
   const leaders = members.filter(({ up, role }) => up && role === 'leader').map(({ name }) => name);
   const stopped = members.filter(({ up }) => !up).map(({ name }) => name);
-  const isPlain = members.some(({ state }) => state !== undefined);
+  const isRoleless = members.some(({ state }) => state !== undefined);
   const sentences = [
     `${members.length} replicas in a ring.`,
-    isPlain && leaders.length === 0
+    isRoleless && leaders.length === 0
       ? ''
       : leaders.length === 0
         ? 'Nobody leads.'

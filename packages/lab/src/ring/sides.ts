@@ -16,14 +16,18 @@ export interface SideLabelShape extends Point {
 /** Caches the label positions of each river, which stays the same over many frames. */
 const labelPositions = new WeakMap<River, readonly Point[]>();
 
-export function sideLabelShapes({ members, majority, clients }: Scene, layout: Layout, river: River): SideLabelShape[] {
+export function sideLabelShapes(
+  { members, quorumSize, clients }: Scene,
+  layout: Layout,
+  river: River,
+): SideLabelShape[] {
   const points =
     labelPositions.get(river) ??
     river.sides.map((side) => findLabelPosition(side, layout, river, clients !== undefined));
   labelPositions.set(river, points);
   return river.sides.map((side, i) => {
     const runningCount = side.filter((id) => members[id - 1]?.up === true).length;
-    const hasQuorum = runningCount >= majority;
+    const hasQuorum = runningCount >= quorumSize;
     const parts = [`${runningCount} of ${members.length}`, hasQuorum ? 'goes on' : 'writes wait'];
     return { ...(points[i] as Point), lines: layout.isNarrow ? parts : [parts.join(' · ')], hasQuorum };
   });
@@ -46,8 +50,8 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
   const mean = (name: 'x' | 'y'): number =>
     sidePositions.reduce((sum, position) => sum + position[name], 0) / sidePositions.length;
   // Prefers a point outside the ring, where no messages pass.
-  const outside = (name: 'x' | 'y'): number => mean(name) * 1.3 - layout.centre[name] * 0.3;
-  const preferred = { x: outside('x'), y: outside('y') };
+  const pushOutward = (name: 'x' | 'y'): number => mean(name) * 1.3 - layout.centre[name] * 0.3;
+  const preferred = { x: pushOutward('x'), y: pushOutward('y') };
   const riverBoxes = river.centreLine.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.river]);
   const obstacles = [...occupiedBoxes(layout, river, hasClients), ...riverBoxes];
   let best = { ...preferred, cost: Number.POSITIVE_INFINITY };
@@ -57,7 +61,8 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
       if (cost >= best.cost) continue;
       for (const box of obstacles)
         cost += box[4] * overlap(x, halfX, box[0], box[2]) * overlap(y, halfY, box[1], box[3]);
-      if (cost < best.cost && !isAcross(river, { x, y }, sidePositions[0] ?? preferred)) best = { x, y, cost };
+      if (cost < best.cost && !areOnOppositeBanks(river, { x, y }, sidePositions[0] ?? preferred))
+        best = { x, y, cost };
     }
   }
   return { x: best.x, y: best.y };
@@ -65,14 +70,14 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
 
 /** Returns the boxes that replicas, their descriptions, and the clients with their bubbles may occupy. */
 function occupiedBoxes(layout: Layout, river: River, hasClients: boolean): Box[] {
-  const { halo, isNarrow } = layout;
+  const { haloRadius, isNarrow } = layout;
   const margin = isNarrow ? 4 : 16;
   const descriptionPositions = layout.positions.map((position) => placeDescription(position, layout, river));
   const replicas = descriptionPositions.flatMap(({ x, y, side }): Box[] => [
-    [x, y, halo + margin, halo + margin, COST.replica],
+    [x, y, haloRadius + margin, haloRadius + margin, COST.replica],
     side === 'below'
-      ? [x, y + halo + 24, 44, 18, COST.text]
-      : [x + (side === 'left' ? -1 : 1) * (halo + 80), y + 8, 66, 28, COST.text],
+      ? [x, y + haloRadius + 24, 44, 18, COST.text]
+      : [x + (side === 'left' ? -1 : 1) * (haloRadius + 80), y + 8, 66, 28, COST.text],
   ]);
   const clients = (hasClients ? [-1, 1] : []).map((side): Box => {
     const { x, y } = clientPosition(side, layout);
@@ -86,7 +91,7 @@ function overlap(a: number, halfA: number, b: number, halfB: number): number {
 }
 
 /** Whether the segment between two points crosses the river an odd number of times. */
-function isAcross({ centreLine }: River, a: Point, b: Point): boolean {
+function areOnOppositeBanks({ centreLine }: River, a: Point, b: Point): boolean {
   const crossings = centreLine.filter((to, i) => {
     const from = centreLine[i - 1] ?? to;
     return (

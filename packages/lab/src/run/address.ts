@@ -56,14 +56,16 @@ export function parseAddress(hash: string): Address {
   const setup = parseSetup(fields);
   // In a run of `polder hunt`, the cluster size depends on the seed.
   const members = setup.course === 'calm' ? setup.members : MEMBERS_MAX;
-  const first = fields.get('first')?.split('~') ?? null;
+  const originalParts = fields.get('first')?.split('~') ?? null;
   return {
     view,
     plan: {
       setup,
       changes: parseChanges(fields.get('do')?.split('~') ?? [], members),
       first:
-        first === null ? null : { forkUs: parseNumber(first[0], 1e12), changes: parseChanges(first.slice(1), members) },
+        originalParts === null
+          ? null
+          : { forkUs: parseNumber(originalParts[0], 1e12), changes: parseChanges(originalParts.slice(1), members) },
     },
     atUs: fields.has('at') ? parseNumber(fields.get('at') ?? '', 1e12) : null,
     selection: /^([A-K]|\d{1,9})$/.exec(fields.get('pick') ?? '')?.[0] ?? '',
@@ -76,17 +78,17 @@ export function parseAddress(hash: string): Address {
 function parseSetup(fields: URLSearchParams): Setup {
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((name) => fields.has(name)) ?? DEFAULT_SETUP.protocol;
   const members = fields.has(protocol) ? parseNumber(fields.get(protocol), MEMBERS_MAX) : DEFAULT_SETUP.members;
-  if (members === 0) throw malformedLink('a cluster needs at least one member');
+  if (members === 0) throw malformedLinkError('a cluster needs at least one member');
   const seed = fields.has('seed') ? parseNumber(fields.get('seed'), 2 ** 32) : DEFAULT_SETUP.seed;
   const [course = 'calm'] = /^(hunt|trace-[\w-]+)$/.exec(fields.get('course') ?? '') ?? [];
   const [bug] = /^[\w-]+$/.exec(fields.get('bug') ?? '') ?? [];
   const variant = VARIANTS.find((name) => name === fields.get('variant'));
-  const optional = {
+  const optionalFields = {
     ...(bug === undefined ? {} : { bug }),
     ...(variant === undefined ? {} : { variant }),
     ...(protocol === 'own' ? { scenario: fields.get('scenario') ?? '' } : {}),
   };
-  return { protocol, members, seed, course: course as Setup['course'], ...optional };
+  return { protocol, members, seed, course: course as Setup['course'], ...optionalFields };
 }
 
 function formatChange({ atUs, change }: TimedChange): string {
@@ -120,7 +122,7 @@ function parseChanges(texts: readonly string[], members: number): TimedChange[] 
     return { atUs: parseNumber(atUs, 1e12), change: parseChange(type, rest, members) };
   });
   if (changes.some(({ atUs }, i) => atUs < (changes[i - 1]?.atUs ?? 0)))
-    throw malformedLink('its changes are out of order');
+    throw malformedLinkError('its changes are out of order');
   return changes;
 }
 
@@ -128,12 +130,12 @@ function parseChange(type: string, rest: string, members: number): Change {
   const parts = rest.split('.');
   const parseMember = (text: string | undefined): number => {
     const member = parseNumber(text, members);
-    if (member === 0) throw malformedLink('members are numbered from 1');
+    if (member === 0) throw malformedLinkError('members are numbered from 1');
     return member;
   };
   const parseLink = (text: string): Link => {
     const [from, to] = text.split('-').map(parseMember);
-    if (from === undefined || to === undefined || from === to) throw malformedLink(`"${text}" is not a link`);
+    if (from === undefined || to === undefined || from === to) throw malformedLinkError(`"${text}" is not a link`);
     return [from, to];
   };
   const parseMembers = (text: string): number[] => (text === '' ? [] : text.split('-').map(parseMember));
@@ -150,7 +152,7 @@ function parseChange(type: string, rest: string, members: number): Change {
       return { type, member: parseMember(parts[0]), value: parseNumber(parts[1], 1e9) };
     case 'clock': {
       const percent = parseNumber(parts[1], 190);
-      if (percent < 10) throw malformedLink('a clock speed must be at least 10 %');
+      if (percent < 10) throw malformedLinkError('a clock speed must be at least 10 %');
       return { type, member: parseMember(parts[0]), percent };
     }
     case 'members': {
@@ -163,16 +165,16 @@ function parseChange(type: string, rest: string, members: number): Change {
       return { type, from, to, dueUs, arrivesUs };
     }
     default:
-      throw malformedLink(`"${type}" is not a change`);
+      throw malformedLinkError(`"${type}" is not a change`);
   }
 }
 
 function parseNumber(text: string | null | undefined, max: number): number {
   const number = /^\d{1,13}$/.test(text ?? '') ? Number(text) : Number.NaN;
-  if (!(number <= max)) throw malformedLink(`"${text ?? ''}" is not a number up to ${max}`);
+  if (!(number <= max)) throw malformedLinkError(`"${text ?? ''}" is not a number up to ${max}`);
   return number;
 }
 
-function malformedLink(reason: string): Error {
+function malformedLinkError(reason: string): Error {
   return new Error(`This link is damaged: ${reason}. Here is a new run.`);
 }

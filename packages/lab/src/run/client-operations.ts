@@ -13,7 +13,7 @@ export interface ClientOperation {
   readonly key: string;
   /** The value that was written or read. */
   readonly value: unknown;
-  readonly beganUs: number;
+  readonly invokedAtUs: number;
   /** null while the operation is pending. */
   readonly end: { readonly atUs: number; readonly type: HistoryEvent['type'] } | null;
 }
@@ -29,7 +29,7 @@ export function listOperations({ history }: Recording, members: readonly number[
       f,
       key,
       value: f === 'read' ? end?.value : value,
-      beganUs: time,
+      invokedAtUs: time,
       end: end === undefined ? null : { atUs: end.time, type: end.type },
     };
   });
@@ -52,11 +52,11 @@ const endTime = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITI
 export function assignFigures(operations: readonly ClientOperation[], members: number): number[] {
   const figures: number[] = [];
   const nearestFigure = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
-  for (const { process, member, beganUs } of operations) {
+  for (const { process, member, invokedAtUs } of operations) {
     const isWaiting = (figure: number): boolean =>
-      operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
+      operations.some((other, i) => figures[i] === figure && endTime(other) > invokedAtUs);
     // The first replica is in the middle, so its client takes the figure that a simultaneous request does not need.
-    const simultaneous = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
+    const simultaneous = operations.find((other) => other.invokedAtUs === invokedAtUs && other.member !== 1);
     const preferredFigure =
       member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
     const assignedFigure = figures[operations.findIndex((other) => other.process === process)];
@@ -78,24 +78,29 @@ export function clientsAt(
 ): SceneClient[] {
   return FIGURES.map((name, figure) => {
     const figureOperations = operations.filter(
-      (each, i) => figures[i] === figure && each.beganUs <= atUs && endTime(each) > sinceUs,
+      (each, i) => figures[i] === figure && each.invokedAtUs <= atUs && endTime(each) > sinceUs,
     );
     const pending = figureOperations.filter((each) => endTime(each) > atUs);
-    const waiting = pending.at(-1);
-    if (waiting === undefined)
+    const latestPending = pending.at(-1);
+    if (latestPending === undefined)
       return { name, ...describeResponse(figureOperations.toSorted((a, b) => endTime(a) - endTime(b)).at(-1)) };
-    const { f, key } = waiting;
+    const { f, key } = latestPending;
     const values = pending.filter((each) => each.f === f && each.key === key).map(({ value }) => JSON.stringify(value));
-    const says = f === 'read' ? `What is ${key}?` : `Save ${key} = ${values.slice(-3).join(', ')}`;
-    return { name, says, mood: 'waits', member: waiting.member };
+    const bubbleText = f === 'read' ? `What is ${key}?` : `Save ${key} = ${values.slice(-3).join(', ')}`;
+    return { name, bubbleText, bubbleStyle: 'waits', member: latestPending.member };
   });
 }
 
 function describeResponse(operation: ClientOperation | undefined): Omit<SceneClient, 'name'> {
-  if (operation === undefined) return { says: '', mood: 'heard', member: 0 };
+  if (operation === undefined) return { bubbleText: '', bubbleStyle: 'heard', member: 0 };
   const { f, key, value, member, end } = operation;
-  if (end?.type === 'ok' && f === 'read') return { says: `I get ${formatKeyValue(value, key)}`, mood: 'heard', member };
-  if (end?.type === 'ok') return { says: `${formatKeyValue(value, key)} is saved`, mood: 'saved', member };
+  if (end?.type === 'ok' && f === 'read')
+    return { bubbleText: `I get ${formatKeyValue(value, key)}`, bubbleStyle: 'heard', member };
+  if (end?.type === 'ok') return { bubbleText: `${formatKeyValue(value, key)} is saved`, bubbleStyle: 'saved', member };
   const hasFailed = end?.type === 'fail' && f === 'write';
-  return { says: hasFailed ? `${formatKeyValue(value, key)} has failed` : 'No answer', mood: 'heard', member: 0 };
+  return {
+    bubbleText: hasFailed ? `${formatKeyValue(value, key)} has failed` : 'No answer',
+    bubbleStyle: 'heard',
+    member: 0,
+  };
 }

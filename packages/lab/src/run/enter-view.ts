@@ -8,10 +8,10 @@ import type { RunStore } from './store.ts';
  * the Cluster view drops scheduled changes.
  */
 export function enterView(run: RunStore, view: string, urlSetup: Setup): void {
-  const isShown = run.scene.peek() !== null;
+  const hasRun = run.scene.peek() !== null;
   const isDare = run.setup.peek().variant === 'dare';
   if (view === 'dare') {
-    if (!isShown || !isDare) run.begin(urlSetup.variant === 'dare' ? urlSetup : { ...DARE_SETUP, seed: urlSetup.seed });
-  } else if (!isShown || (view === 'cluster' && isDare)) run.begin(urlSetup);
+    if (!hasRun || !isDare) run.begin(urlSetup.variant === 'dare' ? urlSetup : { ...DARE_SETUP, seed: urlSetup.seed });
+  } else if (!hasRun || (view === 'cluster' && isDare)) run.begin(urlSetup);
   else if (view === 'cluster') run.discardFutureChanges();
 }

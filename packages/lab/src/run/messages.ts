@@ -44,4 +44,4 @@ export type ToPage =
   | { readonly type: 'forked' }
   | { readonly type: 'explained'; readonly atUs: number; readonly sentences: readonly string[] }
   /** `requestId` identifies the run that could not be opened. It is null if an open run failed. */
-  | { readonly type: 'failed'; readonly sentence: string; readonly requestId: number | null };
+  | { readonly type: 'failed'; readonly errorMessage: string; readonly requestId: number | null };

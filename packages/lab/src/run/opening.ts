@@ -23,7 +23,7 @@ export function findOpening(recording: Recording, { setup, changes }: Plan): Ope
   // Users open a trace to see its violation, which is its last event.
   if (setup.course !== 'calm')
     return recording.ending === null ? { type: 'wait' } : { type: 'show', atUs: recording.endUs };
-  if (PROTOCOLS[setup.protocol].isPlain) return openAtFirstRequest(recording);
+  if (PROTOCOLS[setup.protocol].isShownAsText) return openAtFirstRequest(recording);
   if (setup.variant === 'dare') return openAtFirstWrite(recording);
   const firstElection = recording.moments.find(({ type }) => type === 'elected');
   if (firstElection === undefined || recording.endUs < firstElection.atUs + LEADER_RESTART_DELAY_US)
@@ -35,16 +35,16 @@ export function findOpening(recording: Recording, { setup, changes }: Plan): Ope
     const restart = [{ type: 'stop', member } as const, { type: 'start', member } as const];
     return { type: 'change', atUs: firstElection.atUs + LEADER_RESTART_DELAY_US, changes: restart };
   }
-  const campaign = recording.moments.find(
+  const nextElection = recording.moments.find(
     ({ type, atUs }) => type === 'asks' && atUs > firstElection.atUs + LEADER_RESTART_DELAY_US,
   );
-  return campaign === undefined ? { type: 'wait' } : { type: 'show', atUs: campaign.atUs };
+  return nextElection === undefined ? { type: 'wait' } : { type: 'show', atUs: nextElection.atUs };
 }
 
 /** The Dare (the lab's opening challenge) opens at the first write request, when a leader exists. */
 function openAtFirstWrite({ history, endUs }: Recording): Opening {
-  const first = history.find(({ f }) => f === 'cas');
-  if (first !== undefined) return { type: 'show', atUs: first.time };
+  const firstWrite = history.find(({ f }) => f === 'cas');
+  if (firstWrite !== undefined) return { type: 'show', atUs: firstWrite.time };
   return endUs < MAX_IDLE_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
 }
 

@@ -2,23 +2,23 @@
 import { latestAt, type Recording } from './recording.ts';
 
 /** A labelled message takes about this long to cross the picture. */
-const CROSSING_S = 0.85;
+const MESSAGE_CROSSING_SECONDS = 0.85;
 /** The speedup while no labelled message is in flight. */
 const IDLE_SPEEDUP = 2.6;
 /** A gap without messages that exceeds the typical latency by this factor is played in `IDLE_GAP_SECONDS`. */
-const LONG_SILENCE_LATENCIES = 40;
-const SILENCE_S = 1.2;
+const LONG_IDLE_GAP_FACTOR = 40;
+const IDLE_GAP_SECONDS = 1.2;
 
 /** Returns the virtual microseconds to play per real second. */
 export function playbackSpeedAt(recording: Recording, atUs: number): number {
-  const slowSpeed = recording.typicalLatencyUs / CROSSING_S;
-  const hasLabelledFlight = recording.flightsAt(atUs).some(({ word }) => word !== '');
+  const slowSpeed = recording.typicalLatencyUs / MESSAGE_CROSSING_SECONDS;
+  const hasLabelledFlight = recording.flightsAt(atUs).some(({ label }) => label !== '');
   if (hasLabelledFlight) return slowSpeed;
   // When all members have stopped, the gap lasts until the user restarts a member, so do not fast-forward.
   const areAllStopped = !recording.members.some((states) => latestAt(states, atUs)?.up === true);
-  const silenceUs = areAllStopped ? 0 : recording.silenceAt(atUs);
-  return silenceUs > LONG_SILENCE_LATENCIES * recording.typicalLatencyUs
-    ? silenceUs / SILENCE_S
+  const idleGapUs = areAllStopped ? 0 : recording.idleGapAt(atUs);
+  return idleGapUs > LONG_IDLE_GAP_FACTOR * recording.typicalLatencyUs
+    ? idleGapUs / IDLE_GAP_SECONDS
     : slowSpeed * IDLE_SPEEDUP;
 }
 
@@ -26,25 +26,25 @@ export function playbackSpeedAt(recording: Recording, atUs: number): number {
 export interface Narration {
   readonly text: string;
   /** How long playback pauses when the caption appears, in seconds. */
-  readonly pauseS: number;
+  readonly pauseSeconds: number;
 }
 
 /** The time to read one word. */
-const WORD_S = 0.18;
+const SECONDS_PER_WORD = 0.18;
 
 /** Holds playback back until the user has had time to read the caption. */
 export class ReadingTimer {
   #text = '';
-  #shownS = 0;
+  #visibleSeconds = 0;
 
   /**
    * Records that the `current` caption stayed visible for another `seconds`. Returns whether playback may advance to
    * `next`.
    */
-  canAdvance(shown: Narration, next: Narration, seconds: number): boolean {
-    this.#shownS = shown.text === this.#text ? this.#shownS + seconds : 0;
-    this.#text = shown.text;
-    const readingS = next.text === shown.text ? 0 : shown.text.split(' ').length * WORD_S;
-    return this.#shownS >= Math.max(shown.pauseS, readingS);
+  canAdvance(current: Narration, next: Narration, seconds: number): boolean {
+    this.#visibleSeconds = current.text === this.#text ? this.#visibleSeconds + seconds : 0;
+    this.#text = current.text;
+    const readingSeconds = next.text === current.text ? 0 : current.text.split(' ').length * SECONDS_PER_WORD;
+    return this.#visibleSeconds >= Math.max(current.pauseSeconds, readingSeconds);
   }
 }

@@ -41,7 +41,7 @@ export interface MemberState {
 
 export interface QuorumRule {
   /** What a candidate must collect from a quorum to become leader. */
-  readonly by: 'vote' | 'promise';
+  readonly electedBy: 'vote' | 'promise';
   /** The quorum size under Byzantine faults. Default: a majority. */
   readonly quorum?: number;
 }
@@ -78,7 +78,7 @@ export const NEW_MEMBER: MemberState = {
 export interface ElectionTimer {
   readonly atUs: number;
   /** When the timer fires unless the member hears from a leader. `Infinity` if the timer is not running. */
-  readonly untilUs: number;
+  readonly deadlineUs: number;
 }
 
 /**
@@ -108,7 +108,7 @@ export interface Flight {
   /** The message type in the protocol, such as `requestVote`. */
   readonly kind: string;
   /** A label of one or two words. Empty for heartbeats and other routine messages. */
-  readonly word: string;
+  readonly label: string;
   readonly tone: Tone;
   /** The message's fields, for display in a table. */
   readonly facts: readonly FieldRow[];
@@ -182,7 +182,7 @@ export function latestAt<Item extends Timed>(items: readonly Item[], atUs: numbe
 }
 
 /** How many preceding messages are examined to find where an idle gap begins. */
-const SILENCE_LOOKBACK = 30;
+const IDLE_GAP_LOOKBACK = 30;
 
 /** How many messages are sampled to estimate the typical latency. */
 const LATENCY_SAMPLE_SIZE = 200;
@@ -279,22 +279,22 @@ export class Recording {
 
   /** Returns the messages that are in flight at this time, or were lost at most `lingerUs` before. */
   flightsAt(atUs: number, lingerUs = 0): Flight[] {
-    const found: Flight[] = [];
+    const activeFlights: Flight[] = [];
     for (let i = countUntil(this.flights, atUs, ({ sentUs }) => sentUs) - 1; i >= 0; i--) {
       const flight = this.flights[i] as Flight;
       if (flight.sentUs < atUs - this.#maxLatencyUs - lingerUs) break;
-      if (atUs < flightEndUs(flight) + (flight.lost === null ? 0 : lingerUs)) found.push(flight);
+      if (atUs < flightEndUs(flight) + (flight.lost === null ? 0 : lingerUs)) activeFlights.push(flight);
     }
-    return found.reverse();
+    return activeFlights.reverse();
   }
 
   /**
    * Returns the length of the message-free gap around this time. Returns 0 if a message is in flight or the next one is
    * not known yet.
    */
-  silenceAt(atUs: number): number {
+  idleGapAt(atUs: number): number {
     const sentCount = countUntil(this.flights, atUs, ({ sentUs }) => sentUs);
-    const recentFlights = this.flights.slice(Math.max(0, sentCount - SILENCE_LOOKBACK), sentCount);
+    const recentFlights = this.flights.slice(Math.max(0, sentCount - IDLE_GAP_LOOKBACK), sentCount);
     const fromUs = Math.max(0, ...recentFlights.map(flightEndUs));
     const next = this.flights[sentCount];
     return next === undefined || fromUs > atUs ? 0 : next.sentUs - fromUs;

@@ -30,9 +30,9 @@ export interface SceneMember extends Omit<MemberState, 'log'> {
 
 export interface SceneFlight extends Flight {
   /** The message's progress, from 0 at the sender to 1 at the receiver. */
-  readonly share: number;
+  readonly progress: number;
   /** The index of this copy, if the message was duplicated. */
-  readonly copy: number;
+  readonly copyIndex: number;
   readonly isLost: boolean;
 }
 
@@ -40,9 +40,9 @@ export interface SceneFlight extends Flight {
 export interface SceneClient {
   readonly name: string;
   /** At most 24 characters. Empty for no speech bubble. */
-  readonly says: string;
+  readonly bubbleText: string;
   /** The bubble's style: `waits` is hollow, `heard` dark, `saved` green, and `protests` red. */
-  readonly mood: 'waits' | 'heard' | 'saved' | 'protests';
+  readonly bubbleStyle: 'waits' | 'heard' | 'saved' | 'protests';
   /** The member that the client talks to, or 0. */
   readonly member: number;
 }
@@ -50,7 +50,7 @@ export interface SceneClient {
 export interface Scene {
   readonly atUs: number;
   /** With Byzantine faults, the quorum can exceed a simple majority. */
-  readonly majority: number;
+  readonly quorumSize: number;
   readonly members: readonly SceneMember[];
   readonly flights: readonly SceneFlight[];
   readonly cuts: readonly Link[];
@@ -153,8 +153,8 @@ export function findLeader({ members }: Scene): SceneMember | null {
 export function sceneAt(recording: Recording, atUs: number, lingerUs: number): Scene {
   const cuts = latestAt(recording.cuts, atUs)?.links ?? [];
   const states = recording.members.map((each) => latestAt(each, atUs));
-  const voters = states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.size;
-  const majority = states[1]?.quorumRule?.quorum ?? Math.floor(voters / 2) + 1;
+  const voterCount = states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.size;
+  const quorumSize = states[1]?.quorumRule?.quorum ?? Math.floor(voterCount / 2) + 1;
   const committed = committedEntries(states);
   const reachableFrom = createReachLookup(runningIds(states), cuts);
   const members = states.flatMap((state, id) => {
@@ -176,7 +176,7 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
   });
   return {
     atUs,
-    majority,
+    quorumSize,
     members,
     flights: recording.flightsAt(atUs, lingerUs).flatMap((each) => copiesAt(each, atUs)),
     cuts,
@@ -192,7 +192,7 @@ export function markLost(scene: Scene, text: string): Scene {
 /** Whether the member is Byzantine at this time. A restart makes it honest again. */
 function isByzantine({ faults }: Recording, member: number, atUs: number): boolean {
   const isEquivocation = (fault: Fault): boolean => fault.type === 'control' && fault.command.type === 'equivocate';
-  const last = faults.findLast(({ atUs: sinceUs, fault }) => {
+  const latestFault = faults.findLast(({ atUs: sinceUs, fault }) => {
     return (
       sinceUs <= atUs &&
       'member' in fault &&
@@ -200,7 +200,7 @@ function isByzantine({ faults }: Recording, member: number, atUs: number): boole
       (fault.type === 'crash' || isEquivocation(fault))
     );
   });
-  return last !== undefined && isEquivocation(last.fault);
+  return latestFault !== undefined && isEquivocation(latestFault.fault);
 }
 
 /**
@@ -231,9 +231,9 @@ function nonVoterTitle(state: MemberState, id: number): string {
 
 function timeoutLeftAt(recording: Recording, member: number, atUs: number): number | null {
   const timer = latestAt(recording.timers[member] ?? [], atUs);
-  if (timer === null || !Number.isFinite(timer.untilUs)) return null;
-  const timeoutUs = timer.untilUs - timer.atUs;
-  return timeoutUs <= 0 ? 0 : Math.max(0, Math.min(1, (timer.untilUs - atUs) / timeoutUs));
+  if (timer === null || !Number.isFinite(timer.deadlineUs)) return null;
+  const timeoutUs = timer.deadlineUs - timer.atUs;
+  return timeoutUs <= 0 ? 0 : Math.max(0, Math.min(1, (timer.deadlineUs - atUs) / timeoutUs));
 }
 
 function copiesAt(flight: Flight, atUs: number): SceneFlight[] {
@@ -243,8 +243,10 @@ function copiesAt(flight: Flight, atUs: number): SceneFlight[] {
     const elapsedFraction = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);
     return start.share + (end.share - start.share) * Math.min(1, elapsedFraction);
   };
-  if (lost !== null) return [{ ...flight, copy: 0, isLost: atUs >= lost.atUs, share: progressTo(lost) }];
-  return arrivesUs.flatMap((arriveUs, copy) =>
-    atUs < arriveUs ? [{ ...flight, copy, isLost: false, share: progressTo({ atUs: arriveUs, share: 1 }) }] : [],
+  if (lost !== null) return [{ ...flight, copyIndex: 0, isLost: atUs >= lost.atUs, progress: progressTo(lost) }];
+  return arrivesUs.flatMap((arriveUs, copyIndex) =>
+    atUs < arriveUs
+      ? [{ ...flight, copyIndex, isLost: false, progress: progressTo({ atUs: arriveUs, share: 1 }) }]
+      : [],
   );
 }

@@ -4,13 +4,13 @@
  * shows messages and states as text, because it does not know their meaning.
  */
 export const PROTOCOLS = {
-  raft: { name: 'Raft', members: [3, 5, 7], isPlain: false },
-  paxos: { name: 'Paxos', members: [3, 5, 7], isPlain: false },
-  pbft: { name: 'PBFT', members: [4], isPlain: false },
-  registers: { name: 'Registers', members: [3, 5], isPlain: true },
+  raft: { name: 'Raft', members: [3, 5, 7], isShownAsText: false },
+  paxos: { name: 'Paxos', members: [3, 5, 7], isShownAsText: false },
+  pbft: { name: 'PBFT', members: [4], isShownAsText: false },
+  registers: { name: 'Registers', members: [3, 5], isShownAsText: true },
   /** The scenario passed to `polder lab --scenario`, which sets its own cluster size. */
-  own: { name: 'Your scenario', members: [], isPlain: true },
-} as const satisfies Record<string, { name: string; members: readonly number[]; isPlain: boolean }>;
+  own: { name: 'Your scenario', members: [], isShownAsText: true },
+} as const satisfies Record<string, { name: string; members: readonly number[]; isShownAsText: boolean }>;
 
 export type ProtocolId = keyof typeof PROTOCOLS;
 

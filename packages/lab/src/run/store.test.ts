@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { newRun } from '../engine/session.test-support.ts';
-import { cutBetween } from '../ring/river.ts';
+import { createTestRun } from '../engine/session.test-support.ts';
+import { linksIsolating } from '../ring/river.ts';
 import { parseAddress } from './address.ts';
 import { DEFAULT_OPENING } from './opening.ts';
 import type { Scene } from './scene.ts';
@@ -12,7 +12,7 @@ import { traceToSetup } from './trace-link.ts';
 const FAULT_FREE_SETUP = { protocol: 'raft', members: 5, seed: 1, course: 'calm' } as const;
 
 async function openRun(setup: Setup = DEFAULT_SETUP) {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   run.begin(setup);
   await settle();
   return { run, settle };
@@ -39,7 +39,7 @@ async function playUntil(
   return expect.fail(`the predicate did not hold within a minute: ${run.address('cluster')}`);
 }
 
-const leader = ({ members }: Scene): number => members.find(({ hasQuorum }) => hasQuorum)?.id ?? 0;
+const getLeaderId = ({ members }: Scene): number => members.find(({ hasQuorum }) => hasQuorum)?.id ?? 0;
 
 describe('the default run', () => {
   test('opens at an election with a single pre-candidate', async () => {
@@ -50,7 +50,7 @@ describe('the default run', () => {
   });
 
   test('has a precomputed opening that matches the result of findOpening', async () => {
-    const { run, settle } = newRun();
+    const { run, settle } = createTestRun();
     run.open({ setup: DEFAULT_SETUP, changes: [], first: null }, null, '');
     await settle();
     expect(run.changes.value.map(({ atUs }) => atUs)).toEqual([DEFAULT_OPENING.restartUs, DEFAULT_OPENING.restartUs]);
@@ -59,28 +59,28 @@ describe('the default run', () => {
 
   test('shows an election, a majority and a new leader within a minute', async () => {
     const { run, settle } = await openRun();
-    const first = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
-    run.stop(first);
+    const firstLeader = getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0));
+    run.stop(firstLeader);
     await settle();
-    expect(currentScene(run).members[first - 1]?.up).toBe(false);
-    await playUntil(run, settle, (scene) => ![0, first].includes(leader(scene)));
+    expect(currentScene(run).members[firstLeader - 1]?.up).toBe(false);
+    await playUntil(run, settle, (scene) => ![0, firstLeader].includes(getLeaderId(scene)));
   });
 });
 
 describe('changes by the user', () => {
   test('a write is shown as pending, then as committed', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
-    const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
+    const member = getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0));
     run.change({ type: 'write', member, value: 1 });
     const firstEntry = ({ members }: Scene) => members[member - 1]?.log[0];
-    const waiting = await playUntil(run, settle, (scene) => firstEntry(scene) !== undefined);
-    expect(firstEntry(waiting)).toMatchObject({ text: 'x=1', isSaved: false });
+    const pendingScene = await playUntil(run, settle, (scene) => firstEntry(scene) !== undefined);
+    expect(firstEntry(pendingScene)).toMatchObject({ text: 'x=1', isSaved: false });
     await playUntil(run, settle, (scene) => firstEntry(scene)?.isSaved === true);
   });
 
   test('a partitioned leader loses its quorum, and steps down after healing', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
-    const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
+    const member = getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0));
     const others = [1, 2, 3, 4, 5].filter((id) => id !== member);
     run.cut(
       others.flatMap(
@@ -97,9 +97,9 @@ describe('changes by the user', () => {
       hasQuorum: false,
       reaches: [member],
     });
-    const next = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
+    const newLeader = getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0));
     run.cut([]);
-    await playUntil(run, settle, ({ members }) => members[member - 1]?.leader === next);
+    await playUntil(run, settle, ({ members }) => members[member - 1]?.leader === newLeader);
   });
 
   test('a dropped message is shown as lost, and a delivered one disappears', async () => {
@@ -115,9 +115,9 @@ describe('changes by the user', () => {
     run.change({ type: 'message', from, to, dueUs: arrivesUs[0] ?? 0, arrivesUs: [atUs + 1] });
     await settle();
     run.seek(atUs + 2);
-    const after = currentScene(run).flights;
-    expect(after.find(({ id }) => id === dropped.id)?.isLost).toBe(true);
-    expect(after.some(({ id }) => id === delivered.id)).toBe(false);
+    const laterFlights = currentScene(run).flights;
+    expect(laterFlights.find(({ id }) => id === dropped.id)?.isLost).toBe(true);
+    expect(laterFlights.some(({ id }) => id === delivered.id)).toBe(false);
   });
 });
 
@@ -125,22 +125,22 @@ describe('time', () => {
   test('seeking back restores the same scene', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
     run.pause();
-    const before = currentScene(run);
-    run.seek(before.atUs + 300_000);
+    const initialScene = currentScene(run);
+    run.seek(initialScene.atUs + 300_000);
     await settle();
-    expect(currentScene(run)).not.toEqual(before);
-    run.seek(before.atUs);
-    expect(currentScene(run)).toEqual(before);
+    expect(currentScene(run)).not.toEqual(initialScene);
+    run.seek(initialScene.atUs);
+    expect(currentScene(run)).toEqual(initialScene);
   });
 
   test('a fork keeps the original run, and reports where the two diverge', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
-    await playUntil(run, settle, (scene) => leader(scene) !== 0);
+    await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0);
     run.fork();
     await settle();
     expect(run.divergedUs.value).toBeNull();
     const atUs = run.atUs.value;
-    run.stop(leader(currentScene(run)));
+    run.stop(getLeaderId(currentScene(run)));
     run.seek(atUs);
     await settle();
     expect(run.divergedUs.value).toBeGreaterThanOrEqual(atUs);
@@ -166,7 +166,7 @@ test('a change in the past forks the run, and keeps the original that the user h
 describe('a link', () => {
   test('reproduces the same moment of a run that was changed and forked', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
-    const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
+    const member = getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0));
     run.change({ type: 'write', member, value: 1 });
     await settle();
     // A change in the past forks the run, so the link contains both.
@@ -177,7 +177,7 @@ describe('a link', () => {
     await settle();
     run.pause();
     const address = run.address('cluster');
-    const other = newRun();
+    const other = createTestRun();
     const { plan, atUs, runHash } = parseAddress(address);
     other.run.open(plan, atUs, runHash);
     await other.settle();
@@ -199,7 +199,7 @@ describe('a link', () => {
 
 test('the injected bug s1-half-elects violates Election Safety during a partition', async () => {
   const { run, settle } = await openRun({ ...FAULT_FREE_SETUP, members: 4, seed: 63, bug: 's1-half-elects' });
-  run.cut(cutBetween([1, 2], 4));
+  run.cut(linksIsolating([1, 2], 4));
   await settle();
   while (run.recording?.ending === null && run.recording.endUs < 5e6) {
     run.seek(run.recording.endUs);
@@ -209,7 +209,7 @@ test('the injected bug s1-half-elects violates Election Safety during a partitio
 });
 
 test('when runs are opened in quick succession, the last one is shown', async () => {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   for (const seed of [1, 2, 3]) run.begin({ ...FAULT_FREE_SETUP, seed });
   await settle();
   const { run: expectedRun } = await openRun({ ...FAULT_FREE_SETUP, seed: 3 });
@@ -223,7 +223,7 @@ test('a run that cannot be opened falls back to the default run, with a notice',
 });
 
 test('a link that names a nonexistent replica falls back to the default run', async () => {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   const setup = { protocol: 'raft', members: 3, seed: 4, course: 'hunt' } as const;
   run.open({ setup, changes: [{ atUs: 100, change: { type: 'stop', member: 9 } }], first: null }, 200, '');
   await settle();
@@ -244,7 +244,7 @@ test('a trace is replayed, and is embedded in the link', async () => {
 test.each(['raft', 'paxos', 'pbft', 'registers'] as const)(
   'a %s run with the faults of polder hunt is recorded to its end',
   async (protocol) => {
-    const { run, settle } = newRun();
+    const { run, settle } = createTestRun();
     run.begin({ protocol, members: 3, seed: 4, course: 'hunt' });
     await settle();
     while (run.recording?.ending === null) {

@@ -16,7 +16,7 @@ import { DEFAULT_SETUP, type Setup } from './setup.ts';
 /** The engine runs this far ahead of the playhead, so that the arrival time of each message is known. */
 const LOOKAHEAD_US = 400_000;
 /** Lost messages remain visible for this many seconds. */
-const LINGER_S = 0.9;
+const LINGER_SECONDS = 0.9;
 /**
  * The Dare (the lab's opening challenge) plays this many times faster, because users follow the clients rather than
  * each message.
@@ -41,8 +41,8 @@ interface SeekTarget {
 }
 
 /** Returns the scene at this time, in which lost messages linger briefly. */
-export function shownScene(recording: Recording, atUs: number): Scene {
-  return sceneAt(recording, atUs, LINGER_S * playbackSpeedAt(recording, atUs));
+export function displaySceneAt(recording: Recording, atUs: number): Scene {
+  return sceneAt(recording, atUs, LINGER_SECONDS * playbackSpeedAt(recording, atUs));
 }
 
 export class RunStore {
@@ -55,7 +55,7 @@ export class RunStore {
   readonly #recordings = signal<readonly Recording[]>([]);
   readonly #atUs = signal(0);
   readonly #isPlaying = signal(true);
-  #target: SeekTarget | null = null;
+  #pendingSeek: SeekTarget | null = null;
   /** Whether the engine has yet to reach the moment to show. */
   readonly #isSeeking = signal(true);
   #isFindingStart = false;
@@ -64,7 +64,7 @@ export class RunStore {
   #openCount = 0;
   #isOpenAcknowledged = false;
   #requestedUntilUs = 0;
-  #paceUs = 0;
+  #speedUsPerSecond = 0;
   /** Whether playing stopped because the run was over. */
   #stoppedAtEnd = false;
   /** The furthest moment that the user has seen in the current run. */
@@ -72,7 +72,7 @@ export class RunStore {
   #narrator: Narrator | null = null;
   readonly #readingTimer = new ReadingTimer();
   /** The time at which a link opened this run, or null if the user started or changed the run. */
-  readonly linkedUs = signal<number | null>(null);
+  readonly openedFromLinkAtUs = signal<number | null>(null);
 
   /** The selected replica's letter or message's flight ID. Empty if nothing is selected. */
   readonly selection = signal('');
@@ -90,7 +90,7 @@ export class RunStore {
   readonly scene: ReadonlySignal<Scene | null> = computed(() => {
     const { recording } = this;
     const atUs = this.#atUs.value;
-    return recording === null || this.#isSeeking.value ? null : shownScene(recording, atUs);
+    return recording === null || this.#isSeeking.value ? null : displaySceneAt(recording, atUs);
   });
   /** The time of the first change since the fork, if it made the two runs diverge; otherwise null. */
   readonly divergedUs: ReadonlySignal<number | null> = computed(() => {
@@ -133,7 +133,7 @@ export class RunStore {
     const isDefault = JSON.stringify(setup) === JSON.stringify(DEFAULT_SETUP);
     if (!isDefault) return this.open({ setup, changes: [], first: null }, null, '');
     this.open(createDefaultPlan(), DEFAULT_OPENING.atUs, '');
-    this.#target = { atUs: DEFAULT_OPENING.atUs, runHash: '', shouldPlay: true };
+    this.#pendingSeek = { atUs: DEFAULT_OPENING.atUs, runHash: '', shouldPlay: true };
   }
 
   /** Opens a run at a moment. `runHash` is the expected hash of the run at that moment, or empty. */
@@ -145,13 +145,13 @@ export class RunStore {
       this.#isPlaying.value = false;
       this.#isSeeking.value = true;
       this.selection.value = '';
-      this.linkedUs.value = runHash === '' ? null : atUs;
+      this.openedFromLinkAtUs.value = runHash === '' ? null : atUs;
     });
     this.#requestedUntilUs = 0;
     this.#furthestSeenUs = 0;
     this.#areChangesReplayed = false;
     this.#isFindingStart = atUs === null;
-    this.#target = atUs === null ? null : { atUs, runHash, shouldPlay: false };
+    this.#pendingSeek = atUs === null ? null : { atUs, runHash, shouldPlay: false };
     this.#isOpenAcknowledged = false;
     this.#engine.send({ type: 'open', plan, requestId: ++this.#openCount, code: findCodePath(plan.setup) });
     this.#runAheadTo(atUs ?? 0);
@@ -160,10 +160,10 @@ export class RunStore {
   /** Discards scheduled future changes, such as the rest of a lesson. */
   discardFutureChanges(): void {
     const { changes, ...plan } = this.#plan.peek();
-    const atUs = this.#target?.atUs ?? this.#atUs.peek();
-    const past = changes.filter((each) => each.atUs <= atUs);
-    if (past.length === changes.length || plan.first !== null) return;
-    this.open({ ...plan, changes: past }, atUs, '');
+    const atUs = this.#pendingSeek?.atUs ?? this.#atUs.peek();
+    const pastChanges = changes.filter((each) => each.atUs <= atUs);
+    if (pastChanges.length === changes.length || plan.first !== null) return;
+    this.open({ ...plan, changes: pastChanges }, atUs, '');
     this.play();
   }
 
@@ -202,7 +202,7 @@ export class RunStore {
   }
 
   /** Lets the engine run to the end, for views that explain a whole run. Only for runs that terminate. */
-  finish(): void {
+  simulateToEnd(): void {
     this.#runAheadTo(Number.MAX_SAFE_INTEGER / 2);
   }
 
@@ -210,11 +210,11 @@ export class RunStore {
   tick(seconds: number): void {
     const [recording] = this.#recordings.peek();
     if (recording === undefined || !this.#isPlaying.peek()) return;
-    const targetPaceUs =
+    const targetSpeed =
       playbackSpeedAt(recording, this.#atUs.peek()) * (this.setup.peek().variant === 'dare' ? DARE_SPEED : 1);
     // Eases towards the target speed.
-    this.#paceUs += (targetPaceUs - this.#paceUs) * Math.min(1, seconds * 5);
-    this.advance(this.#atUs.peek() + this.#paceUs * seconds, seconds);
+    this.#speedUsPerSecond += (targetSpeed - this.#speedUsPerSecond) * Math.min(1, seconds * 5);
+    this.advance(this.#atUs.peek() + this.#speedUsPerSecond * seconds, seconds);
     if (recording.ending === null || this.#atUs.peek() < recording.endUs) return;
     this.pause();
     this.#stoppedAtEnd = true;
@@ -258,7 +258,7 @@ export class RunStore {
     // Changing the past forks the run, so that what the user has seen is kept.
     if (atUs < this.#furthestSeenUs) this.fork();
     this.#furthestSeenUs = this.#atUs.peek();
-    this.linkedUs.value = null;
+    this.openedFromLinkAtUs.value = null;
     const { changes, ...plan } = this.#plan.peek();
     const earlierChanges = changes.filter((each) => each.atUs <= atUs);
     this.#plan.value = { ...plan, changes: [...earlierChanges, { atUs, change }] };
@@ -336,7 +336,7 @@ export class RunStore {
         if (message.requestId !== null && message.requestId !== this.#openCount) return;
         // Falls back to the default run.
         if (message.requestId !== null) this.begin(DEFAULT_SETUP);
-        this.notice.value = message.sentence;
+        this.notice.value = message.errorMessage;
         return;
       default:
         return message satisfies never;
@@ -348,7 +348,7 @@ export class RunStore {
       this.#recordings.value = [...this.#recordings.value];
       if (!this.#areChangesReplayed) return;
       if (this.#isFindingStart) this.#findOpening();
-      if (this.#target !== null) this.#seekTarget(this.#target);
+      if (this.#pendingSeek !== null) this.#trySeek(this.#pendingSeek);
     });
   }
 
@@ -365,10 +365,10 @@ export class RunStore {
     for (const change of opening.changes) this.change(change);
   }
 
-  #seekTarget({ atUs, runHash, shouldPlay }: SeekTarget): void {
+  #trySeek({ atUs, runHash, shouldPlay }: SeekTarget): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined || (recording.endUs < atUs && recording.ending === null)) return this.#runAheadTo(atUs);
-    this.#target = null;
+    this.#pendingSeek = null;
     this.#isSeeking.value = false;
     this.seek(atUs);
     if (shouldPlay) this.play();

@@ -23,13 +23,13 @@ export async function traceToSetup(text: string, ownScenario: OwnScenario | null
 }
 
 function parseHeader(text: string): { readonly scenario: string; readonly members: number; readonly seed: number } {
-  const malformed = new Error('This file is not a trace. Choose one that "polder hunt" has written.');
+  const malformedError = new Error('This file is not a trace. Choose one that "polder hunt" has written.');
   try {
     const trace = JSON.parse(text);
-    if (trace?.polder !== 'trace' || typeof trace.scenario !== 'string') throw malformed;
+    if (trace?.polder !== 'trace' || typeof trace.scenario !== 'string') throw malformedError;
     return { scenario: trace.scenario, members: Number(trace.members), seed: Number(trace.seed) };
   } catch {
-    throw malformed;
+    throw malformedError;
   }
 }
 

@@ -23,8 +23,8 @@ test.each([
   ['#lessons?raft=5&seed=1', '#lessons?raft=5&seed=1'],
   ['#lessons/../../elsewhere', '#lessons/../../elsewhere'],
   ['#zoo?raft=5&view=quorums', '#zoo?raft=5&view=quorums'],
-])('%s is shared as %s', (address, shared) => {
-  expect(buildLink(address, LOCAL_URL, PUBLIC_URL)).toBe(PUBLIC_URL + shared);
+])('%s is shared as %s', (address, expectedLink) => {
+  expect(buildLink(address, LOCAL_URL, PUBLIC_URL)).toBe(PUBLIC_URL + expectedLink);
 });
 
 test('a lesson link resolves correctly from a URL that ends in index.html', () => {

@@ -10,11 +10,11 @@ export function isOwnScenario(address: string): boolean {
  * secret.
  */
 export function shareableLink(address: string): string {
-  return address === '' ? '' : buildLink(address, location.origin + location.pathname, publicAddress());
+  return address === '' ? '' : buildLink(address, location.origin + location.pathname, getPublicUrl());
 }
 
 /** Returns the lab's public URL, or null if none was configured at build time. */
-export function publicAddress(): string | null {
+export function getPublicUrl(): string | null {
   return document.querySelector<HTMLLinkElement>('link[rel=canonical]')?.href ?? null;
 }
 

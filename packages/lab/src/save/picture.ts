@@ -1,6 +1,6 @@
 /** Converts what a view shows into one self-contained SVG. */
 import { getDrawing } from '../page/drawings.ts';
-import { type Attributes, svgElement, xmlText } from './svg.ts';
+import { type Attributes, sanitizeForXml, svgElement } from './svg.ts';
 import { SvgPen } from './svg-pen.ts';
 
 export interface PictureText {
@@ -14,8 +14,8 @@ export interface PictureText {
 /** Interactive elements, which the picture omits. */
 const OMITTED_SELECTOR = '.unseen, .grip, .gap, .controls, .overview, input, select, .round, title';
 const MARGIN = 32;
-const TITLE_TEXT = { size: 22, line: 30 } as const;
-const FOOTER_TEXT = { size: 12, line: 18 } as const;
+const TITLE_TEXT = { size: 22, lineHeight: 30 } as const;
+const FOOTER_TEXT = { size: 12, lineHeight: 18 } as const;
 /** The maximum number of lines for the printed link. A longer link would take more space than the picture. */
 const MAX_LINK_LINES = 24;
 const LINK_TOO_LONG_TEXT =
@@ -29,18 +29,18 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
   const totalWidth = width + 2 * MARGIN;
   const titleLines = wrapText(text.title, `500 ${TITLE_TEXT.size}px ${family}`, width);
   const linkLines = wrapText(text.link, `400 ${FOOTER_TEXT.size}px ${family}`, width);
-  const contentTop = MARGIN + titleLines.length * TITLE_TEXT.line + 12;
+  const contentTop = MARGIN + titleLines.length * TITLE_TEXT.lineHeight + 12;
   const footer = [text.description, ...(linkLines.length > MAX_LINK_LINES ? [LINK_TOO_LONG_TEXT] : linkLines)].filter(
     (line) => line !== '',
   );
   const footerTop = contentTop + height + 20;
-  const totalHeight = footerTop + footer.length * FOOTER_TEXT.line + MARGIN - 8;
+  const totalHeight = footerTop + footer.length * FOOTER_TEXT.lineHeight + MARGIN - 8;
   const picture = svgElement('svg', {
     width: totalWidth,
     height: totalHeight,
     viewBox: `0 0 ${round(totalWidth)} ${round(totalHeight)}`,
   });
-  const background = (y: number, rectHeight: number): SVGElement =>
+  const createBackground = (y: number, rectHeight: number): SVGElement =>
     svgElement('rect', { y, width: totalWidth, height: rectHeight, fill: colour('paper') });
   const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(contentTop - top)})` });
   copyElement(stage, content);
@@ -48,19 +48,19 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
   // background.
   picture.append(
     svgElement('title', {}, text.title),
-    background(0, totalHeight),
+    createBackground(0, totalHeight),
     content,
-    background(0, contentTop),
-    background(footerTop, totalHeight - footerTop),
+    createBackground(0, contentTop),
+    createBackground(footerTop, totalHeight - footerTop),
   );
   for (const [i, line] of titleLines.entries()) {
-    const y = MARGIN + TITLE_TEXT.size + i * TITLE_TEXT.line;
+    const y = MARGIN + TITLE_TEXT.size + i * TITLE_TEXT.lineHeight;
     const font = { 'font-family': family, 'font-size': TITLE_TEXT.size, 'font-weight': '500' };
     picture.append(svgElement('text', { x: MARGIN, y, fill: colour('ink'), ...font }, line));
   }
   const link = text.link === '' ? svgElement('g') : svgElement('a', { href: text.link });
   for (const [i, line] of footer.entries()) {
-    const y = footerTop + FOOTER_TEXT.size + i * FOOTER_TEXT.line;
+    const y = footerTop + FOOTER_TEXT.size + i * FOOTER_TEXT.lineHeight;
     const font = { 'font-family': family, 'font-size': FOOTER_TEXT.size };
     link.append(svgElement('text', { x: MARGIN, y, fill: colour('ink-2'), ...font }, line));
   }
@@ -119,15 +119,18 @@ function copyBox(element: Element, parent: SVGElement): void {
   const { borderTopLeftRadius } = style;
   // A gradient is approximated by its first colour.
   const [backgroundColor = style.backgroundColor] = /rgba?\([^)]*[1-9]\)/.exec(style.backgroundImage) ?? [];
-  const isTransparent = isHidden(backgroundColor);
+  const isTransparent = isInvisiblePaint(backgroundColor);
   const radius = Number.parseFloat(borderTopLeftRadius);
   const rx = Math.min(borderTopLeftRadius.endsWith('%') ? (radius * width) / 100 : radius, width / 2, height / 2);
-  const sides = [style.borderTopWidth, style.borderRightWidth, style.borderBottomWidth, style.borderLeftWidth].map(
-    Number.parseFloat,
-  ) as [number, number, number, number];
-  const [topWidth, rightWidth, bottomWidth, leftWidth] = sides;
+  const borderWidths = [
+    style.borderTopWidth,
+    style.borderRightWidth,
+    style.borderBottomWidth,
+    style.borderLeftWidth,
+  ].map(Number.parseFloat) as [number, number, number, number];
+  const [topWidth, rightWidth, bottomWidth, leftWidth] = borderWidths;
   const stroke = style.borderTopColor;
-  if (sides.every((side) => side === topWidth) && topWidth > 0) {
+  if (borderWidths.every((side) => side === topWidth) && topWidth > 0) {
     const box = { x: x + topWidth / 2, y: y + topWidth / 2, width: width - topWidth, height: height - topWidth, rx };
     const dash = style.borderTopStyle === 'dashed' ? { 'stroke-dasharray': '4 3' } : {};
     parent.append(
@@ -142,13 +145,13 @@ function copyBox(element: Element, parent: SVGElement): void {
     return;
   }
   if (!isTransparent) parent.append(svgElement('rect', { x, y, width, height, rx, fill: backgroundColor }));
-  const line = (d: string, strokeWidth: number, colour: string): void => {
+  const appendBorder = (d: string, strokeWidth: number, colour: string): void => {
     if (strokeWidth > 0) parent.append(svgElement('path', { d, stroke: colour, 'stroke-width': strokeWidth }));
   };
-  line(`M${round(x)} ${round(y)}h${round(width)}`, topWidth, stroke);
-  line(`M${round(x)} ${round(y + height)}h${round(width)}`, bottomWidth, style.borderBottomColor);
-  line(`M${round(x)} ${round(y)}v${round(height)}`, leftWidth, style.borderLeftColor);
-  line(`M${round(x + width)} ${round(y)}v${round(height)}`, rightWidth, style.borderRightColor);
+  appendBorder(`M${round(x)} ${round(y)}h${round(width)}`, topWidth, stroke);
+  appendBorder(`M${round(x)} ${round(y + height)}h${round(width)}`, bottomWidth, style.borderBottomColor);
+  appendBorder(`M${round(x)} ${round(y)}v${round(height)}`, leftWidth, style.borderLeftColor);
+  appendBorder(`M${round(x + width)} ${round(y)}v${round(height)}`, rightWidth, style.borderRightColor);
 }
 
 /** Copies each line of a text node to the position at which the browser laid it out. */
@@ -235,7 +238,7 @@ function copyShape(shape: Element, parent: SVGElement): void {
   if (shape instanceof SVGGeometryElement || isText) {
     const { fill, stroke } = style;
     // Skips invisible hit areas.
-    if (isHidden(fill) && isHidden(stroke)) return;
+    if (isInvisiblePaint(fill) && isInvisiblePaint(stroke)) return;
     for (const [name, defaultValue] of Object.entries(STYLE_DEFAULTS)) {
       const value = style.getPropertyValue(name);
       if (value !== defaultValue) attributes[name] = value.replaceAll(/url\("?[^#]*(#[^")]+)"?\)/g, 'url($1)');
@@ -245,12 +248,12 @@ function copyShape(shape: Element, parent: SVGElement): void {
   const copy = svgElement(shape.localName, attributes satisfies Attributes);
   for (const child of shape.childNodes) {
     if (child instanceof Element) copyShape(child, copy);
-    else if (isText && child.textContent !== null) copy.append(xmlText(child.textContent));
+    else if (isText && child.textContent !== null) copy.append(sanitizeForXml(child.textContent));
   }
   parent.append(copy);
 }
 
-function isHidden(paint: string): boolean {
+function isInvisiblePaint(paint: string): boolean {
   return paint === 'none' || /^transparent$|^rgba\(.*, 0\)$|\/ 0\)$/.test(paint);
 }
 

@@ -4,12 +4,12 @@ import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { ActionButton } from '../page/action-button.tsx';
 import type { RunStore } from '../run/store.ts';
-import { type SavedView, savePicture } from './save-picture.ts';
+import { savePicture, type ViewToSave } from './save-picture.ts';
 import { saveRun } from './save-run.ts';
 
 export interface SaveDialogProps {
   readonly run: RunStore;
-  readonly view: SavedView;
+  readonly view: ViewToSave;
   /** An explanation to show if the dialog opened in place of another action. Otherwise empty. */
   readonly reason: string;
   readonly onClose: () => void;
@@ -21,17 +21,17 @@ export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX
   useEffect(() => {
     dialog.current?.showModal();
     // Pauses playback, so that the saved file shows the moment that the user saw.
-    const isPlaying = run.isPlaying.peek();
+    const wasPlaying = run.isPlaying.peek();
     run.pause();
     return () => {
-      if (isPlaying) run.play();
+      if (wasPlaying) run.play();
     };
   }, []);
-  const save = async (work: () => Promise<void>): Promise<void> => {
+  const save = async (saveFile: () => Promise<void>): Promise<void> => {
     if (isBusy.value) return;
     isBusy.value = true;
     try {
-      await work();
+      await saveFile();
     } catch (error) {
       run.notice.value = error instanceof Error ? error.message : String(error);
     }

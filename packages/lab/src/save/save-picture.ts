@@ -2,7 +2,7 @@
 
 import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
-import { currentLink, openFiles } from '../views/runs/open-files.ts';
+import { currentLink, fileViewer } from '../views/runs/open-files.ts';
 import { download, toFileName } from './download.ts';
 import { shareableLink } from './link-for-others.ts';
 import { paintSvg } from './paint-svg.ts';
@@ -11,14 +11,14 @@ import { renderPicture } from './picture.ts';
 /** The pixel ratio of exported images, so that prints are sharp. */
 const SCALE = 2;
 
-export interface SavedView {
+export interface ViewToSave {
   readonly id: string;
   readonly name: string;
   /** Whether the view shows the page's run. */
   readonly hasRun: boolean;
 }
 
-export async function savePicture(run: RunStore, view: SavedView, format: 'svg' | 'png'): Promise<void> {
+export async function savePicture(run: RunStore, view: ViewToSave, format: 'svg' | 'png'): Promise<void> {
   const stage = document.querySelector('.stage');
   if (stage === null) return;
   const heading = document.querySelector<HTMLElement>('.words h1')?.innerText.replace(/\s+/g, ' ').trim() ?? '';
@@ -36,8 +36,8 @@ export async function savePicture(run: RunStore, view: SavedView, format: 'svg' 
   download(name, blob);
 }
 
-function describeView(run: RunStore, { id, name, hasRun }: SavedView): string {
-  if (id === 'runs') return `Polder lab: ${openFiles.opened.peek()?.name ?? name}`;
+function describeView(run: RunStore, { id, name, hasRun }: ViewToSave): string {
+  if (id === 'runs') return `Polder lab: ${fileViewer.openedFile.peek()?.name ?? name}`;
   // A lesson with its own picture does not show the page's run.
   if (!hasRun || (id === 'lessons' && document.querySelector('.stage .ring') === null)) return `Polder lab, ${name}`;
   const { setup, recording, atUs } = run;

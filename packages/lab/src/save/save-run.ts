@@ -2,21 +2,21 @@
 
 import { type ReportContent, renderReport } from '../report/content.ts';
 import type { RunStore } from '../run/store.ts';
-import { currentLink, currentRun, openFiles } from '../views/runs/open-files.ts';
-import type { OpenedFile, ToView } from '../views/runs/opened.ts';
+import { currentLink, currentRun, fileViewer } from '../views/runs/open-files.ts';
+import type { OpenedFile, WorkerResponse } from '../views/runs/opened.ts';
 import { download, toFileName } from './download.ts';
 import { shareableLink } from './link-for-others.ts';
 
 /** Only this many steps from the end of a longer run are saved. */
-const STEPS_MAX = 30_000;
+const MAX_SAVED_STEPS = 30_000;
 
 export async function saveRun(run: RunStore, view: string): Promise<void> {
   const isFile = view === 'runs';
-  const opened = isFile ? openFiles.opened.peek() : await replayInWorker(run);
+  const opened = isFile ? fileViewer.openedFile.peek() : await replayInWorker(run);
   if (opened === null) throw new Error('Open a file first. There is nothing to save yet.');
   // `told` is the replayed run with its story, or null if the file is a history or a log.
   const { told } = opened;
-  const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-STEPS_MAX) } };
+  const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-MAX_SAVED_STEPS) } };
   const link = isFile ? await currentLink() : run.address(view);
   const content: ReportContent = { shown, hints: [], link: shareableLink(link) };
   const response = await fetch('./report.html');
@@ -29,9 +29,9 @@ export async function saveRun(run: RunStore, view: string): Promise<void> {
 function replayInWorker(run: RunStore): Promise<OpenedFile> {
   const worker = new Worker(new URL('../views/runs/worker.ts', import.meta.url), { type: 'module' });
   return new Promise<OpenedFile>((resolve, reject) => {
-    worker.onmessage = ({ data }: MessageEvent<ToView>) => {
+    worker.onmessage = ({ data }: MessageEvent<WorkerResponse>) => {
       if (data.type === 'opened') resolve(data.opened);
-      if (data.type === 'failed') reject(new Error(data.sentence));
+      if (data.type === 'failed') reject(new Error(data.errorMessage));
     };
     worker.onerror = ({ message }) => reject(new Error(`The run cannot be replayed: ${message}`));
     worker.postMessage(currentRun(run));

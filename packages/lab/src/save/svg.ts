@@ -8,11 +8,11 @@ export function svgElement(name: string, attributes: Attributes = {}, text = '')
   for (const [key, value] of Object.entries(attributes)) {
     element.setAttribute(key, typeof value === 'number' ? String(Math.round(value * 100) / 100) : value);
   }
-  if (text !== '') element.textContent = xmlText(text);
+  if (text !== '') element.textContent = sanitizeForXml(text);
   return element;
 }
 
 /** Replaces the characters that XML forbids even in escaped form. */
-export function xmlText(text: string): string {
+export function sanitizeForXml(text: string): string {
   return text.replace(/[\p{Cc}\p{Cs}\ufffe\uffff]/gu, ' ');
 }

@@ -4,7 +4,7 @@
  * "picture".
  */
 import { escapeMarkup } from '@polder/core/clocks';
-import type { Words } from '../ring/names.tsx';
+import type { SentenceParts } from '../ring/names.tsx';
 import { memberName } from '../run/scene.ts';
 import { LESSONS } from '../views/lessons/catalog.ts';
 import { type AnyLesson, lessonTitle } from '../views/lessons/lesson.ts';
@@ -34,7 +34,7 @@ interface Page {
   readonly title: string;
   readonly description: string;
   /** The body of a static page. Absent for the interactive lab page. */
-  readonly text?: string;
+  readonly bodyHtml?: string;
 }
 
 const LAB_PAGE: Page = {
@@ -50,11 +50,11 @@ export function renderPages(templates: Templates, baseUrl: string | null): Map<s
   for (const page of [LAB_PAGE, contentsPage(), ...LESSONS.map(lessonPage)]) {
     const url = baseUrl === null ? null : baseUrl + page.path.replace(/index\.html$/, '');
     const html =
-      page.text === undefined
+      page.bodyHtml === undefined
         ? templates.lab
         : templates.lesson
             .replace('<title>', () => `<title>${escapeMarkup(page.title)} · `)
-            .replace('<!-- text -->', () => page.text ?? '');
+            .replace('<!-- text -->', () => page.bodyHtml ?? '');
     files.set(
       page.path,
       html.replace('<!-- about -->', () => renderMetaTags(page, url)),
@@ -83,7 +83,7 @@ function contentsPage(): Page {
   const description = 'Guess what a cluster does, then watch it. You need to know nothing before the first lesson.';
   const items = LESSONS.map((lesson) => `<li>${renderLink(lesson)}: ${escapeMarkup(lesson.about)}</li>`);
   const text = [`<h1>${title}</h1>`, `<p>${description}</p>`, '<ol>', ...items, '</ol>'];
-  return { path: 'lessons/index.html', title, description, text: text.join('\n') };
+  return { path: 'lessons/index.html', title, description, bodyHtml: text.join('\n') };
 }
 
 function lessonPage(lesson: AnyLesson, index: number): Page {
@@ -114,7 +114,12 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
     ...(next === undefined ? [] : [`<p>Next lesson: ${renderLink(next)}</p>`]),
   ];
   const description = takeaways.join(' ');
-  return { path: `lessons/${id}.html`, title: `${lessonTitle(lesson)} – ${about}`, description, text: text.join('\n') };
+  return {
+    path: `lessons/${id}.html`,
+    title: `${lessonTitle(lesson)} – ${about}`,
+    description,
+    bodyHtml: text.join('\n'),
+  };
 }
 
 function renderLink(lesson: AnyLesson): string {
@@ -125,6 +130,6 @@ function renderList(items: readonly string[]): string {
   return `<ul>${items.map((item) => `<li>${escapeMarkup(item)}</li>`).join('')}</ul>`;
 }
 
-function renderSentence(words: Words): string {
+function renderSentence(words: SentenceParts): string {
   return words.map((part) => (typeof part === 'string' ? escapeMarkup(part) : memberName(part))).join('');
 }

@@ -19,14 +19,14 @@ export function computeBands(recording: Recording): Band[] {
   const times = new Set([0, ...recording.cuts.map(({ atUs }) => atUs)]);
   for (const states of recording.members) {
     for (const [i, { atUs, up, role, paused }] of states.entries()) {
-      const before = states[i - 1];
-      if (before?.up !== up || before.role !== role || before.paused !== paused) times.add(atUs);
+      const previous = states[i - 1];
+      if (previous?.up !== up || previous.role !== role || previous.paused !== paused) times.add(atUs);
     }
   }
-  const ordered = [...times].filter((atUs) => atUs < recording.endUs).sort((a, b) => a - b);
+  const sortedTimes = [...times].filter((atUs) => atUs < recording.endUs).sort((a, b) => a - b);
   const openBands = new Map<string, { type: Band['type']; member: number; fromUs: number }>();
   const bands: Band[] = [];
-  for (const atUs of ordered) {
+  for (const atUs of sortedTimes) {
     const current = new Map(leadershipAt(recording, atUs).map((entry) => [`${entry.type}${entry.member}`, entry]));
     for (const [key, band] of openBands) {
       if (current.has(key)) continue;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { newRun } from '../engine/session.test-support.ts';
-import { cutBetween } from '../ring/river.ts';
+import { createTestRun } from '../engine/session.test-support.ts';
+import { linksIsolating } from '../ring/river.ts';
 import { DEFAULT_SETUP } from '../run/setup.ts';
 import { computeBands } from './bands.ts';
 import { computeWindowEndUs, formatTime, stripShapes } from './shapes.ts';
@@ -8,13 +8,13 @@ import { findNextStepUs } from './steps.ts';
 
 /** Returns a forked run in which the leader is cut off, and the majority elects a new leader. */
 async function runPartition() {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   run.begin(DEFAULT_SETUP);
   await settle();
   run.seek(650_000);
   await settle();
   run.fork();
-  run.cut(cutBetween([1, 2], 5));
+  run.cut(linksIsolating([1, 2], 5));
   await settle();
   run.seek(900_000);
   await settle();

@@ -48,41 +48,44 @@ const GAP = 1.5;
 
 export function stripShapes(input: StripInput): StripShapes {
   const { recording, original, forkUs, divergedUs, fromUs, toUs, width } = input;
-  const x = (atUs: number): number => Math.max(0, Math.min(width, ((atUs - fromUs) / (toUs - fromUs)) * width));
+  const timeToX = (atUs: number): number => Math.max(0, Math.min(width, ((atUs - fromUs) / (toUs - fromUs)) * width));
   const isVisible = (aUs: number, bUs: number): boolean => bUs > fromUs && aUs < toUs;
   // Until the fork both runs are identical, and only the original one is drawn.
-  const ownStartUs = forkUs ?? 0;
+  const forkStartUs = forkUs ?? 0;
   const bands = computeBands(recording)
-    .map((band) => ({ ...band, fromUs: Math.max(ownStartUs, band.fromUs) }))
+    .map((band) => ({ ...band, fromUs: Math.max(forkStartUs, band.fromUs) }))
     .filter((band) => band.toUs > band.fromUs && isVisible(band.fromUs, band.toUs));
   const rows = assignRows(bands);
   // For protocols shown as plain text, the page cannot interpret leadership.
-  const isPlain = recording.members.some(([state]) => state?.state !== undefined);
+  const isShownAsText = recording.members.some(([state]) => state?.state !== undefined);
   const partitions = findPartitions(recording).filter(
-    (span) => span.toUs > ownStartUs && isVisible(span.fromUs, span.toUs),
+    (span) => span.toUs > forkStartUs && isVisible(span.fromUs, span.toUs),
   );
   return {
     ticks: computeTicks(input),
     bands: bands
-      .map((band, i) => bandShape(band, x, (rows[i] ?? 0) * ROW_HEIGHT))
-      .map((band) => (isPlain && band.type === 'none' ? { ...band, text: '' } : band)),
+      .map((band, i) => bandShape(band, timeToX, (rows[i] ?? 0) * ROW_HEIGHT))
+      .map((band) => (isShownAsText && band.type === 'none' ? { ...band, text: '' } : band)),
     originalBands:
       original === null
         ? []
         : computeBands(original)
             .filter((band) => isVisible(band.fromUs, band.toUs))
-            .map((band) => bandShape(band, x, 0)),
-    partitions: partitions.map((span) => ({ x: x(span.fromUs), width: x(span.toUs) - x(span.fromUs) })),
+            .map((band) => bandShape(band, timeToX, 0)),
+    partitions: partitions.map((span) => ({
+      x: timeToX(span.fromUs),
+      width: timeToX(span.toUs) - timeToX(span.fromUs),
+    })),
     marks: markedMoments(recording.moments)
       .filter(
-        ({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= ownStartUs && isVisible(atUs, atUs + 1),
+        ({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= forkStartUs && isVisible(atUs, atUs + 1),
       )
       .map(({ type, atUs, text, member }) => ({
-        x: x(atUs),
+        x: timeToX(atUs),
         type,
         text: type === 'fault' ? faultText(text, member) : text,
       })),
-    fork: forkUs === null ? null : { x: x(forkUs), divergedX: divergedUs === null ? null : x(divergedUs) },
+    fork: forkUs === null ? null : { x: timeToX(forkUs), divergedX: divergedUs === null ? null : timeToX(divergedUs) },
     rows: Math.max(0, ...rows) + 1,
   };
 }
@@ -103,9 +106,9 @@ function assignRows(bands: readonly Band[]): number[] {
   return rows;
 }
 
-function bandShape(band: Band, x: (atUs: number) => number, y: number): BandShape {
-  const left = x(band.fromUs);
-  const width = Math.max(1, x(band.toUs) - left - GAP);
+function bandShape(band: Band, timeToX: (atUs: number) => number, y: number): BandShape {
+  const left = timeToX(band.fromUs);
+  const width = Math.max(1, timeToX(band.toUs) - left - GAP);
   const fullLabel = bandLabel(band);
   const shortLabel = band.member === 0 ? '' : memberName(band.member);
   const text = width > fullLabel.length * 6.4 + 12 ? fullLabel : width > 18 ? shortLabel : '';

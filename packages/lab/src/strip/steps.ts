@@ -2,8 +2,8 @@
 import { countUntil, type Recording } from '../run/recording.ts';
 
 /** Returns the time of the next or previous visible event. With `importantOnly`, only notable events count. */
-export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, isImportant: boolean): number {
-  const candidates = isImportant ? importantTimes(recording) : visibleTimes(recording, atUs, direction);
+export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, importantOnly: boolean): number {
+  const candidates = importantOnly ? importantTimes(recording) : visibleTimes(recording, atUs, direction);
   const times = [...new Set(candidates)].sort((a, b) => a - b);
   const pastCount = countUntil(times, atUs, (each) => each);
   if (direction === 1) return times[pastCount] ?? recording.endUs;

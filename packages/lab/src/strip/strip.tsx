@@ -46,7 +46,9 @@ export function Strip({ run }: { readonly run: RunStore }): JSX.Element {
           if (event.buttons === 1) run.seek(timeAt(event));
         }}
       >
-        {shapes !== null && <Drawing shapes={shapes} atX={((atUs - fromUs) / (toUs - fromUs)) * width} width={width} />}
+        {shapes !== null && (
+          <Drawing shapes={shapes} playheadX={((atUs - fromUs) / (toUs - fromUs)) * width} width={width} />
+        )}
       </svg>
       <button type="button" class="unseen" aria-keyshortcuts="+" onClick={() => zoomBy(0.5, atUs)}>
         Show less time
@@ -104,11 +106,11 @@ function finalDurationUs({ ending, endUs }: Recording): number | null {
 
 function Drawing({
   shapes,
-  atX,
+  playheadX,
   width,
 }: {
   readonly shapes: StripShapes;
-  readonly atX: number;
+  readonly playheadX: number;
   readonly width: number;
 }): JSX.Element {
   const { ticks, bands, originalBands, partitions, marks, fork, rows } = shapes;
@@ -129,24 +131,24 @@ function Drawing({
           class="pool"
           x={x}
           y={top - 5}
-          width={Math.max(0, Math.min(bandWidth, atX - x))}
+          width={Math.max(0, Math.min(bandWidth, playheadX - x))}
           height={rows * 18 + 6}
         />
       ))}
       <path class="base" d={`M${fork === null ? 0 : fork.x + 14} ${top + 7}H${width}`} />
       {fork !== null && <Branch fork={fork} top={top} width={width} />}
       {bands.map((band) => (
-        <BandPart key={`${band.x}:${band.y}`} band={band} top={top} atX={atX} />
+        <BandPart key={`${band.x}:${band.y}`} band={band} top={top} playheadX={playheadX} />
       ))}
       {marks
-        .filter(({ x }) => x <= atX)
+        .filter(({ x }) => x <= playheadX)
         .map((mark, i) => (
           <path key={i} class={`mark ${mark.type}`} d={`M${mark.x} ${top - 2}v-5`}>
             <title>{mark.text}</title>
           </path>
         ))}
-      <path class="now" d={`M${atX} ${originalBands.length > 0 ? 14 : 4}V68`} />
-      <circle class="now-knob" cx={atX} cy={originalBands.length > 0 ? 14 : 5} r={5} />
+      <path class="now" d={`M${playheadX} ${originalBands.length > 0 ? 14 : 4}V68`} />
+      <circle class="now-knob" cx={playheadX} cy={originalBands.length > 0 ? 14 : 5} r={5} />
     </>
   );
 }
@@ -186,14 +188,14 @@ function Branch({
 function BandPart({
   band,
   top,
-  atX,
+  playheadX,
 }: {
   readonly band: BandShape;
   readonly top: number;
-  readonly atX: number;
+  readonly playheadX: number;
 }): JSX.Element | null {
   const { x, y, width, type, text } = band;
-  const visibleWidth = Math.max(0, Math.min(width, atX - x));
+  const visibleWidth = Math.max(0, Math.min(width, playheadX - x));
   if (visibleWidth === 0) return null;
   return (
     <g>

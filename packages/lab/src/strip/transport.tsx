@@ -7,16 +7,16 @@ import { findNextStepUs } from './steps.ts';
 /** Below this typical latency, the clock shows milliseconds instead of seconds. */
 const MILLISECOND_CLOCK_US = 2_000;
 
-export function Transport({ run }: { readonly run: RunStore }): JSX.Element {
+export function PlaybackControls({ run }: { readonly run: RunStore }): JSX.Element {
   const isPlaying = run.isPlaying.value;
   const showsMilliseconds = (run.recording?.typicalLatencyUs ?? 0) < MILLISECOND_CLOCK_US;
   const clock = showsMilliseconds
     ? `${(run.atUs.value / 1e3).toFixed(isPlaying ? 1 : 3)} ms`
     : `${(run.atUs.value / 1e6).toFixed(isPlaying ? 2 : 3)} s`;
-  const step = (direction: 1 | -1, isImportant: boolean): void => {
+  const step = (direction: 1 | -1, importantOnly: boolean): void => {
     const { recording } = run;
     run.pause();
-    if (recording !== null) run.seek(findNextStepUs(recording, run.atUs.value, direction, isImportant));
+    if (recording !== null) run.seek(findNextStepUs(recording, run.atUs.value, direction, importantOnly));
   };
   return (
     <div class="transport">

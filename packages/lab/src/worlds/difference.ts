@@ -1,5 +1,5 @@
 /** Finds the first visible event that occurs in only one of two side-by-side runs (worlds). */
-import type { Words } from '../ring/names.tsx';
+import type { SentenceParts } from '../ring/names.tsx';
 import { type ClientOperation, formatKeyValue, listOperations } from '../run/client-operations.ts';
 import { latestAt, type MemberState, type Recording } from '../run/recording.ts';
 
@@ -12,25 +12,25 @@ export interface Worlds<Value> {
 export interface Difference {
   /** The time at which the difference becomes visible. */
   readonly atUs: number;
-  readonly words: Words;
+  readonly words: SentenceParts;
   /** The replica that acts differently, or 0. */
   readonly member: number;
   /** If a client gets a different response, the 0-based index of its request; otherwise null. */
-  readonly request: number | null;
+  readonly requestIndex: number | null;
 }
 
 /** A visible event of a run. */
 interface VisibleEvent {
   readonly atUs: number;
   /** The time at which the event is easiest to see in the picture, if that is later than `atUs`. */
-  readonly seenUs?: number;
+  readonly displayAtUs?: number;
   /** What the event is about, such as one request. Events are matched across the two runs by this key. */
-  readonly subject: string;
+  readonly matchKey: string;
   readonly member: number;
   readonly request?: number;
   /** The grammatical subject of the sentence that describes the event. */
-  readonly actor: Words;
-  readonly verbPhrase: Words;
+  readonly actor: SentenceParts;
+  readonly verbPhrase: SentenceParts;
   /** Details that may differ between the worlds without counting as a difference. */
   readonly detail?: string;
   /** The verb phrase to use for the run in which this event does not occur. */
@@ -50,7 +50,7 @@ export function findFirstDifference(recordings: Worlds<Recording>, untilUs: numb
   );
   const toleranceUs = initialLatencyUs(recordings.withRule);
   const findNearby = (event: VisibleEvent, others: readonly VisibleEvent[]): VisibleEvent[] =>
-    others.filter(({ subject, atUs }) => subject === event.subject && Math.abs(atUs - event.atUs) <= toleranceUs);
+    others.filter(({ matchKey, atUs }) => matchKey === event.matchKey && Math.abs(atUs - event.atUs) <= toleranceUs);
   const firstUnmatched = (events: readonly VisibleEvent[], others: readonly VisibleEvent[]): VisibleEvent | undefined =>
     events.find(
       (event) => !findNearby(event, others).some(({ verbPhrase }) => verbPhrase.join() === event.verbPhrase.join()),
@@ -60,18 +60,18 @@ export function findFirstDifference(recordings: Worlds<Recording>, untilUs: numb
   const first = isWithRule ? onlyWith : onlyWithout;
   if (first === undefined || first.atUs > untilUs) return null;
   const [other] = findNearby(first, isWithRule ? withoutRule : withRule);
-  const seenUs = Math.max(...[first, other ?? first].map((each) => each.seenUs ?? each.atUs));
-  const otherPredicate = other?.verbPhrase ?? [first.absentVerbPhrase];
+  const displayAtUs = Math.max(...[first, other ?? first].map((each) => each.displayAtUs ?? each.atUs));
+  const otherVerbPhrase = other?.verbPhrase ?? [first.absentVerbPhrase];
   const [preposition, secondPreposition] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
   const clause = [...first.actor, ' ', ...first.verbPhrase, first.detail ?? ''];
   const words = [
     `${preposition} the rule, `,
     ...clause,
     `; ${secondPreposition} the rule, it `,
-    ...otherPredicate,
+    ...otherVerbPhrase,
     '.',
   ];
-  return { atUs: Math.min(seenUs, untilUs), words, member: first.member, request: first.request ?? null };
+  return { atUs: Math.min(displayAtUs, untilUs), words, member: first.member, requestIndex: first.request ?? null };
 }
 
 /**
@@ -99,31 +99,31 @@ function listVisibleEvents(recording: Recording): VisibleEvent[] {
 function responseEvents({ f, key, value, end }: ClientOperation, request: number, messageUs: number): VisibleEvent[] {
   if (end === null) return [];
   const text = formatKeyValue(value, key);
-  const read = value === null ? `hears that ${key} has no value` : `reads ${text}`;
+  const readResult = value === null ? `hears that ${key} has no value` : `reads ${text}`;
   const result = end.type === 'ok' ? 'is saved' : 'has failed';
   const writeResult = end.type === 'info' ? 'gets no answer' : `hears that ${text} ${result}`;
-  const verbPhrase = f !== 'read' ? writeResult : end.type === 'ok' ? read : 'gets no answer';
+  const verbPhrase = f !== 'read' ? writeResult : end.type === 'ok' ? readResult : 'gets no answer';
   // A replica that does not answer a read immediately asks the others, and the picture should show those messages.
-  const seenUs = end.atUs + (f === 'read' ? Math.round(messageUs / 2) : 0);
-  const answer = { actor: ['a client'], verbPhrase: [verbPhrase], absentVerbPhrase: 'still waits' };
-  return [{ atUs: end.atUs, seenUs, subject: `request ${request}`, member: 0, request, ...answer }];
+  const displayAtUs = end.atUs + (f === 'read' ? Math.round(messageUs / 2) : 0);
+  const wording = { actor: ['a client'], verbPhrase: [verbPhrase], absentVerbPhrase: 'still waits' };
+  return [{ atUs: end.atUs, displayAtUs, matchKey: `request ${request}`, member: 0, request, ...wording }];
 }
 
 /** Returns the events for elections won and entries committed. */
 function decisionEvents({ moments, members, size }: Recording): VisibleEvent[] {
   return moments.flatMap(({ atUs, type, member, text }): VisibleEvent[] => {
-    const common = { atUs, member, actor: [member], subject: `${type} ${type === 'saved' ? text : member}` };
+    const common = { atUs, member, actor: [member], matchKey: `${type} ${type === 'saved' ? text : member}` };
     if (type === 'saved')
       return [{ ...common, verbPhrase: [`calls ${formatWrite(text)} saved`], absentVerbPhrase: 'does not' }];
     if (type !== 'elected') return [];
     const { votes = [], quorumRule } = latestAt(members[member] ?? [], atUs) ?? {};
-    const count = votes.length === 0 ? '' : ` with ${votes.length} of ${size} ${quorumRule?.by ?? 'vote'}s`;
+    const count = votes.length === 0 ? '' : ` with ${votes.length} of ${size} ${quorumRule?.electedBy ?? 'vote'}s`;
     return [{ ...common, verbPhrase: ['becomes the leader'], detail: count, absentVerbPhrase: 'does not' }];
   });
 }
 
 function stepDownEvents(states: readonly MemberState[], member: number): VisibleEvent[] {
-  const resignation = { subject: `resigns ${member}`, member, actor: [member], verbPhrase: ['stops leading'] };
+  const resignation = { matchKey: `resigns ${member}`, member, actor: [member], verbPhrase: ['stops leading'] };
   return states.flatMap(({ atUs, up, role }, i) =>
     up && role !== 'leader' && states[i - 1]?.role === 'leader'
       ? [{ atUs, ...resignation, absentVerbPhrase: 'does not' }]
@@ -133,18 +133,18 @@ function stepDownEvents(states: readonly MemberState[], member: number): Visible
 
 /** Returns the granted and rejected votes. The picture shows each while its message is in flight. */
 function voteEvents({ flights, members }: Recording): VisibleEvent[] {
-  return flights.flatMap(({ from, to, word, tone, sentUs, arrivesUs, lost }) => {
-    if (word !== tone || (tone !== 'yes' && tone !== 'no')) return [];
-    const seenUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);
+  return flights.flatMap(({ from, to, label, tone, sentUs, arrivesUs, lost }) => {
+    if (label !== tone || (tone !== 'yes' && tone !== 'no')) return [];
+    const displayAtUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);
     const { role, quorumRule } = latestAt(members[to] ?? [], sentUs) ?? {};
     // In Raft, "yes" is also the response to a pre-vote.
-    const isVote = word === 'yes' && role === 'candidate' && quorumRule?.by !== 'promise';
-    const reply = {
+    const isVote = label === 'yes' && role === 'candidate' && quorumRule?.electedBy !== 'promise';
+    const wording = {
       actor: [from],
-      verbPhrase: [isVote ? 'votes for ' : `says “${word}” to `, to],
+      verbPhrase: [isVote ? 'votes for ' : `says “${label}” to `, to],
       absentVerbPhrase: 'does not',
     };
-    return [{ atUs: sentUs, seenUs, subject: `reply ${from} ${to}`, member: from, ...reply }];
+    return [{ atUs: sentUs, displayAtUs, matchKey: `reply ${from} ${to}`, member: from, ...wording }];
   });
 }
 
@@ -157,12 +157,12 @@ function appendEvents(states: readonly MemberState[], member: number): VisibleEv
     );
     return added.map(({ index, text }) => {
       const repeatSuffix = log.some((entry) => entry.text === text && entry.index < index) ? ' a second time' : '';
-      const copy = {
+      const wording = {
         actor: [member],
         verbPhrase: [`puts ${formatWrite(text)} into its log${repeatSuffix}`],
         absentVerbPhrase: 'does not',
       };
-      return { atUs, subject: `copy ${member} ${index}`, member, ...copy };
+      return { atUs, matchKey: `copy ${member} ${index}`, member, ...wording };
     });
   });
 }

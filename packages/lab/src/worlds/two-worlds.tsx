@@ -3,7 +3,7 @@
  * and break it in the other. A caption describes the first difference.
  */
 import type { JSX } from 'preact';
-import { Sentence, type Words } from '../ring/names.tsx';
+import { Sentence, type SentenceParts } from '../ring/names.tsx';
 import { Ring } from '../ring/ring.tsx';
 import type { Scene, SceneFlight } from '../run/scene.ts';
 import type { Difference, Worlds } from './difference.ts';
@@ -16,15 +16,15 @@ export interface TwoWorldsProps {
   /** What the replicas of each world do, in a few words. */
   readonly notes?: Worlds<string>;
   /** Text to show instead of the difference, such as how the runs end. */
-  readonly outcome?: Words | null;
+  readonly outcome?: SentenceParts | null;
 }
 
-const EMPTY_SCENE: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
+const EMPTY_SCENE: Scene = { atUs: 0, quorumSize: 0, members: [], flights: [], cuts: [] };
 
 export function TwoWorlds({ scenes, difference, notes, outcome = null }: TwoWorldsProps): JSX.Element {
   const atUs = scenes?.withRule.atUs ?? 0;
   const hasDiverged = difference !== null && atUs >= difference.atUs;
-  const marked = atUs === difference?.atUs ? difference.member : 0;
+  const highlightedMember = atUs === difference?.atUs ? difference.member : 0;
   const differenceHeading = atUs === difference?.atUs ? 'The first difference' : 'Earlier, the first difference';
   const words =
     outcome ?? (hasDiverged ? difference.words : ['Both worlds have the same clients and the same crashes.']);
@@ -37,23 +37,23 @@ export function TwoWorlds({ scenes, difference, notes, outcome = null }: TwoWorl
       <World
         title="With the rule"
         note={notes?.withRule}
-        look="kept"
+        className="kept"
         scene={scenes?.withRule ?? null}
-        marked={marked}
+        highlightedMember={highlightedMember}
       />
       <World
         title="Without the rule"
         note={notes?.withoutRule}
-        look="lacking"
+        className="lacking"
         scene={scenes?.withoutRule ?? null}
-        marked={marked}
+        highlightedMember={highlightedMember}
       />
     </div>
   );
 }
 
 /** Keeps writes such as x = 1 on one line. */
-function preventLineBreaks(part: Words[number]): Words[number] {
+function preventLineBreaks(part: SentenceParts[number]): SentenceParts[number] {
   return typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0');
 }
 
@@ -62,28 +62,26 @@ function preventLineBreaks(part: Words[number]): Words[number] {
  * the replicas.
  */
 function hideLostLabel(flight: SceneFlight): SceneFlight {
-  return flight.isLost ? { ...flight, word: '' } : flight;
+  return flight.isLost ? { ...flight, label: '' } : flight;
 }
 
 interface WorldProps {
   readonly title: string;
   readonly note: string | undefined;
-  readonly look: string;
+  readonly className: string;
   readonly scene: Scene | null;
-  readonly marked: number;
+  readonly highlightedMember: number;
 }
 
-function World({ title, note, look, scene, marked }: WorldProps): JSX.Element {
+function World({ title, note, className, scene, highlightedMember }: WorldProps): JSX.Element {
   return (
-    <section class={`world ${look}`} aria-label={title}>
+    <section class={`world ${className}`} aria-label={title}>
       <h2>
         {title} {note !== undefined && <small>{note}</small>}
       </h2>
       <div>
         <Ring
-          scene={
-            scene === null ? null : { ...scene, highlightedMember: marked, flights: scene.flights.map(hideLostLabel) }
-          }
+          scene={scene === null ? null : { ...scene, highlightedMember, flights: scene.flights.map(hideLostLabel) }}
         />
       </div>
     </section>

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { refusedError, resetError, status } from '../testing/support.test-support.ts';
+import { httpErr, refusedError, resetError } from '../testing/support.test-support.ts';
 import { classify, isTargetFailure } from './classify.ts';
 import { ResilienceError } from './outcome.ts';
 
@@ -7,16 +7,16 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const error = (message: string, fields: Fields = {}): Error => Object.assign(new Error(message), fields);
 const typeError = (message: string, cause?: unknown): Error => Object.assign(new TypeError(message), { cause });
-const mysql = (code: string, errno: number, sqlState = 'HY000'): Error =>
+const mysqlError = (code: string, errno: number, sqlState = 'HY000'): Error =>
   error('some message', { code, errno, sqlState });
-const mongo = (code: number): Error => error('some message', { name: 'MongoServerError', code });
-const grpc = (code: number, name: string, details = 'some message'): Error =>
+const mongoError = (code: number): Error => error('some message', { name: 'MongoServerError', code });
+const grpcError = (code: number, name: string, details = 'some message'): Error =>
   error(`${code} ${name}: ${details}`, { code, details, metadata: {} });
-const aws = (name: string, httpStatusCode: number, fields: Fields = {}): Error =>
+const awsError = (name: string, httpStatusCode: number, fields: Fields = {}): Error =>
   error('some message', { name, $fault: 'client', $metadata: { httpStatusCode, attempts: 1 }, ...fields });
-const graphql = (...codes: unknown[]): Error =>
+const graphqlError = (...codes: unknown[]): Error =>
   error('some message', { response: { status: 200, errors: codes.map((code) => ({ extensions: { code } })) } });
-const store = (code: string, outcome: string, message = 'some message'): Error =>
+const polderError = (code: string, outcome: string, message = 'some message'): Error =>
   error(message, { name: 'ClientError', code, outcome });
 const badJson = (): unknown => {
   try {
@@ -29,10 +29,10 @@ const classifyThrown = (thrown: unknown) => classify({ ok: false, error: thrown 
 const countsAgainstTarget = (thrown: unknown) => isTargetFailure({ ok: false, error: thrown });
 
 describe('an error after which the work may have been done', () => {
-  const socket = error('other side closed', { name: 'SocketError', code: 'UND_ERR_SOCKET' });
+  const socketError = error('other side closed', { name: 'SocketError', code: 'UND_ERR_SOCKET' });
   test.each<[string, unknown]>([
-    ['fetch in Node', typeError('fetch failed', socket)],
-    ['fetch in Node, a truncated response', typeError('terminated', socket)],
+    ['fetch in Node', typeError('fetch failed', socketError)],
+    ['fetch in Node, a truncated response', typeError('terminated', socketError)],
     ['fetch in Node, a garbled response', typeError('fetch failed', error('no HTTP', { name: 'HTTPParserError' }))],
     ['Chromium', typeError('Failed to fetch')],
     ['Chromium, a truncated response', typeError('network error')],
@@ -67,24 +67,24 @@ describe('an error after which the work may have been done', () => {
       error('a', { cause: error('b', { cause: error('c', { cause: resetError() }) }) }),
     ],
     ['one of several attempts', new AggregateError([refusedError(), resetError()], 'all failed')],
-    ["a program's own 503 for a lost connection", Object.assign(status(503), { cause: resetError() })],
+    ["a program's own 503 for a lost connection", Object.assign(httpErr(503), { cause: resetError() })],
     ['a wrapped timeout', error('no user', { cause: new ResilienceError('TIMEOUT', 'too late') })],
     ['an abort by AbortSignal.timeout', error('aborted', { name: 'AbortError', cause: { name: 'TimeoutError' } })],
-    ['gRPC INTERNAL', grpc(13, 'INTERNAL')],
-    ['gRPC UNKNOWN', grpc(2, 'UNKNOWN')],
-    ['gRPC DEADLINE_EXCEEDED', grpc(4, 'DEADLINE_EXCEEDED')],
-    ['GraphQL, a resolver that failed', graphql('BAD_USER_INPUT', 'INTERNAL_SERVER_ERROR')],
-    ['GraphQL, an error without a code', graphql(undefined)],
-    ['AWS', aws('InternalServerError', 500, { $fault: 'server' })],
+    ['gRPC INTERNAL', grpcError(13, 'INTERNAL')],
+    ['gRPC UNKNOWN', grpcError(2, 'UNKNOWN')],
+    ['gRPC DEADLINE_EXCEEDED', grpcError(4, 'DEADLINE_EXCEEDED')],
+    ['GraphQL, a resolver that failed', graphqlError('BAD_USER_INPUT', 'INTERNAL_SERVER_ERROR')],
+    ['GraphQL, an error without a code', graphqlError(undefined)],
+    ['AWS', awsError('InternalServerError', 500, { $fault: 'server' })],
     ['a status in the message: 504', error('HTTP error! status: 504')],
     ['a status in the message: 500', error('Request failed with status code 500')],
     ['a status in the message: 502', error('502 Bad Gateway')],
-    ["Polder's client", store('Timeout', 'unknown')],
+    ["Polder's client", polderError('Timeout', 'unknown')],
     [
       "Polder's client, aborted by AbortSignal.timeout",
-      Object.assign(store('Aborted', 'unknown'), { cause: { name: 'TimeoutError' } }),
+      Object.assign(polderError('Aborted', 'unknown'), { cause: { name: 'TimeoutError' } }),
     ],
-    ['MongoDB, a primary that stepped down', mongo(189)],
+    ['MongoDB, a primary that stepped down', mongoError(189)],
   ])('%s', (_, thrown) => {
     expect(classifyThrown(thrown)).toBe('unknown');
     expect(countsAgainstTarget(thrown)).toBe(true);
@@ -108,14 +108,17 @@ test.each<[string, unknown]>([
   ['mongodb', error('connect ECONNREFUSED 127.0.0.1:1', { name: 'MongoServerSelectionError', cause: refusedError() })],
   ['PostgreSQL with too many clients', error('sorry, too many clients already', { code: '53300' })],
   ['a write on a PostgreSQL replica', error('cannot execute INSERT', { code: '25006' })],
-  ['MySQL with too many connections for one user', mysql('ER_TOO_MANY_USER_CONNECTIONS', 1_203, '42000')],
-  ["MariaDB's client without a free connection", mysql('ER_GET_CONNECTION_TIMEOUT', 45_028)],
+  ['MySQL with too many connections for one user', mysqlError('ER_TOO_MANY_USER_CONNECTIONS', 1_203, '42000')],
+  ["MariaDB's client without a free connection", mysqlError('ER_GET_CONNECTION_TIMEOUT', 45_028)],
   [
     'grpc-js',
-    grpc(14, 'UNAVAILABLE', 'No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:1'),
+    grpcError(14, 'UNAVAILABLE', 'No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:1'),
   ],
-  ["Polder's client without a leader", store('NoLeader', 'notApplied')],
-  ["Polder's client whose read got no answer", store('Timeout', 'notApplied', 'There was no answer within 5000 ms.')],
+  ["Polder's client without a leader", polderError('NoLeader', 'notApplied')],
+  [
+    "Polder's client whose read got no answer",
+    polderError('Timeout', 'notApplied', 'There was no answer within 5000 ms.'),
+  ],
 ])('work that certainly never started is classified as refused: %s', (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('refused');
   expect(countsAgainstTarget(thrown)).toBe(true);
@@ -132,11 +135,11 @@ test.each<[string, unknown]>([
   ['MongoDB', error('E11000 duplicate key', { name: 'MongoServerError', code: 11_000 })],
   ['Redis', error('WRONGTYPE Operation against a key', { name: 'ReplyError' })],
   ['Prisma', error('Unique constraint failed', { code: 'P2002' })],
-  ['MySQL, a violated CHECK', mysql('ER_CHECK_CONSTRAINT_VIOLATED', 3_819)],
-  ['MySQL, a string instead of a number', mysql('ER_TRUNCATED_WRONG_VALUE_FOR_FIELD', 1_366)],
-  ['MySQL, no value', mysql('ER_NO_DEFAULT_FOR_FIELD', 1_364)],
-  ['MongoDB, an invalid regular expression', mongo(51_091)],
-  ['MongoDB, a rejected document', mongo(121)],
+  ['MySQL, a violated CHECK', mysqlError('ER_CHECK_CONSTRAINT_VIOLATED', 3_819)],
+  ['MySQL, a string instead of a number', mysqlError('ER_TRUNCATED_WRONG_VALUE_FOR_FIELD', 1_366)],
+  ['MySQL, no value', mysqlError('ER_NO_DEFAULT_FOR_FIELD', 1_364)],
+  ['MongoDB, an invalid regular expression', mongoError(51_091)],
+  ['MongoDB, a rejected document', mongoError(121)],
   ['Oracle, a violated CHECK', error('check constraint violated', { code: 'ORA-02290' })],
   ['Oracle, an invalid date', error('not a valid month', { code: 'ORA-01843' })],
   ['SQLite, a violated CHECK', error('CHECK constraint failed', { code: 'SQLITE_CONSTRAINT_CHECK' })],
@@ -147,18 +150,18 @@ test.each<[string, unknown]>([
 });
 
 test.each<[string, unknown]>([
-  ['gRPC NOT_FOUND', grpc(5, 'NOT_FOUND')],
-  ['gRPC ALREADY_EXISTS', grpc(6, 'ALREADY_EXISTS')],
-  ['gRPC UNAUTHENTICATED', grpc(16, 'UNAUTHENTICATED')],
+  ['gRPC NOT_FOUND', grpcError(5, 'NOT_FOUND')],
+  ['gRPC ALREADY_EXISTS', grpcError(6, 'ALREADY_EXISTS')],
+  ['gRPC UNAUTHENTICATED', grpcError(16, 'UNAUTHENTICATED')],
   ['protobuf-ts', error('no such user', { name: 'RpcError', code: 'NOT_FOUND', metadata: {} })],
-  ['AWS, a missing object', aws('NoSuchKey', 404)],
-  ['AWS, a condition that did not hold', aws('ConditionalCheckFailedException', 400)],
+  ['AWS, a missing object', awsError('NoSuchKey', 404)],
+  ['AWS, a condition that did not hold', awsError('ConditionalCheckFailedException', 400)],
   ['a declined card', error('Your card was declined.', { type: 'StripeCardError', statusCode: 402 })],
-  ['GraphQL', graphql('BAD_USER_INPUT')],
+  ['GraphQL', graphqlError('BAD_USER_INPUT')],
   ['GitHub', error('no', { response: { status: 200, errors: [{ type: 'NOT_FOUND', path: ['user'] }] } })],
   ['Google', error('No such object', { code: 404, errors: [{ reason: 'notFound' }] })],
   ['a status in the message', error('HTTP error! status: 404')],
-  ["Polder's client, a value that is too large", store('TooLarge', 'notApplied')],
+  ["Polder's client, a value that is too large", polderError('TooLarge', 'notApplied')],
 ])("a rejected request is the caller's fault, and does not count against the target: %s", (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('client');
   expect(countsAgainstTarget(thrown)).toBe(false);
@@ -168,36 +171,39 @@ test.each<[string, unknown]>([
   ['PostgreSQL, a deadlock', error('deadlock detected', { code: '40P01' })],
   ['PostgreSQL, serializable', error('could not serialize access', { code: '40001' })],
   ['SQL Server', error('deadlock victim', { code: 'EREQUEST', number: 1_205, class: 13 })],
-  ['MySQL, a deadlock', mysql('ER_LOCK_DEADLOCK', 1_213, '40001')],
-  ['MySQL, a lock', mysql('ER_LOCK_WAIT_TIMEOUT', 1_205)],
-  ['MongoDB', mongo(112)],
+  ['MySQL, a deadlock', mysqlError('ER_LOCK_DEADLOCK', 1_213, '40001')],
+  ['MySQL, a lock', mysqlError('ER_LOCK_WAIT_TIMEOUT', 1_205)],
+  ['MongoDB', mongoError(112)],
   ['Oracle', error('deadlock detected', { code: 'ORA-00060' })],
   ['SQLite', error('database is locked', { code: 'SQLITE_BUSY' })],
   ['Prisma', error('Transaction failed due to a write conflict', { code: 'P2034' })],
-  ['gRPC', grpc(10, 'ABORTED')],
-  ['DynamoDB', aws('TransactionCanceledException', 400, { CancellationReasons: [{ Code: 'TransactionConflict' }] })],
-  ["Polder's client, a contended lock", Object.assign(store('Timeout', 'notApplied'), { isContended: true })],
+  ['gRPC', grpcError(10, 'ABORTED')],
+  [
+    'DynamoDB',
+    awsError('TransactionCanceledException', 400, { CancellationReasons: [{ Code: 'TransactionConflict' }] }),
+  ],
+  ["Polder's client, a contended lock", Object.assign(polderError('Timeout', 'notApplied'), { isContended: true })],
 ])('a conflict is retryable, and does not count against the target: %s', (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('conflict');
   expect(countsAgainstTarget(thrown)).toBe(false);
 });
 
 test.each<[string, unknown]>([
-  ['HTTP', status(429)],
-  ['gRPC', grpc(8, 'RESOURCE_EXHAUSTED')],
-  ['AWS', aws('ThrottlingException', 400)],
-  ['GraphQL', graphql('THROTTLED')],
-  ["Polder's client", store('TooManyRequests', 'notApplied')],
-  ['a wrapped 429', error('no user', { cause: status(429) })],
+  ['HTTP', httpErr(429)],
+  ['gRPC', grpcError(8, 'RESOURCE_EXHAUSTED')],
+  ['AWS', awsError('ThrottlingException', 400)],
+  ['GraphQL', graphqlError('THROTTLED')],
+  ["Polder's client", polderError('TooManyRequests', 'notApplied')],
+  ['a wrapped 429', error('no user', { cause: httpErr(429) })],
 ])('rate limiting is retryable, and does not count against the target: %s', (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('limited');
   expect(countsAgainstTarget(thrown)).toBe(false);
 });
 
 test.each<[string, unknown]>([
-  ['gRPC', grpc(1, 'CANCELLED')],
-  ["Polder's client", store('Aborted', 'unknown')],
-  ["Polder's client after it was closed", store('Closed', 'notApplied')],
+  ['gRPC', grpcError(1, 'CANCELLED')],
+  ["Polder's client", polderError('Aborted', 'unknown')],
+  ["Polder's client after it was closed", polderError('Closed', 'notApplied')],
 ])('a cancelled call does not count against the target: %s', (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('aborted');
   expect(countsAgainstTarget(thrown)).toBe(false);
@@ -207,7 +213,7 @@ test.each<[string, unknown]>([
   ['an unrecognised error', error('the backend failed')],
   ['a message that merely mentions a connection', error('no connection')],
   ['PostgreSQL, a full disk', error('could not extend file', { code: '53100' })],
-  ['MySQL, a full disk', mysql('ER_DISK_FULL', 1_021)],
+  ['MySQL, a full disk', mysqlError('ER_DISK_FULL', 1_021)],
   ['a number that is not a status', error('received 450 of 500 bytes')],
   ['a response with an unexpected shape', error('Required', { name: 'ZodError', errors: [{ path: ['id'] }] })],
   [
@@ -227,14 +233,14 @@ test('a programming error is still a bug if it mentions a connection', () => {
 });
 
 test('a 503 is ambiguous, unless its cause shows that the connection was refused', () => {
-  expect(classifyThrown(status(503))).toBe('unavailable');
-  expect(classifyThrown(grpc(14, 'UNAVAILABLE', 'Connection dropped'))).toBe('unavailable');
-  expect(classifyThrown(Object.assign(status(503), { cause: refusedError() }))).toBe('refused');
-  expect(countsAgainstTarget(status(503))).toBe(true);
+  expect(classifyThrown(httpErr(503))).toBe('unavailable');
+  expect(classifyThrown(grpcError(14, 'UNAVAILABLE', 'Connection dropped'))).toBe('unavailable');
+  expect(classifyThrown(Object.assign(httpErr(503), { cause: refusedError() }))).toBe('refused');
+  expect(countsAgainstTarget(httpErr(503))).toBe(true);
 });
 
 test('an exhausted budget is classified by its cause', () => {
   const exhausted = (cause: unknown) => new ResilienceError('BUDGET_EXHAUSTED', 'no more', undefined, { cause });
   expect(countsAgainstTarget(exhausted(refusedError()))).toBe(true);
-  expect(countsAgainstTarget(exhausted(status(429)))).toBe(false);
+  expect(countsAgainstTarget(exhausted(httpErr(429)))).toBe(false);
 });

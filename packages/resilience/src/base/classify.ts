@@ -12,13 +12,13 @@ interface ClassTraits {
   /** Whether the work may have been executed, so that only idempotent work is retried. */
   readonly ambiguous: boolean;
   /** What the outcome says about the target's health. `nothing` means no evidence either way. */
-  readonly target: 'works' | 'fails' | 'nothing';
+  readonly targetHealth: 'works' | 'fails' | 'nothing';
 }
 
-const createTraits = (retry: boolean, ambiguous: boolean, target: ClassTraits['target']): ClassTraits => ({
+const createTraits = (retry: boolean, ambiguous: boolean, targetHealth: ClassTraits['targetHealth']): ClassTraits => ({
   retry,
   ambiguous,
-  target,
+  targetHealth,
 });
 
 /** The classes of outcomes. All policies base their decisions on this table. */
@@ -99,14 +99,14 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   const isBug = typeof name === 'string' && BUG_NAMES.has(name);
   if (isBadJson(name, text)) return 'unknown';
   if (code === 'ERR_NETWORK' || mentionsLostConnection(text, isBug))
-    return MORE_SPECIFIC.has(causeClass) ? causeClass : 'unknown';
+    return MORE_SPECIFIC_CLASSES.has(causeClass) ? causeClass : 'unknown';
   if (name === 'AbortError' || code === 'ABORT_ERR') return causeClass === 'unknown' ? 'unknown' : 'aborted';
   if (isBug) return causeClass === 'refused' || causeClass === 'unknown' ? causeClass : 'bug';
   return causeClass === 'bug' ? 'failed' : causeClass;
 }
 
 /** Classes of causes that are more specific than a generic network error. */
-const MORE_SPECIFIC: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
+const MORE_SPECIFIC_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
   'refused',
   'limited',
   'held',
@@ -138,7 +138,7 @@ const POLICY_CLASSES: ReadonlyMap<string, OutcomeClass> = new Map<ResilienceCode
  * Statuses after which the request may have been executed. Cloudflare sends 520 and 524 when the origin's response is
  * lost or late.
  */
-const UNKNOWN_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
+const AMBIGUOUS_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
 
 /**
  * A 503 response that is returned (not thrown) counts as `refused`, because a caller who opts into retrying returned
@@ -148,11 +148,11 @@ function classifyStatus(status: number | undefined, defaultClass: OutcomeClass):
   if (status === undefined || status < 400) return defaultClass;
   if (status === 429) return 'limited';
   if (status === 425 || status === 503) return 'refused';
-  if (UNKNOWN_STATUSES.has(status)) return 'unknown';
+  if (AMBIGUOUS_STATUSES.has(status)) return 'unknown';
   return status < 500 ? 'client' : 'failed';
 }
 
-const TRANSIENT: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
+const TRANSIENT_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
   'refused',
   'limited',
   'held',
@@ -167,7 +167,7 @@ const TRANSIENT: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
  */
 export function isTransient(outcome: Outcome<unknown>): boolean {
   checkOutcome(outcome, 'isTransient');
-  return TRANSIENT.has(classify(outcome));
+  return TRANSIENT_CLASSES.has(classify(outcome));
 }
 
 /**
@@ -177,7 +177,7 @@ export function isTransient(outcome: Outcome<unknown>): boolean {
  */
 export function isTargetFailure(outcome: Outcome<unknown>): boolean {
   checkOutcome(outcome, 'isTargetFailure');
-  return targetHealth(outcome) === 'fails';
+  return inferTargetHealth(outcome) === 'fails';
 }
 
 /** What an outcome says about the target's health. */
@@ -189,24 +189,24 @@ const VERDICTS = { works: 'success', fails: 'failure', nothing: 'ignored' } as c
  * Returns the verdict for the pipeline stage at this depth. The predicate `isFailure` selects the failures. By default,
  * they are the errors for which `isTargetFailure` holds.
  */
-export function getVerdict(call: Call, depth: number, on: OutcomePredicate | undefined): Verdict {
-  if (!call.ok && call.cancelledOutside(depth)) {
+export function getVerdict(call: Call, depth: number, isFailure: OutcomePredicate | undefined): Verdict {
+  if (!call.ok && call.isCancelledFromOutside(depth)) {
     // An outer cancellation counts against the target only if it is a timeout that fired after the work had started.
     const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';
     return timedOut && call.hasStarted ? 'failure' : 'ignored';
   }
   const outcome = call.outcome();
-  if (on?.(outcome)) return 'failure';
+  if (isFailure?.(outcome)) return 'failure';
   if (outcome.ok) return 'success';
-  if (on !== undefined) return isTargetResponse(outcome.error) ? 'success' : 'ignored';
-  return VERDICTS[targetHealth(outcome)];
+  if (isFailure !== undefined) return isTargetResponse(outcome.error) ? 'success' : 'ignored';
+  return VERDICTS[inferTargetHealth(outcome)];
 }
 
-function targetHealth(outcome: Outcome<unknown>): ClassTraits['target'] {
+function inferTargetHealth(outcome: Outcome<unknown>): ClassTraits['targetHealth'] {
   if (!outcome.ok && isResilienceError(outcome.error) && outcome.error.code === 'BUDGET_EXHAUSTED') {
-    return targetHealth({ ok: false, error: outcome.error.cause });
+    return inferTargetHealth({ ok: false, error: outcome.error.cause });
   }
-  return TRAITS[classify(outcome)].target;
+  return TRAITS[classify(outcome)].targetHealth;
 }
 
 /** Whether the error is a response from the target, such as "not found", which shows that the target is up. */

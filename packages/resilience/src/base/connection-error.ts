@@ -49,7 +49,7 @@ const CONNECTION_LOST_CODES = new Set([
 ]);
 
 /** Parser errors of node:http and undici, and decompression errors. */
-const UNREADABLE_CODE = /^(HPE_|Z_)/;
+const UNREADABLE_RESPONSE_CODE = /^(HPE_|Z_)/;
 
 const NOT_SENT_NAMES = new Set(['MongoServerSelectionError', 'MongoPoolClearedError']);
 const CONNECTION_LOST_NAMES = new Set([
@@ -122,7 +122,7 @@ export function classifyConnectionError(name: unknown, code: unknown, text: stri
   if (NOT_SENT_TEXT.test(text)) return 'refused';
   if (typeof code === 'string') {
     if (NOT_SENT_CODES.has(code)) return 'refused';
-    if (CONNECTION_LOST_CODES.has(code) || UNREADABLE_CODE.test(code)) return 'unknown';
+    if (CONNECTION_LOST_CODES.has(code) || UNREADABLE_RESPONSE_CODE.test(code)) return 'unknown';
   }
   if (typeof name !== 'string') return undefined;
   if (NOT_SENT_NAMES.has(name)) return 'refused';

@@ -8,32 +8,32 @@ type Fields = Readonly<Record<string, unknown>>;
  */
 export function classifyDatabaseError(error: object, text: string): OutcomeClass | undefined {
   const { name, code, sqlState, errno, errcode, number, class: severity } = error as Fields;
-  if (typeof name === 'string' && REJECTED_INPUT.test(name)) return 'client';
+  if (typeof name === 'string' && ORM_VALIDATION_ERROR.test(name)) return 'client';
   if (name === 'ValidationError' && '_message' in error) return 'client'; // Mongoose
   if (typeof sqlState === 'string') return classifySqlState(sqlState, errno);
   if (typeof number === 'number' && typeof severity === 'number') return classifySqlServer(number, severity);
   if (typeof code === 'number' && typeof name === 'string' && name.startsWith('Mongo')) {
-    return MONGO.get(code) ?? 'client';
+    return MONGO_OUTCOMES.get(code) ?? 'client';
   }
   if (typeof code === 'string') return classifyCode(code, errcode);
   return REDIS_CLIENT_ERROR.test(text) ? 'client' : undefined;
 }
 
 /** Validation errors that ORMs throw before they query the database. */
-const REJECTED_INPUT = /^(PrismaClientValidation|SequelizeValidation|Cast)Error$/;
+const ORM_VALIDATION_ERROR = /^(PrismaClientValidation|SequelizeValidation|Cast)Error$/;
 
 function classifyCode(code: string, errcode: unknown): OutcomeClass | undefined {
-  if (/^P[12]\d{3}$/.test(code)) return PRISMA.get(code) ?? (code.startsWith('P2') ? 'client' : undefined);
+  if (/^P[12]\d{3}$/.test(code)) return PRISMA_OUTCOMES.get(code) ?? (code.startsWith('P2') ? 'client' : undefined);
   if (/^[\dA-Z]{5}$/.test(code)) return classifySqlState(code, undefined);
   if (code.startsWith('SQLITE_'))
     return classifySqlite(SQLITE_NAMES.findIndex((name) => code.startsWith(`SQLITE_${name}`)));
   if (code === 'ERR_SQLITE_ERROR' && typeof errcode === 'number') return classifySqlite(errcode % 256);
-  return ORACLE.find(([pattern]) => pattern.test(code))?.[1];
+  return ORACLE_OUTCOMES.find(([pattern]) => pattern.test(code))?.[1];
 }
 
 // ── SQLSTATE: PostgreSQL, MySQL, MariaDB ───────────────────────────────────────────────────────────────────────
 
-const STATES: ReadonlyMap<string, OutcomeClass> = new Map([
+const SQLSTATE_OUTCOMES: ReadonlyMap<string, OutcomeClass> = new Map([
   ['08001', 'refused'],
   ['08004', 'refused'],
   ['25006', 'refused'], // a write on a replica, after the leader changed
@@ -54,7 +54,8 @@ const STATES: ReadonlyMap<string, OutcomeClass> = new Map([
 const CLIENT_CLASSES = new Set(['0A', '21', '22', '23', '28', '3D', '3F', '42', '44', '45', '54', 'P0']);
 
 function classifySqlState(state: string, errno: unknown): OutcomeClass | undefined {
-  const outcomeClass = (typeof errno === 'number' ? MYSQL.get(errno) : undefined) ?? STATES.get(state);
+  const outcomeClass =
+    (typeof errno === 'number' ? MYSQL_OUTCOMES.get(errno) : undefined) ?? SQLSTATE_OUTCOMES.get(state);
   if (outcomeClass !== undefined) return outcomeClass;
   if (state.startsWith('08')) return 'unknown';
   if (state.startsWith('40')) return 'conflict';
@@ -64,7 +65,7 @@ function classifySqlState(state: string, errno: unknown): OutcomeClass | undefin
 }
 
 /** MySQL and MariaDB errors that cannot be classified by SQLSTATE alone. */
-const MYSQL: ReadonlyMap<number, OutcomeClass> = new Map([
+const MYSQL_OUTCOMES: ReadonlyMap<number, OutcomeClass> = new Map([
   [1_020, 'conflict'], // the row has changed since it was read
   [1_203, 'refused'], // too many connections for this user
   [1_205, 'conflict'], // waited too long for a lock
@@ -90,7 +91,7 @@ function classifyMysqlNumber(errno: number): OutcomeClass | undefined {
 
 // ── others ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const PRISMA: ReadonlyMap<string, OutcomeClass> = new Map([
+const PRISMA_OUTCOMES: ReadonlyMap<string, OutcomeClass> = new Map([
   ['P1000', 'client'],
   ['P1001', 'refused'],
   ['P1002', 'unknown'],
@@ -104,7 +105,7 @@ const PRISMA: ReadonlyMap<string, OutcomeClass> = new Map([
   ['P2037', 'refused'],
 ]);
 
-const ORACLE: readonly (readonly [RegExp, OutcomeClass])[] = [
+const ORACLE_OUTCOMES: readonly (readonly [RegExp, OutcomeClass])[] = [
   [/^ORA-(00054|00060|08177)$/, 'conflict'],
   [/^(ORA-(03113|03114|03135)|NJS-500)$/, 'unknown'],
   // Violated constraints, unknown names, permissions, unparsable dates and numbers, and errors raised by a procedure.
@@ -135,7 +136,7 @@ function classifySqlite(result: number): OutcomeClass | undefined {
 }
 
 /** MongoDB's error codes. Any other code means that the server rejected the operation. */
-const MONGO: ReadonlyMap<number, OutcomeClass> = new Map([
+const MONGO_OUTCOMES: ReadonlyMap<number, OutcomeClass> = new Map([
   // The server lost a connection, stepped down, shut down or timed out during the operation.
   ...mongoEntries('unknown', [6, 7, 50, 64, 89, 91, 189, 202, 262, 9_001, 11_600, 11_601, 11_602]),
   ...mongoEntries('refused', [133, 134, 10_058, 10_107, 13_388, 13_435, 13_436]),
@@ -152,7 +153,7 @@ function mongoEntries(outcomeClass: OutcomeClass, codes: readonly number[]): [nu
  * SQL Server errors that are classified by number. For all others, severities 11 to 16 mean that the caller is at
  * fault.
  */
-const SQL_SERVER: ReadonlyMap<number, OutcomeClass> = new Map([
+const SQL_SERVER_OUTCOMES: ReadonlyMap<number, OutcomeClass> = new Map([
   [1_205, 'conflict'],
   [1_222, 'conflict'],
   [3_960, 'conflict'],
@@ -165,7 +166,7 @@ const SQL_SERVER: ReadonlyMap<number, OutcomeClass> = new Map([
 ]);
 
 function classifySqlServer(number: number, severity: number): OutcomeClass {
-  return SQL_SERVER.get(number) ?? (severity >= 11 && severity <= 16 ? 'client' : 'failed');
+  return SQL_SERVER_OUTCOMES.get(number) ?? (severity >= 11 && severity <= 16 ? 'client' : 'failed');
 }
 
 const REDIS_CLIENT_ERROR =

@@ -7,11 +7,11 @@ test('errors from throwing or rejecting listeners are counted, and other listene
   listeners.subscribe(() => {
     throw new Error('listener failed');
   });
-  const report = (): unknown => Promise.reject(new Error('the metrics server is down'));
-  listeners.subscribe(report);
+  const rejectingListener = (): unknown => Promise.reject(new Error('the metrics server is down'));
+  listeners.subscribe(rejectingListener);
   listeners.subscribe((event) => void seen.push(event));
   listeners.emit('retry');
   await new Promise(setImmediate);
   expect(seen).toEqual(['retry']);
-  expect(listeners.thrown).toBe(2);
+  expect(listeners.errorCount).toBe(2);
 });

@@ -4,11 +4,11 @@ import { checkUsage } from './options.ts';
  * A handle that ends a subscription or undoes `isolate()`. `release` is idempotent, and a `using` declaration calls it
  * at the end of the block.
  */
-export interface Hold extends Disposable {
+export interface ReleaseHandle extends Disposable {
   release(): void;
 }
 
-export function createHold(release: () => void): Hold {
+export function createHold(release: () => void): ReleaseHandle {
   let isHeld = true;
   const releaseOnce = (): void => {
     if (!isHeld) return;
@@ -24,16 +24,16 @@ export class Listeners<Event> {
   #errorCount = 0;
 
   /** Whether there is at least one listener. */
-  get any(): boolean {
+  get hasListeners(): boolean {
     return this.#listeners.length > 0;
   }
 
   /** How often a listener threw or rejected. */
-  get thrown(): number {
+  get errorCount(): number {
     return this.#errorCount;
   }
 
-  subscribe(listener: (event: Event) => void): Hold {
+  subscribe(listener: (event: Event) => void): ReleaseHandle {
     checkUsage(typeof listener === 'function', 'subscribe((event) => { … })');
     // Wrapped, so that subscribing one function twice creates two subscriptions.
     const wrapper = (event: Event): void => listener(event);

@@ -8,15 +8,15 @@ export type Duration = number | `${number}${DurationUnit}` | `${number}${Duratio
 export const MAX_TIMER_MS = 2_147_483_647;
 
 /** Converts a duration of at most 24.8 days to milliseconds, or throws MISCONFIGURED. */
-export function durationMs(duration: Duration, option: string): number {
+export function toDurationMs(duration: Duration, option: string): number {
   const ms = typeof duration === 'number' ? duration : parseDuration(duration);
   if (ms >= 0 && ms <= MAX_TIMER_MS) return ms;
   throw invalidOption(option, duration, `milliseconds or a string such as '5s', up to 24 days`);
 }
 
 /** Like `toDurationMs`, but also rejects 0. */
-export function positiveDurationMs(duration: Duration, option: string): number {
-  const ms = durationMs(duration, option);
+export function toPositiveDurationMs(duration: Duration, option: string): number {
+  const ms = toDurationMs(duration, option);
   if (ms > 0) return ms;
   throw invalidOption(option, duration, 'more than 0 ms');
 }
@@ -55,13 +55,13 @@ export type DefaultsOf<Options> = {
   readonly [Name in Exclude<keyof Options, 'name' | 'runtime' | keyof typeof ALIASES>]-?: Options[Name] | undefined;
 };
 
-type Defaulted<Defaults> = {
+type KeysWithDefault<Defaults> = {
   [Name in keyof Defaults]: undefined extends Defaults[Name] ? never : Name;
 }[keyof Defaults];
 
 /** The options after defaults are applied: those that have a default are required. */
-type WithDefaults<Options, Defaults> = Omit<Options, Defaulted<Defaults>> & {
-  readonly [Name in Defaulted<Defaults> & keyof Options]-?: Exclude<Options[Name], undefined>;
+type WithDefaults<Options, Defaults> = Omit<Options, KeysWithDefault<Defaults>> & {
+  readonly [Name in KeysWithDefault<Defaults> & keyof Options]-?: Exclude<Options[Name], undefined>;
 };
 
 /**
@@ -81,10 +81,10 @@ export function withDefaults<Options extends object, Defaults extends DefaultsOf
       `Invalid options for ${policy}: ${formatValue(options)}. Use an object with these options: ${list}.`,
     );
   }
-  const names = ['name', 'runtime', ...optionNames];
+  const allowedNames = ['name', 'runtime', ...optionNames];
   for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || names.includes(name)) continue;
-    throw misconfigured(`${policy} has no option ${name}. Use one of ${names.join(', ')}.`);
+    if (value === undefined || allowedNames.includes(name)) continue;
+    throw misconfigured(`${policy} has no option ${name}. Use one of ${allowedNames.join(', ')}.`);
   }
   const suppliedOptions = options as Readonly<Record<string, unknown>>;
   if (suppliedOptions['name'] !== undefined) checkString(suppliedOptions['name'], 'name');
@@ -97,7 +97,7 @@ export function withDefaults<Options extends object, Defaults extends DefaultsOf
     );
   }
   const defaultValues = defaults as Readonly<Record<string, unknown>>;
-  const entries = names.map((name) => [
+  const entries = allowedNames.map((name) => [
     name,
     defaultValues[name] === undefined ? suppliedOptions[name] : (suppliedOptions[name] ?? defaultValues[name]),
   ]);
@@ -179,8 +179,8 @@ export function checkOneOf<Value extends string | boolean>(
 
 /** Throws MISCONFIGURED unless the value is a policy, rather than, say, an options object. */
 export function checkPolicy(value: unknown, option: string): void {
-  const { run, at, inspect } = (value ?? {}) as Readonly<Record<string, unknown>>;
-  if ([run, at, inspect].every((method) => typeof method === 'function')) return;
+  const { run, createPart, inspect } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  if ([run, createPart, inspect].every((method) => typeof method === 'function')) return;
   throw invalidOption(option, value, 'a policy, such as retry({ maxRetries: 1 }) or bulkhead(50)');
 }
 

@@ -5,10 +5,10 @@ import { classify } from './classify.ts';
 import { isResilienceError, ResilienceError } from './outcome.ts';
 
 test('errors from another copy of the package are recognised', async () => {
-  const other: typeof import('./outcome.ts') = await import(new URL('outcome.ts?copy', import.meta.url).href);
-  expect(other.ResilienceError).not.toBe(ResilienceError);
+  const otherCopy: typeof import('./outcome.ts') = await import(new URL('outcome.ts?copy', import.meta.url).href);
+  expect(otherCopy.ResilienceError).not.toBe(ResilienceError);
   for (const willThrow of [true, false]) {
-    const error = other.createRejection('CIRCUIT_OPEN', 'open', 5, willThrow);
+    const error = otherCopy.createRejection('CIRCUIT_OPEN', 'open', 5, willThrow);
     expect(isResilienceError(error)).toBe(true);
     expect(error instanceof ResilienceError).toBe(true);
     expect(classify({ ok: false, error })).toBe('final');

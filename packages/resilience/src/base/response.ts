@@ -36,7 +36,7 @@ export interface UnreadResponse {
 type ResponseClass = new (body: unknown, init: object) => object;
 
 /** Properties that the `Response` constructor does not accept, and that are therefore copied separately. */
-const REQUEST_PROPERTIES = ['url', 'redirected', 'type'] as const;
+const EXTRA_PROPERTIES = ['url', 'redirected', 'type'] as const;
 
 /** Whether the value is a response with a body that nobody has begun to read. */
 export function isUnreadResponse(value: unknown): value is UnreadResponse {
@@ -55,7 +55,7 @@ export function isUnreadResponse(value: unknown): value is UnreadResponse {
 export async function bufferResponse(response: UnreadResponse): Promise<() => unknown> {
   const bytes = await response.arrayBuffer();
   const { status, statusText, headers } = response;
-  const descriptors = REQUEST_PROPERTIES.map((name) => [
+  const descriptors = EXTRA_PROPERTIES.map((name) => [
     name,
     { value: (response as unknown as Record<string, unknown>)[name] },
   ]);
@@ -74,10 +74,10 @@ export async function bufferResponse(response: UnreadResponse): Promise<() => un
  */
 export function releaseResponse(outcome: Outcome<unknown>): void {
   const response = outcome.ok ? outcome.value : getProperty(outcome.error, 'response');
-  for (const body of [response, getProperty(response, 'body'), getProperty(response, 'data')]) release(body);
+  for (const body of [response, getProperty(response, 'body'), getProperty(response, 'data')]) releaseBody(body);
 }
 
-function release(body: unknown): void {
+function releaseBody(body: unknown): void {
   const { getReader, cancel, pipe, on, destroy } = (body ?? {}) as Record<string, unknown>;
   if (typeof getReader === 'function' && typeof cancel === 'function') {
     // `cancel` rejects if somebody, such as a listener, is reading the body.
@@ -124,13 +124,13 @@ function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): n
   if (typeof subject !== 'object' || subject === null) return undefined;
   const { retryAfterMs, headers, response } = subject as Record<string, unknown>;
   if (typeof retryAfterMs === 'number' && retryAfterMs >= 0) return retryAfterMs;
-  const source = headers ?? (response as { headers?: unknown } | undefined)?.headers;
-  const value = getHeader(source, 'retry-after');
+  const responseHeaders = headers ?? (response as { headers?: unknown } | undefined)?.headers;
+  const value = getHeader(responseHeaders, 'retry-after');
   if (value === undefined) return undefined;
   if (/^\d+$/.test(value)) return Number(value) * 1_000;
   const retryAtMs = parseHttpDate(value);
   if (retryAtMs === undefined) return undefined;
-  const sentAtMs = parseHttpDate(getHeader(source, 'date') ?? '') ?? platform.unixMs?.();
+  const sentAtMs = parseHttpDate(getHeader(responseHeaders, 'date') ?? '') ?? platform.unixMs?.();
   return sentAtMs === undefined ? undefined : Math.max(0, retryAtMs - sentAtMs);
 }
 
@@ -145,7 +145,7 @@ function getHeader(headers: unknown, name: string): string | undefined {
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
 /** The three formats that recipients must accept (RFC 9110, 5.6.7): IMF-fixdate, RFC 850, and C's asctime. */
-const HTTP_DATES = [
+const HTTP_DATE_PATTERNS = [
   /^\w{3}, (?<day>\d\d) (?<month>\w{3}) (?<year>\d{4}) (?<time>\d\d:\d\d:\d\d) GMT$/,
   /^\w{6,9}, (?<day>\d\d)-(?<month>\w{3})-(?<year>\d\d) (?<time>\d\d:\d\d:\d\d) GMT$/,
   /^\w{3} (?<month>\w{3}) (?<day>[ \d]\d) (?<time>\d\d:\d\d:\d\d) (?<year>\d{4})$/,
@@ -153,19 +153,19 @@ const HTTP_DATES = [
 
 /** Parses an HTTP date to milliseconds since 1970. */
 function parseHttpDate(text: string): number | undefined {
-  for (const pattern of HTTP_DATES) {
+  for (const pattern of HTTP_DATE_PATTERNS) {
     const { day, month = '', year, time = '' } = pattern.exec(text)?.groups ?? {};
     const monthIndex = MONTHS.indexOf(month);
     if (monthIndex === -1) continue;
     const [hours, minutes, seconds] = time.split(':').map(Number);
     // oxlint-disable-next-line no-restricted-globals
-    return Date.UTC(fullYear(Number(year)), monthIndex, Number(day), hours, minutes, seconds);
+    return Date.UTC(toFullYear(Number(year)), monthIndex, Number(day), hours, minutes, seconds);
   }
   return undefined;
 }
 
 /** Two digits stand for a year from 1970 to 2069. */
-function fullYear(year: number): number {
+function toFullYear(year: number): number {
   if (year >= 100) return year;
   return year < 70 ? 2_000 + year : 1_900 + year;
 }

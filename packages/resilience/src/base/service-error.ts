@@ -53,8 +53,8 @@ export function isSafeMethod(method: string): boolean {
  * method.
  */
 export function isFromSafeRequest(error: unknown): boolean {
-  for (const link of causeChain(error)) {
-    const { config, options, request, response } = link;
+  for (const chainedError of causeChain(error)) {
+    const { config, options, request, response } = chainedError;
     const methods = [config, options, request, asFields(response)['req']].map((each) => asFields(each)['method']);
     const method = methods.find((each) => typeof each === 'string');
     if (method !== undefined) return isSafeMethod(method);
@@ -76,10 +76,10 @@ export function detectLibraryRetries(error: unknown): LibraryRetries | null {
   for (const { $metadata, request, options, data, retries, name, response } of causeChain(error)) {
     const libraries: readonly (readonly [string, string, unknown])[] = [
       ['The AWS SDK', 'set its option maxAttempts to 1', asFields($metadata)['attempts']],
-      ['got', 'set its option retry to { limit: 0 }', plusOne(asFields(request)['retryCount'])],
+      ['got', 'set its option retry to { limit: 0 }', retriesToAttempts(asFields(request)['retryCount'])],
       ['ky', 'set its option retry to 0', kyAttempts(asFields(options), response)],
       ['undici', 'do not use its RetryAgent', name === 'RequestRetryError' ? asFields(data)['count'] : undefined],
-      ['superagent', 'do not call .retry()', plusOne(retries)],
+      ['superagent', 'do not call .retry()', retriesToAttempts(retries)],
     ];
     for (const [client, remedy, attempts] of libraries) {
       if (typeof attempts === 'number' && attempts > 1) return { client, attempts, remedy };
@@ -88,7 +88,7 @@ export function detectLibraryRetries(error: unknown): LibraryRetries | null {
   return null;
 }
 
-function plusOne(retries: unknown): unknown {
+function retriesToAttempts(retries: unknown): unknown {
   return typeof retries === 'number' ? retries + 1 : undefined;
 }
 
@@ -98,7 +98,7 @@ function kyAttempts({ retry, method }: Fields, response: unknown): unknown {
   const listIncludes = (list: unknown, value: unknown): boolean => Array.isArray(list) && list.includes(value);
   const isRetried =
     listIncludes(methods, String(method).toLowerCase()) && listIncludes(statusCodes, statusOf(response));
-  return isRetried ? plusOne(limit) : undefined;
+  return isRetried ? retriesToAttempts(limit) : undefined;
 }
 
 // ── gRPC ───────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -136,7 +136,7 @@ function classifyGrpc(error: object): OutcomeClass | undefined {
 
 // ── AWS ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const AWS_LIMITED =
+const AWS_THROTTLED =
   /Throttl|^TooManyRequests|^RequestLimitExceeded|^SlowDown$|^(Bandwidth|ProvisionedThroughput)\w*Exceeded/;
 const AWS_CONFLICT = /^(TransactionConflict|TransactionInProgress|ConcurrentModification)/;
 
@@ -145,7 +145,7 @@ function classifyAws(error: object): OutcomeClass | undefined {
   if (!('$metadata' in error)) return undefined;
   const { name, $fault, $retryable, $metadata, CancellationReasons: reasons } = error as Fields;
   const names = [name, ...(Array.isArray(reasons) ? reasons.map((each) => asFields(each)['Code']) : [])].map(String);
-  if (asFields($retryable)['throttling'] === true || names.some((each) => AWS_LIMITED.test(each))) return 'limited';
+  if (asFields($retryable)['throttling'] === true || names.some((each) => AWS_THROTTLED.test(each))) return 'limited';
   if (names.some((each) => AWS_CONFLICT.test(each))) return 'conflict';
   if (asFields($metadata)['httpStatusCode'] !== undefined) return undefined;
   return $fault === 'client' ? 'client' : $fault === 'server' ? 'unknown' : undefined;
@@ -166,9 +166,10 @@ const GRAPHQL_CLASSES: readonly (readonly [RegExp, OutcomeClass])[] = [
 function classifyGraphql(error: object): OutcomeClass | undefined {
   const { response, graphQLErrors, name, errors } = error as Fields;
   const { errors: responseErrors, status } = asFields(response);
-  const all = responseErrors ?? graphQLErrors ?? (name === 'CombinedGraphQLErrors' ? errors : undefined);
-  if (!Array.isArray(all) || all.length === 0 || (typeof status === 'number' && status >= 400)) return undefined;
-  const codes = all.map((each) => asFields(asFields(each)['extensions'])['code'] ?? asFields(each)['type']);
+  const errorList = responseErrors ?? graphQLErrors ?? (name === 'CombinedGraphQLErrors' ? errors : undefined);
+  if (!Array.isArray(errorList) || errorList.length === 0 || (typeof status === 'number' && status >= 400))
+    return undefined;
+  const codes = errorList.map((each) => asFields(asFields(each)['extensions'])['code'] ?? asFields(each)['type']);
   if (codes.some((code) => typeof code !== 'string')) return 'unknown';
   return GRAPHQL_CLASSES.find(([pattern]) => codes.some((code) => pattern.test(code as string)))?.[1];
 }
@@ -200,10 +201,10 @@ const MAX_CAUSES = 10;
 
 /** Yields the error and its causes. */
 function* causeChain(error: unknown): Generator<Fields> {
-  let link = error;
-  for (let count = 0; count < MAX_CAUSES && typeof link === 'object' && link !== null; count++) {
-    yield link as Fields;
-    link = (link as Fields)['cause'];
+  let current = error;
+  for (let count = 0; count < MAX_CAUSES && typeof current === 'object' && current !== null; count++) {
+    yield current as Fields;
+    current = (current as Fields)['cause'];
   }
 }
 

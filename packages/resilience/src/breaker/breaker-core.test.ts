@@ -5,7 +5,7 @@ import type { Verdict } from '../base/classify.ts';
 import { type BreakerChange, BreakerCore, type BreakerRules, NO_PERMIT } from './breaker-core.ts';
 import { CountWindow, TimeWindow, type Window } from './window.ts';
 
-const rules = (overrides: Partial<BreakerRules> = {}): BreakerRules => ({
+const createRules = (overrides: Partial<BreakerRules> = {}): BreakerRules => ({
   consecutiveFailures: 2,
   window: null,
   failureRate: Infinity,
@@ -35,7 +35,7 @@ const STEPS: readonly Step[] = [
 
 interface Permit {
   readonly permit: number;
-  readonly takenMs: number;
+  readonly acquiredAtMs: number;
   readonly state: string;
   readonly epoch: number;
 }
@@ -50,7 +50,7 @@ class Explorer {
   epoch = 0;
 
   constructor(overrides: Partial<BreakerRules> = {}) {
-    this.rules = rules(overrides);
+    this.rules = createRules(overrides);
     this.core = new BreakerCore(
       this.rules,
       () => 0,
@@ -74,28 +74,28 @@ class Explorer {
           throw new Error('rejected a call although retryAfterMs was 0');
       } else {
         if (before.state === 'open' && retryAfterMs > 0) throw new Error('an open breaker let a call through');
-        this.inFlight.push({ permit, takenMs: this.now, state: this.core.state, epoch: this.epoch });
+        this.inFlight.push({ permit, acquiredAtMs: this.now, state: this.core.state, epoch: this.epoch });
       }
     } else {
-      const ended = step.end === 'first' ? this.inFlight.shift() : this.inFlight.pop();
-      if (ended === undefined) return;
-      this.core.settle(this.now, ended.permit, step.verdict, 0);
+      const endedCall = step.end === 'first' ? this.inFlight.shift() : this.inFlight.pop();
+      if (endedCall === undefined) return;
+      this.core.settle(this.now, endedCall.permit, step.verdict, 0);
       const unchanged = this.core.state === before.state && this.core.failures(this.now) === before.failures;
       // P11, P10: a result from an earlier epoch, or an ignored one, changes nothing.
-      if ((ended.epoch !== before.epoch || step.verdict === 'ignored') && !unchanged)
+      if ((endedCall.epoch !== before.epoch || step.verdict === 'ignored') && !unchanged)
         throw new Error('a stale or ignored result changed the state');
     }
-    this.check();
+    this.checkInvariants();
   }
 
-  check(): void {
-    const probing = this.inFlight.filter(
+  checkInvariants(): void {
+    const activeProbes = this.inFlight.filter(
       (permit) =>
         permit.state === 'half-open' &&
         permit.epoch === this.epoch &&
-        permit.takenMs + this.rules.probeForMs > this.now,
+        permit.acquiredAtMs + this.rules.probeForMs > this.now,
     );
-    if (this.core.state === 'half-open' && probing.length > this.rules.probes) throw new Error('too many probes');
+    if (this.core.state === 'half-open' && activeProbes.length > this.rules.probes) throw new Error('too many probes');
     if (this.core.retryAfterMs(this.now) < 0) throw new Error('retryAfterMs is negative');
     for (const { from, to } of this.changes) {
       if (from === to || (from === 'closed' && to === 'half-open')) throw new Error(`${from} to ${to}`);
@@ -110,18 +110,18 @@ describe('the breaker, explored exhaustively', () => {
     ['a failure rate over three calls', { consecutiveFailures: Infinity, failureRate: 0.5, minimumCalls: 2 }],
   ] as const)('P8, P10, P11: keeps its invariants on every path of 6 steps: %s', (_, overrides) => {
     let paths = 0;
-    const reached = new Set<string>();
+    const reachedStates = new Set<string>();
     const walk = (path: readonly Step[]): void => {
       const window = 'failureRate' in overrides ? { window: new CountWindow(3) } : {};
       const explorer = new Explorer({ ...overrides, ...window });
       for (const step of path) explorer.step(step);
-      reached.add(explorer.core.state);
+      reachedStates.add(explorer.core.state);
       paths++;
       if (path.length < 6) for (const step of STEPS) walk([...path, step]);
     };
     // The second walk starts from an open breaker, so that short paths also explore the half-open state in depth.
     walk([]);
-    const opening: Step[] = [
+    const stepsToOpen: Step[] = [
       'call',
       { end: 'first', verdict: 'failure' },
       'call',
@@ -130,14 +130,14 @@ describe('the breaker, explored exhaustively', () => {
     const walkFromOpen = (path: readonly Step[]): void => {
       const window = 'failureRate' in overrides ? { window: new CountWindow(3) } : {};
       const explorer = new Explorer({ ...overrides, ...window });
-      for (const step of [...opening, 'wait', 'wait', ...path] as const) explorer.step(step);
-      reached.add(explorer.core.state);
+      for (const step of [...stepsToOpen, 'wait', 'wait', ...path] as const) explorer.step(step);
+      reachedStates.add(explorer.core.state);
       paths++;
       if (path.length < 5) for (const step of STEPS) walkFromOpen([...path, step]);
     };
     walkFromOpen([]);
     expect(paths).toBeGreaterThan(300_000);
-    expect([...reached].sort()).toEqual(['closed', 'half-open', 'open']);
+    expect([...reachedStates].sort()).toEqual(['closed', 'half-open', 'open']);
   });
 });
 
@@ -233,15 +233,15 @@ describe('windows', () => {
       fc.property(calls, (all) => {
         const window: Window = new TimeWindow(100);
         let now = 0;
-        const seen: { at: number; failed: boolean }[] = [];
+        const recordedCalls: { at: number; failed: boolean }[] = [];
         for (const call of all) {
           now += call.gapMs;
           window.record(now, call.failed, call.slow);
-          seen.push({ at: now, failed: call.failed });
-          const within = (ms: number) => seen.filter((each) => each.at > now - ms);
-          expect(window.calls).toBeGreaterThanOrEqual(within(90).length);
-          expect(window.calls).toBeLessThanOrEqual(within(100.001).length);
-          expect(window.failures).toBeGreaterThanOrEqual(within(90).filter((each) => each.failed).length);
+          recordedCalls.push({ at: now, failed: call.failed });
+          const callsWithin = (ms: number) => recordedCalls.filter((each) => each.at > now - ms);
+          expect(window.calls).toBeGreaterThanOrEqual(callsWithin(90).length);
+          expect(window.calls).toBeLessThanOrEqual(callsWithin(100.001).length);
+          expect(window.failures).toBeGreaterThanOrEqual(callsWithin(90).filter((each) => each.failed).length);
         }
         window.advance(now + 100);
         expect([window.calls, window.failures, window.slow]).toEqual([0, 0, 0]);

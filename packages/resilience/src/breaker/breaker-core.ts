@@ -111,7 +111,7 @@ export class BreakerCore {
   /** While not closed: the failures that opened the breaker, plus the probes that have failed since. */
   #failuresWhileOpen = 0;
   /** How many times the breaker has opened since it was last closed. */
-  #openings = 0;
+  #openCount = 0;
   #openUntilMs = 0;
   #probes: Probe[] = [];
   #probeSuccesses = 0;
@@ -184,7 +184,7 @@ export class BreakerCore {
   settle(now: number, permit: number, verdict: Verdict, durationMs: number): void {
     if (verdict === 'failure') this.#lastFailureMs = now;
     if (this.#state === 'closed') {
-      if (permit === this.#epoch && verdict !== 'ignored') this.#count(now, verdict === 'failure', durationMs);
+      if (permit === this.#epoch && verdict !== 'ignored') this.#recordCall(now, verdict === 'failure', durationMs);
       return;
     }
     if (this.#state === 'half-open') this.#settleProbe(now, permit, verdict, durationMs);
@@ -198,10 +198,10 @@ export class BreakerCore {
       case 'open':
         return Math.max(0, this.#openUntilMs - now);
       case 'half-open': {
-        let soonest = Infinity;
-        for (const probe of this.#probes) soonest = Math.min(soonest, probe.expiresMs);
+        let earliestExpiryMs = Infinity;
+        for (const probe of this.#probes) earliestExpiryMs = Math.min(earliestExpiryMs, probe.expiresMs);
         // A probe in flight will finish or expire, so cap the estimate at one open period.
-        return Math.max(0, Math.min(soonest - now, this.rules.openForMs));
+        return Math.max(0, Math.min(earliestExpiryMs - now, this.rules.openForMs));
       }
     }
   }
@@ -217,7 +217,7 @@ export class BreakerCore {
 
   /** Closes the breaker and clears its counts. */
   reset(): void {
-    this.#openings = 0;
+    this.#openCount = 0;
     if (this.#state === 'closed') this.#clearCounts();
     else this.#transition('closed', 'reset');
     this.#updateFastPath();
@@ -227,7 +227,7 @@ export class BreakerCore {
     return {
       version: 1,
       state: this.#state,
-      openings: this.#openings,
+      openings: this.#openCount,
       remainingMs: this.#state === 'open' ? Math.max(0, this.#openUntilMs - now) : 0,
       consecutive: this.#state === 'closed' ? this.#consecutiveFailures : this.#failuresWhileOpen,
     };
@@ -237,7 +237,7 @@ export class BreakerCore {
   hydrate(now: number, snapshot: BreakerSnapshot): void {
     this.#clearCounts();
     this.#epoch = ++this.#serial;
-    this.#openings = snapshot.openings;
+    this.#openCount = snapshot.openings;
     this.#consecutiveFailures = snapshot.consecutive;
     this.#failuresWhileOpen = snapshot.consecutive;
     this.#state = snapshot.state === 'closed' ? 'closed' : 'open';
@@ -258,7 +258,7 @@ export class BreakerCore {
     this.fastPath.heedsSuccess = this.rules.window !== null || this.#consecutiveFailures > 0;
   }
 
-  #count(now: number, failed: boolean, durationMs: number): void {
+  #recordCall(now: number, failed: boolean, durationMs: number): void {
     const { rules } = this;
     const slow = durationMs >= rules.slowAfterMs;
     if (!failed) this.#consecutiveFailures = 0;
@@ -299,7 +299,7 @@ export class BreakerCore {
     if (verdict === 'success' && durationMs < rules.slowAfterMs) this.#probeSuccesses++;
     else this.#probeFailures++;
     if (this.#probeSuccesses >= rules.successes) {
-      this.#openings = 0;
+      this.#openCount = 0;
       this.#transition('closed', 'recovered');
     } else if (this.#probeFailures > rules.probes - rules.successes) {
       this.#open(now, 'probe-failed');
@@ -308,10 +308,10 @@ export class BreakerCore {
 
   #open(now: number, reason: BreakerChange['reason']): void {
     const { openForMs, maxOpenForMs, jitter } = this.rules;
-    let forMs = openForMs;
-    for (let step = 0; step < this.#openings && forMs < maxOpenForMs; step++) forMs *= 2;
-    this.#openings++;
-    this.#openUntilMs = now + Math.min(forMs, maxOpenForMs) * (1 + jitter * this.#random());
+    let openDurationMs = openForMs;
+    for (let step = 0; step < this.#openCount && openDurationMs < maxOpenForMs; step++) openDurationMs *= 2;
+    this.#openCount++;
+    this.#openUntilMs = now + Math.min(openDurationMs, maxOpenForMs) * (1 + jitter * this.#random());
     this.#transition('open', reason);
   }
 

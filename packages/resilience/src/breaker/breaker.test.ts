@@ -9,7 +9,7 @@ import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { prometheusText } from '../telemetry/prometheus.ts';
-import { anError, Deferred, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, Deferred, httpErr, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type BreakerOptions, breaker } from './breaker.ts';
 import type { BreakerChange, BreakerSnapshot } from './breaker-core.ts';
@@ -23,10 +23,10 @@ function setUp(options: BreakerOptions) {
 }
 
 async function setUpOpen(options: BreakerOptions = { consecutiveFailures: 1 }) {
-  const world = setUp(options);
-  await world.fail();
-  expect(world.guard.state.state).toBe('open');
-  return world;
+  const fixture = setUp(options);
+  await fixture.fail();
+  expect(fixture.guard.state.state).toBe('open');
+  return fixture;
 }
 
 describe('a closed breaker', () => {
@@ -89,7 +89,7 @@ describe('a closed breaker', () => {
   test('opens when too many calls are slow, though they succeed', async () => {
     const { clock, guard } = setUp({ slow: { after: '1s', rate: 0.5 }, minimumCalls: 2 });
     const runSlowCall = (ms: number) =>
-      watch(guard.run(() => new Promise((resolve) => void clock.schedule(ms, () => resolve(1)))));
+      track(guard.run(() => new Promise((resolve) => void clock.schedule(ms, () => resolve(1)))));
     runSlowCall(10);
     runSlowCall(999);
     runSlowCall(1_000);
@@ -102,8 +102,8 @@ describe('a closed breaker', () => {
 
   test.each([
     ["the caller's abort", () => new DOMException('gone', 'AbortError')],
-    ['a client error', () => status(404)],
-    ['too many requests', () => status(429)],
+    ['a client error', () => httpErr(404)],
+    ['too many requests', () => httpErr(429)],
     ['a programming error', () => new TypeError('x is undefined')],
   ])('P6, S12: %s does not count as a failure', async (_, error) => {
     const { guard, fail } = setUp({ consecutiveFailures: 1 });
@@ -114,7 +114,7 @@ describe('a closed breaker', () => {
   test('P6: an aborted call does not count as a failure, even if the work ignores the abort', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const controller = new AbortController();
-    watch(guard.run(() => new Promise(() => {}), { signal: controller.signal }));
+    track(guard.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
     controller.abort();
     await clock.settle();
@@ -150,7 +150,7 @@ describe('a closed breaker', () => {
   test('opens when the target hangs and a timeout around it ends the calls', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 2 });
     const users = pipeline('users', timeout({ after: '1s', runtime: clock.runtime }), guard);
-    for (let call = 0; call < 2; call++) watch(users.run(() => new Promise(() => {})));
+    for (let call = 0; call < 2; call++) track(users.run(() => new Promise(() => {})));
     await clock.advance(1_000);
     expect(guard.state.state).toBe('open');
   });
@@ -160,19 +160,19 @@ describe('a closed breaker', () => {
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, queue: 9, runtime });
     void limit.run(() => new Promise(() => {}));
-    watch(pipeline('users', timeout({ after: '1s', runtime }), guard, limit).run(() => 1));
+    track(pipeline('users', timeout({ after: '1s', runtime }), guard, limit).run(() => 1));
     await clock.advance(1_000);
     expect(guard.state.state).toBe('closed');
   });
 
   test('P12: uses only differences of monotonic time, never the wall clock', async () => {
     const { clock, guard } = await setUpOpen();
-    const twin = setUp({ consecutiveFailures: 1 });
-    await twin.clock.advance(1e12);
-    await twin.fail();
+    const shifted = setUp({ consecutiveFailures: 1 });
+    await shifted.clock.advance(1e12);
+    await shifted.fail();
     await clock.advance(9_999);
-    await twin.clock.advance(9_999);
-    expect(twin.guard.state.retryAfterMs).toBe(1);
+    await shifted.clock.advance(9_999);
+    expect(shifted.guard.state.retryAfterMs).toBe(1);
     expect(guard.state.retryAfterMs).toBe(1);
   });
 });
@@ -193,17 +193,17 @@ describe('an open breaker', () => {
 
   test('P11: a late result from an earlier epoch changes nothing', async () => {
     const { clock, guard, succeed } = setUp({ consecutiveFailures: 1 });
-    const [lateGood, lateBad] = [new Deferred<number>(), new Deferred<number>()];
-    watch(guard.run(() => lateGood.promise));
-    watch(guard.run(() => lateBad.promise));
+    const [lateSuccess, lateFailure] = [new Deferred<number>(), new Deferred<number>()];
+    track(guard.run(() => lateSuccess.promise));
+    track(guard.run(() => lateFailure.promise));
     await guard.tryRun(() => Promise.reject(anError()));
-    lateGood.resolve(1);
+    lateSuccess.resolve(1);
     await clock.settle();
     expect(guard.state.state).toBe('open');
     await clock.advance(10_000);
     await succeed();
     expect(guard.state.state).toBe('closed');
-    lateBad.reject(anError());
+    lateFailure.reject(anError());
     await clock.settle();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
@@ -272,8 +272,8 @@ describe('the cause of a rejected retry', () => {
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 3, runtime });
     const users = pipeline('users', retry({ runtime }), createMiddlePolicy(runtime), guard);
-    const first = watch(users.run(failWithExpiredPassword));
-    const second = watch(users.run(failWithExpiredPassword));
+    const first = track(users.run(failWithExpiredPassword));
+    const second = track(users.run(failWithExpiredPassword));
     await clock.advance(4_000);
     for (const { error } of [first, second]) {
       expect(error).toMatchObject({ code: 'CIRCUIT_OPEN', cause: { message: 'password expired' } });
@@ -288,13 +288,13 @@ describe('the cause of a rejected retry', () => {
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, queue: 1, queueFor: '1s', runtime });
     const users = pipeline('users', retry({ runtime, maxRetries: 1, jitter: 'none' }), coalesce({ runtime }), limit);
-    const first = watch(users.run(failWithExpiredPassword, { key: 'a' }));
+    const first = track(users.run(failWithExpiredPassword, { key: 'a' }));
     await clock.settle();
     void limit.run(() => new Promise(() => {}));
     await clock.advance(100);
-    const joined = watch(users.run(failWithExpiredPassword, { key: 'a' }));
+    const coalescedCall = track(users.run(failWithExpiredPassword, { key: 'a' }));
     await clock.advance(10_000);
-    for (const { error } of [first, joined]) {
+    for (const { error } of [first, coalescedCall]) {
       expect(error).toMatchObject({ code: 'REJECTED' });
       expect((error as Error).cause).toBeUndefined();
     }
@@ -305,7 +305,7 @@ describe('the cause of a rejected retry', () => {
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, runtime });
     const users = pipeline('users', retry({ runtime, maxRetries: 2, jitter: 'none' }), limit);
-    const call = watch(users.run(failWithExpiredPassword));
+    const call = track(users.run(failWithExpiredPassword));
     await clock.settle();
     void limit.run(() => new Promise(() => {}));
     await clock.advance(10_000);
@@ -315,9 +315,9 @@ describe('the cause of a rejected retry', () => {
 
 describe('a half-open breaker', () => {
   async function setUpHalfOpen(options: BreakerOptions) {
-    const world = await setUpOpen({ ...options });
-    await world.clock.advance(10_000);
-    return world;
+    const fixture = await setUpOpen({ ...options });
+    await fixture.clock.advance(10_000);
+    return fixture;
   }
 
   test('closes even if a probe takes longer than the open time', async () => {
@@ -325,7 +325,7 @@ describe('a half-open breaker', () => {
     const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: clock.runtime });
     await guard.tryRun(() => Promise.reject(anError()));
     await clock.advance(5_000);
-    watch(guard.run(() => new Promise((resolve) => void clock.schedule(20_000, () => resolve(1)))));
+    track(guard.run(() => new Promise((resolve) => void clock.schedule(20_000, () => resolve(1)))));
     await clock.advance(20_000);
     expect(guard.state.state).toBe('closed');
   });
@@ -369,17 +369,17 @@ describe('a half-open breaker', () => {
 
   test('P9: a probe that hangs eventually frees its permit, and its late result is ignored', async () => {
     const { clock, guard, succeed } = await setUpHalfOpen({ consecutiveFailures: 1, probeFor: '5s' });
-    const hung = new Deferred<number>();
-    watch(guard.run(() => hung.promise));
+    const hungProbe = new Deferred<number>();
+    track(guard.run(() => hungProbe.promise));
     await clock.advance(4_999);
     expect(await succeed()).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN', retryAfterMs: 1 } });
     await clock.advance(1);
-    const second = new Deferred<number>();
-    watch(guard.run(() => second.promise));
-    hung.reject(anError());
+    const secondProbe = new Deferred<number>();
+    track(guard.run(() => secondProbe.promise));
+    hungProbe.reject(anError());
     await clock.settle();
     expect(guard.state.state).toBe('half-open');
-    second.resolve(1);
+    secondProbe.resolve(1);
     await clock.settle();
     expect(guard.state.state).toBe('closed');
   });
@@ -387,7 +387,7 @@ describe('a half-open breaker', () => {
   test('P10: a cancelled probe releases its permit without changing the state', async () => {
     const { clock, guard, succeed } = await setUpHalfOpen({ consecutiveFailures: 1 });
     const controller = new AbortController();
-    watch(guard.run(() => new Promise(() => {}), { signal: controller.signal }));
+    track(guard.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
     controller.abort();
     await clock.settle();
@@ -405,8 +405,8 @@ describe('a half-open breaker', () => {
   });
 
   test.each([
-    ['"not found"', status(404), {}],
-    ['"too many requests"', status(429), {}],
+    ['"not found"', httpErr(404), {}],
+    ['"too many requests"', httpErr(429), {}],
     ['an error that `on` does not count', anError(), { on: () => false }],
   ])('closes when the target answers with %s', async (_, answer, options) => {
     const { guard, clock } = setUp({ consecutiveFailures: 1, ...options });
@@ -419,7 +419,7 @@ describe('a half-open breaker', () => {
   test('ignores a probe that an inner policy rejected', async () => {
     const { clock, guard } = await setUpHalfOpen({ consecutiveFailures: 1 });
     const fullBulkhead = bulkhead({ limit: 1, runtime: clock.runtime });
-    watch(fullBulkhead.run(() => new Promise(() => {})));
+    track(fullBulkhead.run(() => new Promise(() => {})));
     expect(await pipeline('users', guard, fullBulkhead).tryRun(() => 1)).toMatchObject({ error: { code: 'REJECTED' } });
     expect(guard.state.state).toBe('half-open');
   });
@@ -428,7 +428,7 @@ describe('a half-open breaker', () => {
     const { clock, guard } = setUp({ failureRate: 1, slow: { after: '1s', rate: 1 }, minimumCalls: 1 });
     await guard.tryRun(() => Promise.reject(anError()));
     await clock.advance(10_000);
-    watch(guard.run(() => new Promise((resolve) => void clock.schedule(1_000, () => resolve(1)))));
+    track(guard.run(() => new Promise((resolve) => void clock.schedule(1_000, () => resolve(1)))));
     await clock.advance(1_000);
     expect(guard.state.state).toBe('open');
   });

@@ -1,5 +1,5 @@
 import { getVerdict, type Verdict } from '../base/classify.ts';
-import { createHold, type Hold, Listeners } from '../base/listeners.ts';
+import { createHold, Listeners, type ReleaseHandle } from '../base/listeners.ts';
 import {
   checkCallback,
   checkInteger,
@@ -9,13 +9,20 @@ import {
   type Duration,
   invalidOption,
   misconfigured,
-  positiveDurationMs,
+  toPositiveDurationMs,
   withDefaults,
 } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
 import type { Call } from '../pipeline/call.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, type FastPath, PASSED, type Stage } from '../pipeline/stage.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import {
+  ADMITTED,
+  type EnterResult,
+  type FastPath,
+  type LeaveResult,
+  PROPAGATE,
+  type Stage,
+} from '../pipeline/stage.ts';
 import {
   type BreakerChange,
   BreakerCore,
@@ -135,7 +142,7 @@ export interface BreakerInspection extends Readonly<Record<string, unknown>> {
 
 export class Breaker extends Policy {
   readonly core: BreakerCore;
-  readonly #on: OutcomePredicate | undefined;
+  readonly #isFailure: OutcomePredicate | undefined;
   readonly #listeners = new Listeners<BreakerChange>();
   /** Built once, because rejecting must be cheap. */
   readonly #openMessage: string;
@@ -146,14 +153,14 @@ export class Breaker extends Policy {
     const resolved = withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>('breaker', options, BREAKER_DEFAULTS);
     super('breaker', resolved);
     this.core = new BreakerCore(buildRules(resolved), this.runtime.random, (change) => this.#listeners.emit(change));
-    this.#on = checkSyncCallback(resolved.on, 'on');
+    this.#isFailure = checkSyncCallback(resolved.on, 'on');
     this.#openMessage = `"${this.name}" is open, or half-open with all probes in flight. See error.retryAfterMs for when to retry.`;
     const onStateChange = checkCallback(resolved.onStateChange, 'onStateChange');
     if (onStateChange !== undefined) this.#listeners.subscribe(onStateChange);
   }
 
   /** Rejects every call with ISOLATED, in every pipeline, until every hold has been released. */
-  isolate(): Hold {
+  isolate(): ReleaseHandle {
     this.#isolationCount++;
     this.core.setIsolated(true);
     return createHold(() => {
@@ -168,12 +175,12 @@ export class Breaker extends Policy {
     const { core } = this;
     const { consecutiveFailures, failureRate } = core.rules;
     const threshold = consecutiveFailures === Infinity ? failureRate : consecutiveFailures;
-    const failedMs = core.lastFailureMs;
+    const lastFailureMs = core.lastFailureMs;
     return {
       state: core.isolated ? 'isolated' : core.state,
       failures: core.failures(now),
       threshold: threshold === Infinity ? null : threshold,
-      lastFailure: failedMs === null ? null : { error: this.#lastFailure, agoMs: now - failedMs },
+      lastFailure: lastFailureMs === null ? null : { error: this.#lastFailure, agoMs: now - lastFailureMs },
       retryAfterMs: core.retryAfterMs(now),
       refused: core.refused,
     };
@@ -197,30 +204,30 @@ export class Breaker extends Policy {
     this.core.hydrate(this.runtime.now(), snapshot);
   }
 
-  subscribe(listener: (change: BreakerChange) => void): Hold {
+  subscribe(listener: (change: BreakerChange) => void): ReleaseHandle {
     return this.#listeners.subscribe(listener);
   }
 
   /** @internal Creates this policy's stage for the given depth in a pipeline. */
-  override at(depth: number): Part {
+  override createPart(depth: number): PipelinePart {
     const stage = new BreakerStage(this, depth);
     return { type: 'stage', stage, cancels: false, gate: true };
   }
 
   /** @internal */
   get hasPredicate(): boolean {
-    return this.#on !== undefined;
+    return this.#isFailure !== undefined;
   }
 
   /** @internal Returns the call's verdict, and remembers the last failure. */
-  judge(call: Call, depth: number): Verdict {
-    const verdict = getVerdict(call, depth, this.#on);
+  classifyCall(call: Call, depth: number): Verdict {
+    const verdict = getVerdict(call, depth, this.#isFailure);
     if (verdict === 'failure') this.#lastFailure = call.ok ? call.value : call.error;
     return verdict;
   }
 
   /** @internal */
-  reject(call: Call, now: number): Admission {
+  reject(call: Call, now: number): EnterResult {
     if (this.core.isolated)
       return call.reject('ISOLATED', `"${this.name}" is isolated. Release the hold that isolate() returned.`);
     const retryAfterMs = this.core.retryAfterMs(now);
@@ -245,7 +252,7 @@ class BreakerStage implements Stage {
   readonly #depth: number;
   readonly #measuresDuration: boolean;
   /** Whether a success needs a timestamp. Reading the clock costs more than everything else here. */
-  readonly #timestampsSuccesses: boolean;
+  readonly #needsSuccessTime: boolean;
 
   constructor(owner: Breaker, depth: number) {
     const { core } = owner;
@@ -253,15 +260,15 @@ class BreakerStage implements Stage {
     this.#core = core;
     this.#depth = depth;
     this.#measuresDuration = core.rules.slowAfterMs !== Infinity;
-    this.#timestampsSuccesses = this.#measuresDuration || (core.rules.window?.timed ?? false);
+    this.#needsSuccessTime = this.#measuresDuration || (core.rules.window?.timed ?? false);
     this.fastPath = this.#measuresDuration || owner.hasPredicate ? null : core.fastPath;
   }
 
-  leaveFastPath(permit: number): void {
-    this.#core.settle(this.#timestampsSuccesses ? this.#breaker.runtime.now() : 0, permit, 'success', 0);
+  onFastPathSuccess(permit: number): void {
+    this.#core.settle(this.#needsSuccessTime ? this.#breaker.runtime.now() : 0, permit, 'success', 0);
   }
 
-  enter(call: Call): Admission {
+  enter(call: Call): EnterResult {
     const closedPermit = this.#core.fastPath.permit;
     if (closedPermit >= 0 && !this.#measuresDuration) {
       call.stageState[this.#depth] = closedPermit;
@@ -275,17 +282,17 @@ class BreakerStage implements Stage {
     return ADMITTED;
   }
 
-  leave(call: Call): Departure {
+  leave(call: Call): LeaveResult {
     const state = call.stageState[this.#depth] as number | TimedPermit;
     let verdict: Verdict = 'ignored';
     try {
-      verdict = this.#breaker.judge(call, this.#depth);
+      verdict = this.#breaker.classifyCall(call, this.#depth);
     } finally {
-      const now = verdict === 'success' && !this.#timestampsSuccesses ? 0 : call.runtime.now();
+      const now = verdict === 'success' && !this.#needsSuccessTime ? 0 : call.runtime.now();
       if (typeof state === 'number') this.#core.settle(now, state, verdict, 0);
       else this.#core.settle(now, state.permit, verdict, now - state.startedMs);
     }
-    return PASSED;
+    return PROPAGATE;
   }
 }
 
@@ -296,9 +303,9 @@ interface TimedPermit {
 
 /** A threshold that is never reached. */
 const NEVER = Infinity;
-const OPEN_FOR_MS = 5_000;
+const DEFAULT_OPEN_FOR_MS = 5_000;
 /** Longer than the default open time, so that a probe of a slow target can finish. */
-const PROBE_FOR_MS = 30_000;
+const DEFAULT_PROBE_FOR_MS = 30_000;
 
 type ResolvedOptions = ReturnType<typeof withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>>;
 
@@ -322,14 +329,14 @@ function buildRules(options: ResolvedOptions): BreakerRules {
     window: createWindow(options),
     failureRate: failureRate === undefined ? NEVER : checkRate(failureRate, 'failureRate'),
     minimumCalls: resolveMinimumCalls(options),
-    slowAfterMs: slow === undefined ? NEVER : positiveDurationMs(slow.after, 'slow.after'),
+    slowAfterMs: slow === undefined ? NEVER : toPositiveDurationMs(slow.after, 'slow.after'),
     slowRate: slow === undefined ? NEVER : checkRate(slow.rate, 'slow.rate'),
     openForMs,
     maxOpenForMs,
     jitter: checkRange(options.jitter, 'jitter', 0, 1),
     probes,
     successes,
-    probeForMs: positiveDurationMs(options.probeFor ?? options.openFor ?? PROBE_FOR_MS, 'probeFor'),
+    probeForMs: toPositiveDurationMs(options.probeFor ?? options.openFor ?? DEFAULT_PROBE_FOR_MS, 'probeFor'),
     mode: checkOneOf(options.mode, 'mode', ['enforcing', 'metrics-only', 'forced-closed']),
   };
 }
@@ -343,9 +350,11 @@ function rejectUnusedOptions(options: Readonly<Record<string, unknown>>): void {
 }
 
 function resolveOpenTimes({ openFor, maxOpenFor }: ResolvedOptions): Pick<BreakerRules, 'openForMs' | 'maxOpenForMs'> {
-  const maxMs = maxOpenFor === undefined ? null : positiveDurationMs(maxOpenFor, 'maxOpenFor');
+  const maxMs = maxOpenFor === undefined ? null : toPositiveDurationMs(maxOpenFor, 'maxOpenFor');
   const openForMs =
-    openFor === undefined ? Math.min(OPEN_FOR_MS, maxMs ?? OPEN_FOR_MS) : positiveDurationMs(openFor, 'openFor');
+    openFor === undefined
+      ? Math.min(DEFAULT_OPEN_FOR_MS, maxMs ?? DEFAULT_OPEN_FOR_MS)
+      : toPositiveDurationMs(openFor, 'openFor');
   const maxOpenForMs = maxMs ?? openForMs * 10;
   if (maxOpenForMs >= openForMs) return { openForMs, maxOpenForMs };
   throw misconfigured(`maxOpenFor (${maxOpenForMs} ms) is less than openFor (${openForMs} ms). Raise maxOpenFor.`);
@@ -353,7 +362,7 @@ function resolveOpenTimes({ openFor, maxOpenFor }: ResolvedOptions): Pick<Breake
 
 function createWindow(options: ResolvedOptions): Window | null {
   if (options.consecutiveFailures !== undefined) return null;
-  if (options.calls === undefined) return new TimeWindow(positiveDurationMs(options.window ?? '30s', 'window'));
+  if (options.calls === undefined) return new TimeWindow(toPositiveDurationMs(options.window ?? '30s', 'window'));
   // The window uses one byte per call.
   return new CountWindow(checkInteger(checkRange(options.calls, 'calls', 1, 1e9), 'calls', 1));
 }

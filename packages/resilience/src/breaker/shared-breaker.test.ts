@@ -58,7 +58,7 @@ describe('a shared breaker', () => {
     await clock.advance(10_000);
     await breakers[2]?.run(() => 1);
     expect(states()[2]).toBe('closed');
-    votes.repeat('users');
+    votes.notifyListeners('users');
     expect(states()[2]).toBe('closed');
     await fail(0);
     await fail(1);

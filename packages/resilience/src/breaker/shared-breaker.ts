@@ -1,4 +1,4 @@
-import type { Hold } from '../base/listeners.ts';
+import type { ReleaseHandle } from '../base/listeners.ts';
 import { checkInteger, checkMethods, checkString, withDefaults } from '../base/options.ts';
 import { BREAKER_DEFAULTS, Breaker, type BreakerOptions } from './breaker.ts';
 import type { BreakerChange } from './breaker-core.ts';
@@ -18,7 +18,7 @@ export interface BreakerVotes {
   cast(target: string, vote: BreakerVote): Promise<void>;
   withdraw(target: string, observer: string): Promise<void>;
   /** Calls back with all unexpired votes, immediately and on each change. */
-  watch(target: string, listener: (votes: readonly BreakerVote[]) => void): Hold;
+  watch(target: string, listener: (votes: readonly BreakerVote[]) => void): ReleaseHandle;
 }
 
 interface VotingOptions {
@@ -52,9 +52,9 @@ export const SHARED_BREAKER_DEFAULTS = {
  */
 export class SharedBreaker extends Breaker implements Disposable {
   readonly #options: VotingOptions;
-  readonly #changeSubscription: Hold;
+  readonly #changeSubscription: ReleaseHandle;
   /** Null when the store could not be watched. */
-  readonly #watch: Hold | null;
+  readonly #voteSubscription: ReleaseHandle | null;
   /** The last vote acted on for each observer, so that old votes do not reopen the breaker after a local recovery. */
   readonly #appliedSequences = new Map<string, number>();
   #sequence = 0;
@@ -69,7 +69,7 @@ export class SharedBreaker extends Breaker implements Disposable {
     checkString(observer, 'observer');
     this.#options = { votes, target, observer, quorum: checkInteger(quorum, 'quorum', 2) };
     this.#changeSubscription = this.subscribe((change) => this.#onChange(change));
-    this.#watch = this.#watchVotes();
+    this.#voteSubscription = this.#watchVotes();
   }
 
   /** The number of failed store operations. */
@@ -79,10 +79,10 @@ export class SharedBreaker extends Breaker implements Disposable {
 
   [Symbol.dispose](): void {
     this.#changeSubscription.release();
-    this.#watch?.release();
+    this.#voteSubscription?.release();
   }
 
-  #watchVotes(): Hold | null {
+  #watchVotes(): ReleaseHandle | null {
     try {
       return this.#options.votes.watch(this.#options.target, (votes) => this.#onVotes(votes));
     } catch {
@@ -95,32 +95,32 @@ export class SharedBreaker extends Breaker implements Disposable {
     const { votes, target, observer } = this.#options;
     if (change.to === 'open' && change.reason !== 'votes') {
       const forMs = this.core.retryAfterMs(this.runtime.now());
-      this.#ignoreFailure(() => votes.cast(target, { observer, sequence: ++this.#sequence, forMs }));
+      this.#runBestEffort(() => votes.cast(target, { observer, sequence: ++this.#sequence, forMs }));
     } else if (change.to === 'closed') {
-      this.#ignoreFailure(() => votes.withdraw(target, observer));
+      this.#runBestEffort(() => votes.withdraw(target, observer));
     }
   }
 
   #onVotes(votes: readonly BreakerVote[]): void {
-    const newest = new Map<string, BreakerVote>();
+    const newestByObserver = new Map<string, BreakerVote>();
     for (const vote of votes) {
-      const previous = newest.get(vote.observer);
+      const previous = newestByObserver.get(vote.observer);
       if (vote.forMs > 0 && (previous === undefined || previous.sequence < vote.sequence))
-        newest.set(vote.observer, vote);
+        newestByObserver.set(vote.observer, vote);
     }
-    const active = [...newest.values()];
-    if (active.length < this.#options.quorum) return;
+    const activeVotes = [...newestByObserver.values()];
+    if (activeVotes.length < this.#options.quorum) return;
     // Compare for equality, not order, because a restarted observer's sequence starts at 1 again.
-    if (active.every((vote) => this.#appliedSequences.get(vote.observer) === vote.sequence)) return;
+    if (activeVotes.every((vote) => this.#appliedSequences.get(vote.observer) === vote.sequence)) return;
     this.#appliedSequences.clear();
-    for (const vote of active) this.#appliedSequences.set(vote.observer, vote.sequence);
+    for (const vote of activeVotes) this.#appliedSequences.set(vote.observer, vote.sequence);
     // Stay open as long as a quorum of votes lasts, not as long as the longest vote.
-    active.sort((left, right) => right.forMs - left.forMs);
-    const forMs = active[this.#options.quorum - 1]?.forMs ?? 0;
+    activeVotes.sort((left, right) => right.forMs - left.forMs);
+    const forMs = activeVotes[this.#options.quorum - 1]?.forMs ?? 0;
     this.core.openFor(this.runtime.now(), Math.min(forMs, this.core.rules.maxOpenForMs * 2));
   }
 
-  #ignoreFailure(operation: () => Promise<void>): void {
+  #runBestEffort(operation: () => Promise<void>): void {
     const countFailure = (): void => {
       this.#storeFailures++;
     };

@@ -57,9 +57,9 @@ const BUCKETS = 10;
 export class TimeWindow implements Window {
   readonly timed = true;
   readonly #bucketMs: number;
-  readonly #calls = new Float64Array(BUCKETS);
-  readonly #failures = new Float64Array(BUCKETS);
-  readonly #slow = new Float64Array(BUCKETS);
+  readonly #bucketCalls = new Float64Array(BUCKETS);
+  readonly #bucketFailures = new Float64Array(BUCKETS);
+  readonly #bucketSlowCalls = new Float64Array(BUCKETS);
   /** The end of the current bucket. */
   #endMs = -Infinity;
   #index = 0;
@@ -74,14 +74,14 @@ export class TimeWindow implements Window {
 
   record(now: number, failed: boolean, slow: boolean): void {
     if (now >= this.#endMs) this.advance(now);
-    this.#calls[this.#index] = (this.#calls[this.#index] ?? 0) + 1;
+    this.#bucketCalls[this.#index] = (this.#bucketCalls[this.#index] ?? 0) + 1;
     this.calls++;
     if (failed) {
-      this.#failures[this.#index] = (this.#failures[this.#index] ?? 0) + 1;
+      this.#bucketFailures[this.#index] = (this.#bucketFailures[this.#index] ?? 0) + 1;
       this.failures++;
     }
     if (slow) {
-      this.#slow[this.#index] = (this.#slow[this.#index] ?? 0) + 1;
+      this.#bucketSlowCalls[this.#index] = (this.#bucketSlowCalls[this.#index] ?? 0) + 1;
       this.slow++;
     }
   }
@@ -99,9 +99,9 @@ export class TimeWindow implements Window {
   }
 
   clear(): void {
-    this.#calls.fill(0);
-    this.#failures.fill(0);
-    this.#slow.fill(0);
+    this.#bucketCalls.fill(0);
+    this.#bucketFailures.fill(0);
+    this.#bucketSlowCalls.fill(0);
     this.calls = 0;
     this.failures = 0;
     this.slow = 0;
@@ -110,11 +110,11 @@ export class TimeWindow implements Window {
   /** Advances to the oldest bucket, and empties it. */
   #rotate(): void {
     this.#index = (this.#index + 1) % BUCKETS;
-    this.calls -= this.#calls[this.#index] ?? 0;
-    this.failures -= this.#failures[this.#index] ?? 0;
-    this.slow -= this.#slow[this.#index] ?? 0;
-    this.#calls[this.#index] = 0;
-    this.#failures[this.#index] = 0;
-    this.#slow[this.#index] = 0;
+    this.calls -= this.#bucketCalls[this.#index] ?? 0;
+    this.failures -= this.#bucketFailures[this.#index] ?? 0;
+    this.slow -= this.#bucketSlowCalls[this.#index] ?? 0;
+    this.#bucketCalls[this.#index] = 0;
+    this.#bucketFailures[this.#index] = 0;
+    this.#bucketSlowCalls[this.#index] = 0;
   }
 }

@@ -2,7 +2,7 @@ import { areNonNegative, checkUsage } from '../base/options.ts';
 import { FastPath } from '../pipeline/stage.ts';
 
 /** A queued call. */
-export interface Waiting {
+export interface BulkheadWaiter {
   readonly priority: number;
   /** Called when the call gets a slot. */
   admitted(): void;
@@ -19,7 +19,7 @@ export class BulkheadCore {
   /** @deprecated Use `fastPath`. */
   readonly turnstile = this.fastPath;
   readonly #queueSize: number;
-  readonly #queue: Waiting[] = [];
+  readonly #queue: BulkheadWaiter[] = [];
 
   constructor(limit: number, queueSize: number) {
     checkUsage(areNonNegative(limit, queueSize), 'new BulkheadCore(limit, queueSize)');
@@ -52,23 +52,23 @@ export class BulkheadCore {
   /**
    * Queues a call after `tryAcquire` failed. A full queue evicts its last entry if the new call has a higher priority.
    */
-  enqueue(waiting: Waiting): BulkheadDecision {
+  enqueue(waiter: BulkheadWaiter): BulkheadDecision {
     if (this.#queue.length >= this.#queueSize) {
       const last = this.#queue.at(-1);
-      if (last === undefined || last.priority >= waiting.priority) return 'refused';
+      if (last === undefined || last.priority >= waiter.priority) return 'refused';
       this.#queue.pop();
       last.displaced();
     }
     let index = this.#queue.length;
-    while (index > 0 && (this.#queue[index - 1] as Waiting).priority < waiting.priority) index--;
-    this.#queue.splice(index, 0, waiting);
+    while (index > 0 && (this.#queue[index - 1] as BulkheadWaiter).priority < waiter.priority) index--;
+    this.#queue.splice(index, 0, waiter);
     this.fastPath.heedsSuccess = true;
     return 'queued';
   }
 
   /** Removes a call from the queue. Returns false if it was no longer queued. */
-  leaveQueue(waiting: Waiting): boolean {
-    const index = this.#queue.indexOf(waiting);
+  leaveQueue(waiter: BulkheadWaiter): boolean {
+    const index = this.#queue.indexOf(waiter);
     if (index === -1) return false;
     this.#queue.splice(index, 1);
     return true;
@@ -76,21 +76,26 @@ export class BulkheadCore {
 
   release(): void {
     this.fastPath.running--;
-    this.fill();
+    this.admitQueued();
   }
 
   /** Changes the limit. Calls already in flight above a lowered limit run to completion. */
   setLimit(limit: number): void {
     this.fastPath.limit = limit;
-    this.fill();
+    this.admitQueued();
   }
 
   /** Admits queued calls while slots are free. */
-  fill(): void {
+  admitQueued(): void {
     while (this.#queue.length > 0 && this.fastPath.running < this.fastPath.limit) {
       this.fastPath.running++;
       this.#queue.shift()?.admitted();
     }
     this.fastPath.heedsSuccess = this.#queue.length > 0;
+  }
+
+  /** @deprecated Use `admitQueued`. */
+  fill(): void {
+    this.admitQueued();
   }
 }

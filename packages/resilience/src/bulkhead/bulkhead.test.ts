@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Deferred, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { Deferred, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type BulkheadOptions, bulkhead } from './bulkhead.ts';
 
 function setUp(options: Omit<BulkheadOptions, 'runtime'>) {
@@ -7,14 +7,14 @@ function setUp(options: Omit<BulkheadOptions, 'runtime'>) {
   const limit = bulkhead({ ...options, runtime: clock.runtime });
   const pendingWork: Deferred<unknown>[] = [];
   const started: unknown[] = [];
-  const start = (name: unknown, call: { priority?: number; signal?: AbortSignal } = {}) =>
-    watch(
+  const start = (name: unknown, callOptions: { priority?: number; signal?: AbortSignal } = {}) =>
+    track(
       limit.run(() => {
         const work = new Deferred<unknown>();
         pendingWork.push(work);
         started.push(name);
         return work.promise;
-      }, call),
+      }, callOptions),
     );
   const finish = async () => {
     pendingWork.shift()?.resolve('done');
@@ -54,12 +54,12 @@ describe('a bulkhead', () => {
     const { clock, start } = setUp({ limit: 1, queue: 2 });
     start('running');
     const [first, last] = [start('first'), start('last')];
-    const equal = start('equal');
+    const samePriority = start('equal');
     const urgent = start('urgent', { priority: 1 });
     await clock.settle();
     expect(first.state).toBe('pending');
     expect(last).toMatchObject({ state: 'failed', error: { code: 'REJECTED' } });
-    expect(equal).toMatchObject({ state: 'failed', error: { code: 'REJECTED' } });
+    expect(samePriority).toMatchObject({ state: 'failed', error: { code: 'REJECTED' } });
     expect(urgent.state).toBe('pending');
   });
 

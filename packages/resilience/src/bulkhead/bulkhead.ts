@@ -1,18 +1,18 @@
-import { checkInteger, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
+import { checkInteger, type Duration, toPositiveDurationMs, withDefaults } from '../base/options.ts';
 import type { Call } from '../pipeline/call.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
   ADMITTED,
-  type Admission,
-  type Departure,
+  type EnterResult,
   type FastPath,
-  PASSED,
+  type LeaveResult,
+  PROPAGATE,
   QUEUED,
   type Stage,
   type Waiter,
 } from '../pipeline/stage.ts';
-import type { Alarm } from '../runtime/runtime.ts';
-import { BulkheadCore, type Waiting } from './bulkhead-core.ts';
+import type { TimerHandle } from '../runtime/runtime.ts';
+import { BulkheadCore, type BulkheadWaiter } from './bulkhead-core.ts';
 
 export interface BulkheadOptions extends PolicyOptions {
   /** Maximum number of concurrent calls. */
@@ -34,11 +34,11 @@ export class Bulkhead extends Policy {
     const { limit, queue, queueFor, ...policyOptions } = withDefaults('bulkhead', options, BULKHEAD_DEFAULTS);
     super('bulkhead', policyOptions);
     this.core = new BulkheadCore(checkInteger(limit, 'limit', 1), checkInteger(queue, 'queue', 0));
-    this.#queueForMs = queueFor === undefined ? Infinity : positiveDurationMs(queueFor, 'queueFor');
+    this.#queueForMs = queueFor === undefined ? Infinity : toPositiveDurationMs(queueFor, 'queueFor');
   }
 
   /** @internal Creates this policy's pipeline stage. */
-  override at(): Part {
+  override createPart(): PipelinePart {
     const stage = new BulkheadStage(this.core, this.#queueForMs, this.name);
     return { type: 'stage', stage, cancels: false, gate: true };
   }
@@ -61,28 +61,28 @@ export class BulkheadStage implements Stage {
   readonly #core: BulkheadCore;
   readonly #queueForMs: number;
   readonly #name: string;
-  readonly #onSlot: ((call: Call) => void) | undefined;
+  readonly #onAdmitted: ((call: Call) => void) | undefined;
 
   /** `onAdmitted` is called when a call gets its slot, immediately or after queueing. */
-  constructor(core: BulkheadCore, queueForMs: number, name: string, onSlot?: (call: Call) => void) {
+  constructor(core: BulkheadCore, queueForMs: number, name: string, onAdmitted?: (call: Call) => void) {
     this.#core = core;
     this.#queueForMs = queueForMs;
     this.#name = name;
-    this.#onSlot = onSlot;
+    this.#onAdmitted = onAdmitted;
     this.fastPath = core.fastPath;
   }
 
-  leaveFastPath(): void {
-    this.#core.fill();
+  onFastPathSuccess(): void {
+    this.#core.admitQueued();
   }
 
-  enter(call: Call): Admission {
+  enter(call: Call): EnterResult {
     if (this.#core.tryAcquire()) {
-      this.#onSlot?.(call);
+      this.#onAdmitted?.(call);
       return ADMITTED;
     }
     if (!call.immediate) {
-      const waiter = new QueuedCall(this.#core, call, this.#name, this.#onSlot);
+      const waiter = new QueuedCall(this.#core, call, this.#name, this.#onAdmitted);
       if (this.#core.enqueue(waiter) === 'queued') {
         waiter.startTimer(this.#queueForMs);
         call.waiter = waiter;
@@ -92,26 +92,26 @@ export class BulkheadStage implements Stage {
     return call.reject('REJECTED', `"${this.#name}" has no free slot. Reduce concurrency, or set the queue option.`);
   }
 
-  leave(call: Call): Departure {
+  leave(call: Call): LeaveResult {
     if (call.abandoned) call.context?.whenSettled(() => this.#core.release());
     else this.#core.release();
-    return PASSED;
+    return PROPAGATE;
   }
 }
 
-class QueuedCall implements Waiting, Waiter {
+class QueuedCall implements BulkheadWaiter, Waiter {
   readonly priority: number;
   readonly #core: BulkheadCore;
   readonly #call: Call;
   readonly #name: string;
-  readonly #onSlot: ((call: Call) => void) | undefined;
-  #timer: Alarm | null = null;
+  readonly #onAdmitted: ((call: Call) => void) | undefined;
+  #timer: TimerHandle | null = null;
 
-  constructor(core: BulkheadCore, call: Call, name: string, onSlot: ((call: Call) => void) | undefined) {
+  constructor(core: BulkheadCore, call: Call, name: string, onAdmitted: ((call: Call) => void) | undefined) {
     this.#core = core;
     this.#call = call;
     this.#name = name;
-    this.#onSlot = onSlot;
+    this.#onAdmitted = onAdmitted;
     this.priority = call.options?.priority ?? 0;
   }
 
@@ -125,7 +125,7 @@ class QueuedCall implements Waiting, Waiter {
 
   admitted(): void {
     this.#timer?.cancel();
-    this.#onSlot?.(this.#call);
+    this.#onAdmitted?.(this.#call);
     this.#call.admit();
   }
 

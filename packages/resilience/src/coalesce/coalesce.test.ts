@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, Deferred, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, Deferred, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { coalesce } from './coalesce.ts';
 
 function setUp() {
@@ -14,69 +14,69 @@ function setUp() {
     signals.push(signal);
     return (executions.at(-1) as Deferred<string>).promise;
   };
-  return { clock, shared: coalescer, works: executions, signals, work };
+  return { clock, coalescer, executions, signals, work };
 }
 
 describe('coalescing', () => {
   test('concurrent callers with the same key share one call', async () => {
-    const { clock, shared, works, work } = setUp();
-    const calls = ['a', 'a', 'b', 'a'].map((key) => watch(shared.run(work, { key })));
+    const { clock, coalescer, executions, work } = setUp();
+    const calls = ['a', 'a', 'b', 'a'].map((key) => track(coalescer.run(work, { key })));
     await clock.settle();
-    expect(works).toHaveLength(2);
-    works[0]?.resolve('ann');
-    works[1]?.resolve('bob');
+    expect(executions).toHaveLength(2);
+    executions[0]?.resolve('ann');
+    executions[1]?.resolve('bob');
     await clock.settle();
     expect(calls.map((call) => call.value)).toEqual(['ann', 'ann', 'bob', 'ann']);
-    expect(shared.inspect()).toEqual({ flights: 0, joined: 2 });
-    watch(shared.run(work, { key: 'a' }));
+    expect(coalescer.inspect()).toEqual({ flights: 0, joined: 2 });
+    track(coalescer.run(work, { key: 'a' }));
     await clock.settle();
-    expect(works).toHaveLength(3);
+    expect(executions).toHaveLength(3);
   });
 
   test('callers that share a call also share its failure', async () => {
-    const { clock, shared, works, work } = setUp();
-    const calls = [1, 2].map(() => watch(shared.run(work, { key: 'a' })));
+    const { clock, coalescer, executions, work } = setUp();
+    const calls = [1, 2].map(() => track(coalescer.run(work, { key: 'a' })));
     await clock.settle();
-    works[0]?.reject(anError());
+    executions[0]?.reject(anError());
     await clock.settle();
     expect(calls.map((call) => call.state)).toEqual(['failed', 'failed']);
   });
 
   test('the other callers still get the result if the first one aborts', async () => {
-    const { clock, shared, works, signals, work } = setUp();
+    const { clock, coalescer, executions, signals, work } = setUp();
     const controller = new AbortController();
-    const first = watch(shared.run(work, { key: 'a', signal: controller.signal }));
-    const second = watch(shared.run(work, { key: 'a' }));
+    const first = track(coalescer.run(work, { key: 'a', signal: controller.signal }));
+    const second = track(coalescer.run(work, { key: 'a' }));
     await clock.settle();
     controller.abort(new Error('left'));
     await clock.settle();
     expect(first).toMatchObject({ state: 'failed', error: { message: 'left' } });
     expect(signals[0]?.aborted).toBe(false);
-    works[0]?.resolve('ann');
+    executions[0]?.resolve('ann');
     await clock.settle();
     expect(second).toMatchObject({ state: 'ok', value: 'ann' });
   });
 
   test('the work is aborted when all callers have aborted, and the next caller starts it again', async () => {
-    const { clock, shared, works, signals, work } = setUp();
+    const { clock, coalescer, executions, signals, work } = setUp();
     const controllers = [new AbortController(), new AbortController()];
-    for (const { signal } of controllers) watch(shared.run(work, { key: 'a', signal }));
+    for (const { signal } of controllers) track(coalescer.run(work, { key: 'a', signal }));
     await clock.settle();
     for (const controller of controllers) controller.abort();
     expect(signals[0]?.aborted).toBe(true);
-    const late = watch(shared.run(work, { key: 'a' }));
+    const late = track(coalescer.run(work, { key: 'a' }));
     await clock.settle();
-    expect(works).toHaveLength(2);
-    works[1]?.resolve('ann');
+    expect(executions).toHaveLength(2);
+    executions[1]?.resolve('ann');
     await clock.settle();
     expect(late).toMatchObject({ state: 'ok', value: 'ann' });
   });
 
   test('the work is aborted even if the work itself aborts its only caller’s signal', async () => {
-    const { shared } = setUp();
+    const { coalescer } = setUp();
     const controller = new AbortController();
     let signal: AbortSignal | undefined;
-    const call = shared.tryRun(
+    const call = coalescer.tryRun(
       (context) => {
         signal = context.signal;
         controller.abort();
@@ -86,42 +86,42 @@ describe('coalescing', () => {
     );
     expect(await call).toEqual({ ok: false, error: controller.signal.reason });
     expect(signal?.aborted).toBe(true);
-    expect(shared.inspect()).toMatchObject({ flights: 0 });
+    expect(coalescer.inspect()).toMatchObject({ flights: 0 });
   });
 
   test('each caller gets its own readable copy of the response', async () => {
-    const { shared } = setUp();
+    const { coalescer } = setUp();
     const work = async () => new Response('12.50', { status: 203, headers: { etag: 'x' } });
-    const responses = await Promise.all([1, 2, 3].map(() => shared.run(work, { key: 'a' })));
+    const responses = await Promise.all([1, 2, 3].map(() => coalescer.run(work, { key: 'a' })));
     expect(await Promise.all(responses.map((response) => response.text()))).toEqual(['12.50', '12.50', '12.50']);
     expect(responses.map(({ status, headers }) => [status, headers.get('etag')])).toEqual(Array(3).fill([203, 'x']));
   });
 
   test('a single caller gets the original response, and need not wait for its body', async () => {
-    const { shared } = setUp();
+    const { coalescer } = setUp();
     const endless = new Response(new ReadableStream());
-    expect(await shared.run(() => endless, { key: 'a' })).toBe(endless);
+    expect(await coalescer.run(() => endless, { key: 'a' })).toBe(endless);
   });
 
   test('a truncated body is an error for all callers', async () => {
-    const { shared } = setUp();
+    const { coalescer } = setUp();
     const work = async () =>
       new Response(new ReadableStream({ pull: (controller) => controller.error(new Error('truncated')) }));
-    const outcomes = await Promise.all([1, 2].map(() => shared.tryRun(work, { key: 'a' })));
+    const outcomes = await Promise.all([1, 2].map(() => coalescer.tryRun(work, { key: 'a' })));
     expect(outcomes).toMatchObject(Array(2).fill({ ok: false, error: { message: 'truncated' } }));
   });
 
   test('all callers share one sequence of retries', async () => {
-    const { clock, shared } = setUp();
-    const users = pipeline('users', shared, retry({ runtime: clock.runtime, baseDelay: 10 }));
+    const { clock, coalescer } = setUp();
+    const users = pipeline('users', coalescer, retry({ runtime: clock.runtime, baseDelay: 10 }));
     let calls = 0;
     const work = () => {
       if (++calls < 3) throw refusedError();
       return calls;
     };
-    const both = [1, 2].map(() => watch(users.run(work, { key: 'a' })));
+    const callers = [1, 2].map(() => track(users.run(work, { key: 'a' })));
     await clock.advance(1_000);
-    expect(both.map((call) => call.value)).toEqual([3, 3]);
+    expect(callers.map((call) => call.value)).toEqual([3, 3]);
     expect(users.counters()).toMatchObject({ calls: 2, coalesced: 1, retries: 2 });
   });
 });

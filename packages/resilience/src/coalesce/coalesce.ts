@@ -4,14 +4,14 @@ import { bufferResponse, isUnreadResponse } from '../base/response.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 
 /** A call in flight that all callers with the same key share, as in Go's singleflight. */
 interface Flight {
   /** Resolves with a function that creates each caller's own copy of the outcome. */
-  readonly outcomes: Promise<() => Outcome<unknown>>;
+  readonly outcomeFactory: Promise<() => Outcome<unknown>>;
   readonly controller: AbortController;
-  callers: number;
+  callerCount: number;
 }
 
 export class Coalesce extends Policy<never, 'key'> {
@@ -23,7 +23,7 @@ export class Coalesce extends Policy<never, 'key'> {
   }
 
   /** @internal Creates this policy's part of a pipeline: a branch, which runs the inner policies itself. */
-  override at(): Part {
+  override createPart(): PipelinePart {
     const branch: Branch = { execute: (inner, work, call, context) => this.#execute(inner, work, call, context) };
     return { type: 'branch', branch };
   }
@@ -38,17 +38,17 @@ export class Coalesce extends Policy<never, 'key'> {
       return (await inner.run(work, call.innerOptions(context, context.signal), false)) as Outcome<unknown>;
     }
     const flight = this.#flights.get(key) ?? this.#start(key, inner, work, call, context);
-    if (flight.callers++ > 0) {
+    if (flight.callerCount++ > 0) {
       this.#joinedCount++;
       call.reporter.coalesced(key);
     }
     // The abort listener outlives the call, because a caller may also abort while it reads the response body.
     const { signal } = context;
-    const listener = { handleEvent: () => this.#leave(key, flight, signal.reason) };
+    const listener = { handleEvent: () => this.#detachCaller(key, flight, signal.reason) };
     // The work has begun, and may have aborted the caller's signal itself.
     if (signal.aborted) listener.handleEvent();
     else signal.addEventListener('abort', listener);
-    const copyOutcome = await flight.outcomes;
+    const copyOutcome = await flight.outcomeFactory;
     return copyOutcome();
   }
 
@@ -57,17 +57,17 @@ export class Coalesce extends Policy<never, 'key'> {
     const controller = new AbortController();
     // The outcome is shared, so it must depend neither on this caller's deadline nor on its earlier errors.
     const options = { ...call.innerOptions(context, controller.signal), parent: undefined, failure: undefined };
-    const outcomes = inner.run(work, options, false).then((settled) => {
+    const outcomeFactory = inner.run(work, options, false).then((settled) => {
       this.#remove(key, flight);
-      return shareOutcome(flight.callers, settled as Outcome<unknown>);
+      return shareOutcome(flight.callerCount, settled as Outcome<unknown>);
     });
-    const flight: Flight = { outcomes, controller, callers: 0 };
+    const flight: Flight = { outcomeFactory, controller, callerCount: 0 };
     this.#flights.set(key, flight);
     return flight;
   }
 
-  #leave(key: string, flight: Flight, reason: unknown): void {
-    if (--flight.callers > 0) return;
+  #detachCaller(key: string, flight: Flight, reason: unknown): void {
+    if (--flight.callerCount > 0) return;
     // A new caller must not join work that is being aborted.
     this.#remove(key, flight);
     flight.controller.abort(reason);
@@ -84,11 +84,11 @@ export function coalesce(options?: PolicyOptions): Coalesce {
 }
 
 /** Returns a function that gives each caller the outcome, with its own copy of a response. */
-async function shareOutcome(callers: number, outcome: Outcome<unknown>): Promise<() => Outcome<unknown>> {
-  if (callers < 2 || !outcome.ok || !isUnreadResponse(outcome.value)) return () => outcome;
+async function shareOutcome(callerCount: number, outcome: Outcome<unknown>): Promise<() => Outcome<unknown>> {
+  if (callerCount < 2 || !outcome.ok || !isUnreadResponse(outcome.value)) return () => outcome;
   try {
-    const copy = await bufferResponse(outcome.value);
-    return () => ({ ...outcome, value: copy() });
+    const copyResponse = await bufferResponse(outcome.value);
+    return () => ({ ...outcome, value: copyResponse() });
   } catch (error) {
     return () => ({ ok: false, error });
   }

@@ -4,7 +4,7 @@ import type { Outcome } from '../base/outcome.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { anError, Deferred, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, Deferred, httpErr, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { fallback } from './fallback.ts';
 import { staleCache } from './stale-cache.ts';
@@ -25,17 +25,17 @@ describe('a fallback', () => {
 
   test('may be async, and may fail', async () => {
     const { runtime } = new VirtualPlatform();
-    const slow = fallback(async (outcome) => (outcome.ok ? 'never' : 'later'), { runtime });
-    expect(await slow.tryRun(() => Promise.reject(anError()))).toMatchObject({
+    const asyncFallback = fallback(async (outcome) => (outcome.ok ? 'never' : 'later'), { runtime });
+    expect(await asyncFallback.tryRun(() => Promise.reject(anError()))).toMatchObject({
       value: 'later',
       degraded: 'fallback',
     });
-    const broken = pipeline(
+    const failingFallback = pipeline(
       'broken',
       fallback(() => Promise.reject(new Error('fallback failed')), { runtime }),
     );
-    await expect(broken.run(() => Promise.reject(anError()))).rejects.toThrow('fallback failed');
-    expect(broken.counters()).toMatchObject({ failed: 1, degraded: 0 });
+    await expect(failingFallback.run(() => Promise.reject(anError()))).rejects.toThrow('fallback failed');
+    expect(failingFallback.counters()).toMatchObject({ failed: 1, degraded: 0 });
     const throwingFallback = fallback(
       () => {
         throw new Error('thrown synchronously');
@@ -55,7 +55,7 @@ describe('a fallback', () => {
       guard,
       timeout({ after: 100, runtime }),
     );
-    const call = watch(users.run(() => new Promise<string>(() => {})));
+    const call = track(users.run(() => new Promise<string>(() => {})));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'ok', value: null });
     expect(guard.state.state).toBe('open');
@@ -67,7 +67,7 @@ describe('a fallback', () => {
     const clock = new VirtualPlatform();
     const controller = new AbortController();
     const users = fallback(() => 'late', { runtime: clock.runtime });
-    const call = watch(users.run(() => new Promise(() => {}), { signal: controller.signal }));
+    const call = track(users.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
     controller.abort(anError());
     await clock.settle();
@@ -79,7 +79,7 @@ describe('a fallback', () => {
     const controller = new AbortController();
     const substitute = new Deferred<string>();
     const users = fallback(() => substitute.promise, { runtime: clock.runtime });
-    const call = watch(users.run(() => Promise.reject(anError()), { signal: controller.signal }));
+    const call = track(users.run(() => Promise.reject(anError()), { signal: controller.signal }));
     await clock.settle();
     expect(call.state).toBe('pending');
     controller.abort(new Error('left'));
@@ -92,7 +92,7 @@ describe('a fallback', () => {
     const users = fallback(() => 0, { runtime });
     const bug = new TypeError('x is undefined');
     await expect(users.run(() => Promise.reject(bug))).rejects.toBe(bug);
-    await expect(users.run(() => Promise.reject(status(404)))).rejects.toMatchObject({ status: 404 });
+    await expect(users.run(() => Promise.reject(httpErr(404)))).rejects.toMatchObject({ status: 404 });
     const catchAll = fallback(() => 0, { runtime, on: (outcome) => !outcome.ok });
     expect(await catchAll.run(() => Promise.reject(bug))).toBe(0);
   });
@@ -108,15 +108,15 @@ test.each([
   ['a fallback', (runtime: Runtime) => fallback(() => 'degraded', { runtime, on: isTransient })],
   ['a slow fallback', (runtime: Runtime) => fallback(async () => 'degraded', { runtime, on: isTransient })],
   ['a stale cache', (runtime: Runtime) => staleCache({ runtime, on: isTransient })],
-])('%s cancels the body of a response that it replaces, to free its connection', async (_, make) => {
+])('%s cancels the body of a response that it replaces, to free its connection', async (_, createPolicy) => {
   const { runtime } = new VirtualPlatform();
-  const users = make(runtime);
+  const users = createPolicy(runtime);
   const key = 'a';
   await users.run(() => 'good', { key });
-  let cancelled = 0;
-  const body = new ReadableStream({ cancel: () => void cancelled++ });
+  let cancelCount = 0;
+  const body = new ReadableStream({ cancel: () => void cancelCount++ });
   expect(await users.run(() => new Response(body, { status: 503 }), { key })).toMatch(/degraded|good/);
-  expect(cancelled).toBe(1);
+  expect(cancelCount).toBe(1);
 });
 
 test('a fallback may return the response that it was given', async () => {
@@ -162,7 +162,7 @@ describe('a stale cache', () => {
     const { runtime } = new VirtualPlatform();
     const users = staleCache({ runtime });
     await users.run(() => 'ann', { key: 'a' });
-    expect(await users.tryRun(() => Promise.reject(status(404)), { key: 'a' })).toMatchObject({ ok: false });
+    expect(await users.tryRun(() => Promise.reject(httpErr(404)), { key: 'a' })).toMatchObject({ ok: false });
   });
 
   test('gives each caller its own readable copy of the response', async () => {

@@ -3,8 +3,16 @@ import { checkSyncCallback, formatValue, misconfigured, withDefaults } from '../
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { releaseResponse } from '../base/response.ts';
 import type { Call } from '../pipeline/call.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, FastPath, PASSED, PENDING, type Stage } from '../pipeline/stage.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import {
+  ADMITTED,
+  type EnterResult,
+  FastPath,
+  type LeaveResult,
+  PENDING,
+  PROPAGATE,
+  type Stage,
+} from '../pipeline/stage.ts';
 
 export interface FallbackOptions extends PolicyOptions {
   /** Selects the outcomes to replace. Default: all errors except programming errors, client errors and aborts. */
@@ -16,7 +24,7 @@ export const FALLBACK_DEFAULTS = { on: undefined } as const;
 
 export class Fallback<T> extends Policy<T> {
   readonly #substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>;
-  readonly #on: OutcomePredicate | undefined;
+  readonly #shouldReplace: OutcomePredicate | undefined;
   #useCount = 0;
 
   constructor(substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>, options: FallbackOptions = {}) {
@@ -26,12 +34,12 @@ export class Fallback<T> extends Policy<T> {
     const { on, ...policyOptions } = withDefaults('fallback', options, FALLBACK_DEFAULTS);
     super('fallback', policyOptions);
     this.#substitute = substitute;
-    this.#on = checkSyncCallback(on, 'on');
+    this.#shouldReplace = checkSyncCallback(on, 'on');
   }
 
   /** @internal Creates this policy's stage for the given depth in a pipeline. */
-  override at(depth: number): Part {
-    const stage = new FallbackStage((outcome) => this.#degrade(outcome), this.#on, depth);
+  override createPart(depth: number): PipelinePart {
+    const stage = new FallbackStage((outcome) => this.#getSubstitute(outcome), this.#shouldReplace, depth);
     return { type: 'stage', stage, cancels: false, gate: false };
   }
 
@@ -39,7 +47,7 @@ export class Fallback<T> extends Policy<T> {
     return { used: this.#useCount };
   }
 
-  #degrade(outcome: Outcome<unknown>): unknown {
+  #getSubstitute(outcome: Outcome<unknown>): unknown {
     this.#useCount++;
     return this.#substitute(outcome);
   }
@@ -56,41 +64,45 @@ export function fallback<T>(
 class FallbackStage implements Stage {
   readonly fastPath: FastPath | null;
   readonly #substitute: (outcome: Outcome<unknown>) => unknown;
-  readonly #on: OutcomePredicate | undefined;
+  readonly #shouldReplace: OutcomePredicate | undefined;
   readonly #depth: number;
 
-  constructor(substitute: (outcome: Outcome<unknown>) => unknown, on: OutcomePredicate | undefined, depth: number) {
+  constructor(
+    substitute: (outcome: Outcome<unknown>) => unknown,
+    shouldReplace: OutcomePredicate | undefined,
+    depth: number,
+  ) {
     this.#substitute = substitute;
-    this.#on = on;
+    this.#shouldReplace = shouldReplace;
     this.#depth = depth;
-    this.fastPath = on === undefined ? new FastPath() : null;
+    this.fastPath = shouldReplace === undefined ? new FastPath() : null;
   }
 
-  enter(): Admission {
+  enter(): EnterResult {
     return ADMITTED;
   }
 
-  leave(call: Call): Departure {
-    if ((call.ok && this.#on === undefined) || call.cancelledOutside(this.#depth)) return PASSED;
+  leave(call: Call): LeaveResult {
+    if ((call.ok && this.#shouldReplace === undefined) || call.isCancelledFromOutside(this.#depth)) return PROPAGATE;
     const outcome = call.outcome();
-    if (!(this.#on ?? isMaskable)(outcome)) return PASSED;
+    if (!(this.#shouldReplace ?? isMaskable)(outcome)) return PROPAGATE;
     const result = this.#substitute(outcome);
     call.degraded = 'fallback';
     if (!isPromiseLike(result)) {
       call.reporter.degraded('fallback');
-      call.succeed(replace(outcome, result));
-      return PASSED;
+      call.succeed(replaceResult(outcome, result));
+      return PROPAGATE;
     }
     call.pending = Promise.resolve(result).then((value) => {
       if (!call.isCancelled) call.reporter.degraded('fallback');
-      return replace(outcome, value);
+      return replaceResult(outcome, value);
     });
     return PENDING;
   }
 }
 
 /** Releases the replaced response, unless the fallback returned that same response. */
-function replace(outcome: Outcome<unknown>, value: unknown): unknown {
+function replaceResult(outcome: Outcome<unknown>, value: unknown): unknown {
   if (outcome.ok && outcome.value !== value) releaseResponse(outcome);
   return value;
 }

@@ -1,10 +1,10 @@
 import { classify, isMaskable } from '../base/classify.ts';
-import { checkInteger, checkSyncCallback, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
+import { checkInteger, checkSyncCallback, type Duration, toPositiveDurationMs, withDefaults } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { bufferResponse, isUnreadResponse, releaseResponse } from '../base/response.ts';
 import type { Call } from '../pipeline/call.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, PASSED, SlowPathStage } from '../pipeline/stage.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { ADMITTED, type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
 
 export interface StaleCacheOptions extends PolicyOptions {
   /** Maximum age of a cached result. Default: 1h. */
@@ -30,7 +30,7 @@ export const STALE_CACHE_DEFAULTS = { maxAge: '1h', maxEntries: 1_000, on: undef
 export class StaleCache extends Policy<never, 'key'> {
   readonly #maxAgeMs: number;
   readonly #maxEntries: number;
-  readonly #on: OutcomePredicate | undefined;
+  readonly #isFailure: OutcomePredicate | undefined;
   /** The entries, in insertion order. */
   readonly #entries = new Map<string, Entry>();
   #hitCount = 0;
@@ -38,13 +38,13 @@ export class StaleCache extends Policy<never, 'key'> {
   constructor(options: StaleCacheOptions = {}) {
     const { maxAge, maxEntries, on, ...policyOptions } = withDefaults('staleCache', options, STALE_CACHE_DEFAULTS);
     super('stale-cache', policyOptions);
-    this.#maxAgeMs = positiveDurationMs(maxAge, 'maxAge');
+    this.#maxAgeMs = toPositiveDurationMs(maxAge, 'maxAge');
     this.#maxEntries = checkInteger(maxEntries, 'maxEntries', 1);
-    this.#on = checkSyncCallback(on, 'on');
+    this.#isFailure = checkSyncCallback(on, 'on');
   }
 
   /** @internal Creates this policy's stage for the given depth in a pipeline. */
-  override at(depth: number): Part {
+  override createPart(depth: number): PipelinePart {
     return { type: 'stage', stage: new StaleCacheStage(this, depth), cancels: false, gate: false };
   }
 
@@ -53,7 +53,7 @@ export class StaleCache extends Policy<never, 'key'> {
   }
 
   /** @internal */
-  offer(key: string, outcome: Outcome<unknown>): void {
+  cacheIfSuccessful(key: string, outcome: Outcome<unknown>): void {
     if (!outcome.ok || classify(outcome) !== 'success') return;
     const { value } = outcome;
     const storedMs = this.runtime.now();
@@ -69,8 +69,8 @@ export class StaleCache extends Policy<never, 'key'> {
   }
 
   /** @internal Whether a cached result should replace this outcome. */
-  replaces(outcome: Outcome<unknown>): boolean {
-    return (this.#on ?? isMaskable)(outcome);
+  shouldReplace(outcome: Outcome<unknown>): boolean {
+    return (this.#isFailure ?? isMaskable)(outcome);
   }
 
   #store(key: string, entry: Entry): void {
@@ -116,25 +116,25 @@ class StaleCacheStage extends SlowPathStage {
     this.#depth = depth;
   }
 
-  override enter(): Admission {
+  override enter(): EnterResult {
     return ADMITTED;
   }
 
-  override leave(call: Call): Departure {
+  override leave(call: Call): LeaveResult {
     const key = call.options?.key;
-    if (key === undefined || call.cancelledOutside(this.#depth)) return PASSED;
+    if (key === undefined || call.isCancelledFromOutside(this.#depth)) return PROPAGATE;
     const outcome = call.outcome();
-    if (!this.#cache.replaces(outcome)) {
+    if (!this.#cache.shouldReplace(outcome)) {
       // A substitute from an inner policy is not the target's result, and is not cached.
-      if (call.degraded === undefined) this.#cache.offer(key, outcome);
-      return PASSED;
+      if (call.degraded === undefined) this.#cache.cacheIfSuccessful(key, outcome);
+      return PROPAGATE;
     }
     const entry = this.#cache.find(key);
-    if (entry === undefined) return PASSED;
+    if (entry === undefined) return PROPAGATE;
     releaseResponse({ ok: true, value: call.value });
     call.succeed(entry.read());
     call.degraded = 'stale';
     call.reporter.degraded('stale');
-    return PASSED;
+    return PROPAGATE;
   }
 }

@@ -1,5 +1,5 @@
 import { areNonNegative, checkUsage } from '../base/options.ts';
-import { backoffMs, JITTERS, type Jitter } from '../retry/retry-core.ts';
+import { backoffMs, JITTER_MODES, type Jitter } from '../retry/retry-core.ts';
 import { VirtualPlatform } from '../testing/virtual-platform.ts';
 
 /** `tenth` adds up to 10% to the exponential delay, as many tutorials do. */
@@ -18,7 +18,7 @@ export interface ContentionResult {
  * delays from 5 ms to 2 s.
  */
 export function simulateContention(clients: number, jitter: ContentionJitter, seed: number): ContentionResult {
-  const isValid = areNonNegative(clients) && [...JITTERS, 'tenth'].includes(jitter);
+  const isValid = areNonNegative(clients) && [...JITTER_MODES, 'tenth'].includes(jitter);
   checkUsage(isValid, "simulateContention(100, 'full', seed)");
   const clock = new VirtualPlatform(seed);
   const random = (): number => clock.random();
@@ -26,7 +26,7 @@ export function simulateContention(clients: number, jitter: ContentionJitter, se
   let [version, calls, completionMs] = [0, 0, 0];
 
   const startClient = (): void => {
-    let [failures, previousMs] = [0, 0];
+    let [failures, previousDelayMs] = [0, 0];
     const read = (): void => {
       clock.schedule(latencyMs(), () => {
         const readVersion = version;
@@ -46,8 +46,8 @@ export function simulateContention(clients: number, jitter: ContentionJitter, se
         completionMs = Math.max(completionMs, clock.now());
         return;
       }
-      previousMs = retryDelayMs(jitter, ++failures, previousMs, random);
-      clock.schedule(previousMs, read);
+      previousDelayMs = retryDelayMs(jitter, ++failures, previousDelayMs, random);
+      clock.schedule(previousDelayMs, read);
     };
     read();
   };

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { simulateContention } from './contention.ts';
 import { BROWNOUT, type FleetPolicies, type FleetSample, simulateFleet } from './fleet.ts';
 
-const RETRY: FleetPolicies = {
+const RETRY_ONLY: FleetPolicies = {
   maxRetries: 3,
   jitter: 'full',
   budgetRatio: null,
@@ -12,7 +12,7 @@ const RETRY: FleetPolicies = {
 };
 
 function run(policies: Partial<FleetPolicies>, untilMs = 45_000): FleetSample[] {
-  return simulateFleet({ ...BROWNOUT, untilMs, policies: { ...RETRY, ...policies } });
+  return simulateFleet({ ...BROWNOUT, untilMs, policies: { ...RETRY_ONLY, ...policies } });
 }
 
 function mean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromMs: number, toMs: number): number {
@@ -61,22 +61,22 @@ describe('a fleet of clients during a brownout', () => {
 });
 
 describe('100 clients contending for one row (Brooker’s simulation)', () => {
-  const median = (jitter: Parameters<typeof simulateContention>[1]) => {
+  const medianResult = (jitter: Parameters<typeof simulateContention>[1]) => {
     const runs = Array.from({ length: 9 }, (_, seed) => simulateContention(100, jitter, seed + 1));
-    const middle = (values: number[]) => values.sort((left, right) => left - right)[4] as number;
+    const median = (values: number[]) => values.sort((left, right) => left - right)[4] as number;
     return {
-      completionMs: middle(runs.map((each) => each.completionMs)),
-      calls: middle(runs.map((each) => each.calls)),
+      completionMs: median(runs.map((each) => each.completionMs)),
+      calls: median(runs.map((each) => each.calls)),
     };
   };
 
   test('P19, S13: jitter ends the contention; 10% jitter does not', () => {
     const [none, tenth, equal, full, decorrelated] = [
-      median('none'),
-      median('tenth'),
-      median('equal'),
-      median('full'),
-      median('decorrelated'),
+      medianResult('none'),
+      medianResult('tenth'),
+      medianResult('equal'),
+      medianResult('full'),
+      medianResult('decorrelated'),
     ];
     expect(none.completionMs).toBeGreaterThan(40_000);
     expect(tenth.completionMs).toBeGreaterThan(2.5 * full.completionMs);

@@ -3,7 +3,7 @@ import { BreakerCore, NO_PERMIT } from '../breaker/breaker-core.ts';
 import { TimeWindow } from '../breaker/window.ts';
 import { GradientLimit, type LimitAlgorithm } from '../limits/limit-algorithm.ts';
 import { ThrottleCore } from '../limits/throttle-core.ts';
-import { JITTERS, type Jitter, RetryBudget, RetryCore } from '../retry/retry-core.ts';
+import { JITTER_MODES, type Jitter, RetryBudget, RetryCore } from '../retry/retry-core.ts';
 import { VirtualPlatform } from '../testing/virtual-platform.ts';
 
 export interface BackendOptions {
@@ -91,11 +91,11 @@ export function simulateFleet(options: FleetOptions): FleetSample[] {
   const callIntervalMs = (options.clients * 1_000) / options.callsPerSecond;
   for (let index = 0; index < options.clients; index++) {
     const client = new Client(clock, backend, counters, options, random);
-    const next = (): void => {
+    const callAndReschedule = (): void => {
       client.call();
-      clock.schedule(callIntervalMs * (0.5 + random()), next);
+      clock.schedule(callIntervalMs * (0.5 + random()), callAndReschedule);
     };
-    clock.schedule(callIntervalMs * random(), next);
+    clock.schedule(callIntervalMs * random(), callAndReschedule);
   }
   clock.advanceSynchronously(options.untilMs);
   return counters.samples();
@@ -117,7 +117,7 @@ function isValidFleet(options: FleetOptions | undefined): boolean {
       brownout?.workers,
     ) &&
     areNonNegative(policies?.maxRetries, policies?.budgetRatio ?? 0) &&
-    JITTERS.includes(policies?.jitter as Jitter)
+    JITTER_MODES.includes(policies?.jitter as Jitter)
   );
 }
 
@@ -131,8 +131,8 @@ class Counters {
   constructor(clock: VirtualPlatform, sampleMs: number, untilMs: number) {
     this.#clock = clock;
     this.#sampleMs = sampleMs;
-    const samples = Math.ceil(untilMs / sampleMs);
-    this.#counts = Array.from({ length: samples }, () => ({ ...ZERO_COUNTS }));
+    const sampleCount = Math.ceil(untilMs / sampleMs);
+    this.#counts = Array.from({ length: sampleCount }, () => ({ ...ZERO_COUNTS }));
   }
 
   add(counter: keyof typeof ZERO_COUNTS, amount = 1): void {
@@ -165,7 +165,7 @@ class Backend {
   readonly #random: () => number;
   readonly #queue: ((served: boolean) => void)[] = [];
   #head = 0;
-  #busy = 0;
+  #busyWorkers = 0;
   #workers: number;
 
   constructor(clock: VirtualPlatform, options: BackendOptions, random: () => number) {
@@ -181,13 +181,13 @@ class Backend {
     this.#startQueuedRequests();
   }
 
-  get waiting(): number {
+  get queueLength(): number {
     return this.#queue.length - this.#head;
   }
 
   /** Calls back with true when the request was served, or immediately with false if the queue is full. */
   request(done: (served: boolean) => void): void {
-    if (this.#busy >= this.#workers && this.waiting >= this.#options.queue) {
+    if (this.#busyWorkers >= this.#workers && this.queueLength >= this.#options.queue) {
       done(false);
       return;
     }
@@ -196,16 +196,16 @@ class Backend {
   }
 
   #startQueuedRequests(): void {
-    while (this.#busy < this.#workers && this.waiting > 0) {
+    while (this.#busyWorkers < this.#workers && this.queueLength > 0) {
       const done = this.#queue[this.#head++] as (served: boolean) => void;
       // Dequeuing only advances the head, and the array is compacted occasionally.
       if (this.#head > 1_000) {
         this.#queue.splice(0, this.#head);
         this.#head = 0;
       }
-      this.#busy++;
+      this.#busyWorkers++;
       this.#clock.schedule(this.#options.serviceMs * (0.5 + this.#random()), () => {
-        this.#busy--;
+        this.#busyWorkers--;
         done(true);
         this.#startQueuedRequests();
       });
@@ -224,7 +224,7 @@ class Client {
   readonly #breaker: BreakerCore | null;
   readonly #limit: LimitAlgorithm | null;
   readonly #throttle: ThrottleCore | null;
-  #running = 0;
+  #inFlight = 0;
 
   constructor(
     clock: VirtualPlatform,
@@ -267,15 +267,15 @@ class Client {
       this.#counters.add('refused');
       return;
     }
-    this.#running++;
+    this.#inFlight++;
     this.#counters.add('load');
     if (progress.failures > 0) this.#counters.add('retries');
-    const running = this.#running;
+    const running = this.#inFlight;
     let ended = false;
-    const end = (served: boolean): void => {
+    const finishAttempt = (served: boolean): void => {
       if (ended) return;
       ended = true;
-      this.#running--;
+      this.#inFlight--;
       const now = this.#clock.now();
       this.#breaker?.settle(now, permit, served ? 'success' : 'failure', now - startedMs);
       this.#throttle?.settle(now, served);
@@ -283,13 +283,13 @@ class Client {
       if (served) this.#counters.add('goodput');
       else this.#onFailure(progress);
     };
-    this.#clock.schedule(this.#timeoutMs, () => end(false));
+    this.#clock.schedule(this.#timeoutMs, () => finishAttempt(false));
     this.#backend.request((served) => {
       if (served) {
         this.#counters.add('served');
         this.#counters.add('servedMs', this.#clock.now() - startedMs);
       }
-      end(served);
+      finishAttempt(served);
     });
   }
 
@@ -297,7 +297,7 @@ class Client {
   #admit(): number | null {
     const now = this.#clock.now();
     if (this.#throttle?.decide(now, this.#random()) === false) return null;
-    if (this.#limit !== null && this.#running >= this.#limit.limit) return null;
+    if (this.#limit !== null && this.#inFlight >= this.#limit.limit) return null;
     const permit = this.#breaker?.decide(now) ?? 0;
     return permit === NO_PERMIT ? null : permit;
   }

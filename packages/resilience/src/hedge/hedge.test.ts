@@ -3,30 +3,30 @@ import { isTransient } from '../base/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
-import { anError, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 
 /** Attempt n takes `durationsMs[n]`; a negative duration makes it fail. Records when attempts start and abort. */
 function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
   const clock = new VirtualPlatform();
-  const started: number[] = [];
-  const stopped: number[] = [];
+  const startTimes: number[] = [];
+  const abortTimes: number[] = [];
   const policy = hedge({ after: 100, idempotent: true, runtime: clock.runtime, ...options });
   const work = ({ signal, attempt }: { signal: AbortSignal; attempt: number }) =>
     new Promise((resolve, reject) => {
-      started.push(clock.now());
-      const durationMs = durationsMs[started.length - 1] ?? 0;
+      startTimes.push(clock.now());
+      const durationMs = durationsMs[startTimes.length - 1] ?? 0;
       clock.schedule(Math.abs(durationMs), () => (durationMs < 0 ? reject(anError()) : resolve(`start ${attempt}`)));
-      signal.addEventListener('abort', () => stopped.push(clock.now()));
+      signal.addEventListener('abort', () => abortTimes.push(clock.now()));
     });
-  return { clock, policy, work, started, stopped };
+  return { clock, policy, work, started: startTimes, stopped: abortTimes };
 }
 
 describe('a hedge', () => {
   test('hedges slow work, takes the first success and cancels the loser', async () => {
     const { clock, policy, work, started, stopped } = setUp([1_000, 50]);
-    const call = watch(policy.run(work));
+    const call = track(policy.run(work));
     await clock.advance(150);
     expect(call).toMatchObject({ state: 'ok', value: 'start 2' });
     expect(started).toEqual([0, 100]);
@@ -40,20 +40,20 @@ describe('a hedge', () => {
       signals.push(signal);
       return new Promise((resolve) => void clock.schedule(signals.length === 1 ? 1_000 : 50, () => resolve(1)));
     };
-    watch(policy.run(work));
+    track(policy.run(work));
     await clock.advance(2_000);
     expect(signals.map((signal) => signal.aborted)).toEqual([true, false]);
   });
 
   test('does not hedge work that succeeds or fails before the delay', async () => {
     const fast = setUp([99]);
-    const call = watch(fast.policy.run(fast.work));
+    const call = track(fast.policy.run(fast.work));
     await fast.clock.advance(10_000);
     expect(call).toMatchObject({ state: 'ok', value: 'start 1' });
     expect(fast.started).toEqual([0]);
 
     const failing = setUp([-50]);
-    const failed = watch(failing.policy.run(failing.work));
+    const failed = track(failing.policy.run(failing.work));
     await failing.clock.advance(10_000);
     expect(failed).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
     expect(failing.started).toEqual([0]);
@@ -62,7 +62,7 @@ describe('a hedge', () => {
 
   test('waits for the other attempt when one fails', async () => {
     const { clock, policy, work } = setUp([-150, 100]);
-    const call = watch(policy.run(work));
+    const call = track(policy.run(work));
     await clock.advance(199);
     expect(call.state).toBe('pending');
     await clock.advance(1);
@@ -73,27 +73,27 @@ describe('a hedge', () => {
     /** Runs two attempts that each respond after 150 ms: the first with a 503, the second with `secondStatus`. */
     async function raceTwoResponses(secondStatus: number, on: typeof isTransient) {
       const { clock, policy } = setUp([], { on });
-      const cancelled: number[] = [];
+      const cancelledBodies: number[] = [];
       const work = ({ attempt }: { attempt: number }) =>
         new Promise<Response>((resolve) => {
-          const body = new ReadableStream({ cancel: () => void cancelled.push(attempt) });
+          const body = new ReadableStream({ cancel: () => void cancelledBodies.push(attempt) });
           clock.schedule(150, () => resolve(new Response(body, { status: attempt === 1 ? 503 : secondStatus })));
         });
-      const call = watch(policy.run(work));
+      const call = track(policy.run(work));
       await clock.advance(249);
       const stateBeforeSecondResponse = call.state;
       await clock.advance(1);
-      return { early: stateBeforeSecondResponse, call, cancelled };
+      return { stateBeforeSecondResponse, call, cancelled: cancelledBodies };
     }
 
     test('a 503 response does not win while another attempt may still succeed', async () => {
-      const { early, call, cancelled } = await raceTwoResponses(200, isTransient);
-      expect([early, call.value?.status, cancelled]).toEqual(['pending', 200, [1]]);
+      const { stateBeforeSecondResponse, call, cancelled } = await raceTwoResponses(200, isTransient);
+      expect([stateBeforeSecondResponse, call.value?.status, cancelled]).toEqual(['pending', 200, [1]]);
     });
 
     test('a 503 response is returned with a readable body if every attempt failed', async () => {
-      const { early, call, cancelled } = await raceTwoResponses(502, isTransient);
-      expect([early, call.value?.status, cancelled]).toEqual(['pending', 503, [2]]);
+      const { stateBeforeSecondResponse, call, cancelled } = await raceTwoResponses(502, isTransient);
+      expect([stateBeforeSecondResponse, call.value?.status, cancelled]).toEqual(['pending', 503, [2]]);
     });
 
     test('the call rejects with the classifier’s error if the classifier throws', async () => {
@@ -106,7 +106,7 @@ describe('a hedge', () => {
 
   test('starts at most maxHedges further attempts', async () => {
     const { clock, policy, work, started } = setUp([5_000, 5_000, 5_000, 5_000], { maxHedges: 2 });
-    watch(policy.run(work));
+    track(policy.run(work));
     await clock.advance(10_000);
     expect(started).toEqual([0, 100, 200]);
   });
@@ -119,7 +119,7 @@ describe('a hedge', () => {
       },
     );
     for (let call = 0; call < 100; call++) {
-      watch(policy.run(work));
+      track(policy.run(work));
       await clock.advance(500);
     }
     expect(started.length).toBeGreaterThan(105);
@@ -128,7 +128,7 @@ describe('a hedge', () => {
 
   test('P16: does not hedge a call with idempotent: false', async () => {
     const { clock, policy, work, started } = setUp([1_000]);
-    watch(policy.run(work, { idempotent: false }));
+    track(policy.run(work, { idempotent: false }));
     await clock.advance(1_000);
     expect(started).toEqual([0]);
   });
@@ -137,7 +137,7 @@ describe('a hedge', () => {
     const { clock, policy } = setUp([], { after: { percentile: 0.9, initial: '1s' } });
     expect(policy.delayMs()).toBe(1_000);
     for (let call = 0; call < 48; call++) {
-      watch(policy.run(() => new Promise((resolve) => void clock.schedule(call % 8, () => resolve(1)))));
+      track(policy.run(() => new Promise((resolve) => void clock.schedule(call % 8, () => resolve(1)))));
       await clock.advance(20);
     }
     expect(policy.delayMs()).toBe(7);
@@ -146,7 +146,7 @@ describe('a hedge', () => {
   test('P14: an abort stops every attempt and rejects the call immediately', async () => {
     const { clock, policy, work, stopped } = setUp([5_000, 5_000]);
     const controller = new AbortController();
-    const call = watch(policy.run(work, { signal: controller.signal }));
+    const call = track(policy.run(work, { signal: controller.signal }));
     await clock.advance(200);
     controller.abort(new Error('caller aborted'));
     await clock.settle();
@@ -166,7 +166,7 @@ describe('a hedge', () => {
       policy,
       retry({ runtime }),
     );
-    const call = watch(users.run(work));
+    const call = track(users.run(work));
     await clock.advance(420);
     expect(started).toEqual([0, 100, 300, 400]);
     expect(call).toMatchObject({ state: 'ok', value: 'start 3' });
@@ -177,7 +177,7 @@ describe('a hedge', () => {
     const { clock, policy } = setUp([]);
     const { runtime } = clock;
     let calls = 0;
-    const call = watch(
+    const call = track(
       pipeline('users', policy, retry({ runtime, baseDelay: 10 })).run(() => {
         if (++calls < 3) throw refusedError();
         return calls;

@@ -4,8 +4,8 @@ import {
   checkRange,
   checkSyncCallback,
   type Duration,
-  durationMs,
   misconfigured,
+  toDurationMs,
   withDefaults,
 } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
@@ -13,9 +13,9 @@ import { releaseResponse } from '../base/response.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { RetryBudget } from '../retry/retry-core.ts';
-import type { Alarm } from '../runtime/runtime.ts';
+import type { TimerHandle } from '../runtime/runtime.ts';
 
 export interface HedgeOptions extends PolicyOptions {
   /**
@@ -56,8 +56,8 @@ export class Hedge extends Policy {
   readonly #initialMs: number;
   readonly #maxHedges: number;
   readonly #budget: RetryBudget | null;
-  readonly #on: OutcomePredicate;
-  readonly #latencies = new Latencies(256);
+  readonly #isFailure: OutcomePredicate;
+  readonly #latencies = new LatencyWindow(256);
 
   constructor(options: HedgeOptions) {
     const { after, idempotent, maxHedges, budget, on, ...policyOptions } = withDefaults(
@@ -71,19 +71,19 @@ export class Hedge extends Policy {
     }
     if (typeof after === 'object' && after !== null) {
       this.#percentile = checkRange(after.percentile, 'after.percentile', 0, 1);
-      this.#initialMs = durationMs(after.initial, 'after.initial');
+      this.#initialMs = toDurationMs(after.initial, 'after.initial');
     } else {
       this.#percentile = null;
-      this.#initialMs = durationMs(after, 'after');
+      this.#initialMs = toDurationMs(after, 'after');
     }
     if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
     this.#maxHedges = checkInteger(maxHedges, 'maxHedges', 1);
     this.#budget = budget === undefined ? new RetryBudget({ ratio: 0.1 }) : budget;
-    this.#on = checkSyncCallback(on, 'on') ?? isError;
+    this.#isFailure = checkSyncCallback(on, 'on') ?? isError;
   }
 
   /** @internal Creates this policy's branch of a pipeline. */
-  override at(): Part {
+  override createPart(): PipelinePart {
     const branch: Branch = {
       execute: (inner, work, call, context) => {
         if (!context.repeats) this.#budget?.deposit();
@@ -106,14 +106,14 @@ export class Hedge extends Policy {
   }
 
   /** @internal Returns whether an attempt failed, and records the latency of a successful one. */
-  judge(outcome: Outcome<unknown>, durationMs: number): boolean {
-    const failed = this.#on(outcome);
+  recordAndCheckFailure(outcome: Outcome<unknown>, durationMs: number): boolean {
+    const failed = this.#isFailure(outcome);
     if (!failed && outcome.ok && this.#percentile !== null) this.#latencies.record(durationMs);
     return failed;
   }
 
   /** @internal Withdraws one hedged attempt from the budget. Returns false if the budget is exhausted. */
-  mayHedge(): boolean {
+  tryReserveHedge(): boolean {
     return this.#budget === null || this.#budget.tryWithdraw();
   }
 }
@@ -145,8 +145,8 @@ class HedgeRace {
   readonly #maxHedges: number;
   readonly #controllers: AbortController[] = [];
   #finished = false;
-  #running = 0;
-  #timer: Alarm | null = null;
+  #runningCount = 0;
+  #timer: TimerHandle | null = null;
   #firstFailure: FinishedAttempt | null = null;
   #resolve: (outcome: Outcome<unknown>) => void = () => {};
 
@@ -163,7 +163,7 @@ class HedgeRace {
     return new Promise((resolve) => {
       this.#resolve = resolve;
       this.#context.signal.addEventListener('abort', this);
-      this.#start();
+      this.#startAttempt();
       this.#scheduleHedge();
     });
   }
@@ -175,33 +175,33 @@ class HedgeRace {
 
   #scheduleHedge(): void {
     if (this.#controllers.length > this.#maxHedges) return;
-    this.#timer = this.#call.runtime.platform.schedule(this.#hedge.delayMs(), () => this.#onSlow());
+    this.#timer = this.#call.runtime.platform.schedule(this.#hedge.delayMs(), () => this.#onHedgeDelayElapsed());
   }
 
-  #onSlow(): void {
-    if (!this.#hedge.mayHedge()) return;
+  #onHedgeDelayElapsed(): void {
+    if (!this.#hedge.tryReserveHedge()) return;
     this.#call.reporter.hedged(this.#context.attempt);
-    this.#start();
+    this.#startAttempt();
     this.#scheduleHedge();
   }
 
-  #start(): void {
+  #startAttempt(): void {
     const controller = new AbortController();
     const attempt = this.#context.attempt + this.#controllers.length;
     this.#controllers.push(controller);
-    this.#running++;
+    this.#runningCount++;
     const options = { ...this.#call.innerOptions(this.#context, controller.signal), attempt };
     const startedMs = this.#call.runtime.now();
     void this.#inner.run(this.#work, options, false).then((outcome) => {
-      this.#onEnd({ outcome: outcome as Outcome<unknown>, controller }, this.#call.runtime.now() - startedMs);
+      this.#onAttemptEnd({ outcome: outcome as Outcome<unknown>, controller }, this.#call.runtime.now() - startedMs);
     });
   }
 
-  #onEnd(attempt: FinishedAttempt, durationMs: number): void {
+  #onAttemptEnd(attempt: FinishedAttempt, durationMs: number): void {
     if (this.#finished) return;
-    this.#running--;
+    this.#runningCount--;
     try {
-      if (!this.#hedge.judge(attempt.outcome, durationMs)) {
+      if (!this.#hedge.recordAndCheckFailure(attempt.outcome, durationMs)) {
         this.#finish(attempt);
         return;
       }
@@ -213,7 +213,7 @@ class HedgeRace {
     if (this.#firstFailure === null) this.#firstFailure = attempt;
     else releaseResponse(attempt.outcome);
     // A failure does not trigger a hedge. That is a retry policy's job.
-    if (this.#running === 0) this.#finish(this.#firstFailure);
+    if (this.#runningCount === 0) this.#finish(this.#firstFailure);
   }
 
   /** Cancels the other attempts. The winner's signal stays live, because the caller may still read its body. */
@@ -234,28 +234,28 @@ class HedgeRace {
 }
 
 /** Estimates quantiles from a ring buffer of recent latencies. */
-export class Latencies {
-  readonly #recent: Float64Array;
+export class LatencyWindow {
+  readonly #samples: Float64Array;
   #count = 0;
   #sorted: Float64Array | null = null;
 
   constructor(size: number) {
-    this.#recent = new Float64Array(size);
+    this.#samples = new Float64Array(size);
   }
 
   get count(): number {
-    return Math.min(this.#count, this.#recent.length);
+    return Math.min(this.#count, this.#samples.length);
   }
 
   record(durationMs: number): void {
-    this.#recent[this.#count % this.#recent.length] = durationMs;
+    this.#samples[this.#count % this.#samples.length] = durationMs;
     this.#count++;
     // Sorting again every 16 samples is accurate enough.
     if (this.#count % 16 === 0) this.#sorted = null;
   }
 
   quantile(fraction: number): number {
-    this.#sorted ??= this.#recent.slice(0, this.count).sort();
+    this.#sorted ??= this.#samples.slice(0, this.count).sort();
     return this.#sorted[Math.min(this.#sorted.length - 1, Math.floor(this.#sorted.length * fraction))] ?? 0;
   }
 }

@@ -5,16 +5,16 @@ import {
   checkSyncCallback,
   type Duration,
   misconfigured,
-  positiveDurationMs,
   resolveAliases,
+  toPositiveDurationMs,
   withDefaults,
 } from '../base/options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate } from '../base/outcome.ts';
 import { BulkheadStage } from '../bulkhead/bulkhead.ts';
 import { BulkheadCore } from '../bulkhead/bulkhead-core.ts';
 import type { Call } from '../pipeline/call.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { type Admission, type Departure, PASSED, SlowPathStage } from '../pipeline/stage.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
 import { AimdLimit, GradientLimit, type LimitAlgorithm, type LimitBounds } from './limit-algorithm.ts';
 
 export interface AdaptiveLimitOptions extends PolicyOptions {
@@ -56,7 +56,7 @@ export class AdaptiveLimit extends Policy {
   readonly algorithm: LimitAlgorithm;
   readonly slots: BulkheadCore;
   readonly #queueForMs: number;
-  readonly #on: OutcomePredicate | undefined;
+  readonly #isDropped: OutcomePredicate | undefined;
 
   constructor(options: AdaptiveLimitOptions = {}) {
     const resolved = withDefaults('adaptiveLimit', resolveAliases(options), ADAPTIVE_LIMIT_DEFAULTS);
@@ -65,13 +65,13 @@ export class AdaptiveLimit extends Policy {
     const algorithm = checkOneOf(resolved.algorithm, 'algorithm', ['gradient', 'aimd']);
     this.algorithm = algorithm === 'aimd' ? new AimdLimit(bounds) : new GradientLimit(bounds);
     this.slots = new BulkheadCore(bounds.initial, checkInteger(resolved.queue, 'queue', 0));
-    this.#queueForMs = resolved.queueFor === undefined ? Infinity : positiveDurationMs(resolved.queueFor, 'queueFor');
-    this.#on = checkSyncCallback(resolved.on, 'on');
+    this.#queueForMs = resolved.queueFor === undefined ? Infinity : toPositiveDurationMs(resolved.queueFor, 'queueFor');
+    this.#isDropped = checkSyncCallback(resolved.on, 'on');
   }
 
   /** @internal */
-  override at(depth: number): Part {
-    const stage = new AdaptiveStage(this, this.#queueForMs, this.#on, depth);
+  override createPart(depth: number): PipelinePart {
+    const stage = new AdaptiveStage(this, this.#queueForMs, this.#isDropped, depth);
     return { type: 'stage', stage, cancels: false, gate: true };
   }
 
@@ -102,28 +102,30 @@ interface SlotTiming {
 
 class AdaptiveStage extends SlowPathStage {
   readonly #policy: AdaptiveLimit;
-  readonly #slots: BulkheadStage;
-  readonly #on: OutcomePredicate;
+  readonly #bulkheadStage: BulkheadStage;
+  readonly #isDropped: OutcomePredicate;
   readonly #depth: number;
 
-  constructor(policy: AdaptiveLimit, queueForMs: number, on: OutcomePredicate | undefined, depth: number) {
+  constructor(policy: AdaptiveLimit, queueForMs: number, isDropped: OutcomePredicate | undefined, depth: number) {
     super();
     this.#policy = policy;
-    this.#slots = new BulkheadStage(policy.slots, queueForMs, policy.name, (call) => this.#onSlot(call));
-    this.#on = on ?? isDrop;
+    this.#bulkheadStage = new BulkheadStage(policy.slots, queueForMs, policy.name, (call) =>
+      this.#onSlotAcquired(call),
+    );
+    this.#isDropped = isDropped ?? isTransientError;
     this.#depth = depth;
   }
 
-  override enter(call: Call): Admission {
-    return this.#slots.enter(call);
+  override enter(call: Call): EnterResult {
+    return this.#bulkheadStage.enter(call);
   }
 
-  #onSlot(call: Call): void {
+  #onSlotAcquired(call: Call): void {
     const timing: SlotTiming = { running: this.#policy.slots.running, startedMs: call.runtime.now() };
     call.stageState[this.#depth] = timing;
   }
 
-  override leave(call: Call): Departure {
+  override leave(call: Call): LeaveResult {
     const { running, startedMs } = call.stageState[this.#depth] as SlotTiming;
     try {
       const dropped = this.#wasDropped(call);
@@ -132,9 +134,9 @@ class AdaptiveStage extends SlowPathStage {
         this.#policy.slots.setLimit(this.#policy.algorithm.limit);
       }
     } finally {
-      this.#slots.leave(call);
+      this.#bulkheadStage.leave(call);
     }
-    return PASSED;
+    return PROPAGATE;
   }
 
   /** Returns whether the target dropped the call, or null if the outcome says nothing about the target. */
@@ -143,18 +145,18 @@ class AdaptiveStage extends SlowPathStage {
     if (!call.ok) {
       const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';
       if (!call.hasStarted) return null;
-      if (call.cancelledOutside(this.#depth)) return timedOut ? true : null;
+      if (call.isCancelledFromOutside(this.#depth)) return timedOut ? true : null;
       // A call that a policy rejected never reached the target.
       if (isResilienceError(call.error) && !timedOut) return null;
     }
-    if (this.#on(outcome)) return true;
-    return call.ok || MEASURABLE.has(classify(outcome)) ? false : null;
+    if (this.#isDropped(outcome)) return true;
+    return call.ok || SAMPLED_ERROR_CLASSES.has(classify(outcome)) ? false : null;
   }
 }
 
 /** Errors whose latency is as meaningful as that of a success. */
-const MEASURABLE: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>(['conflict', 'broken', 'failed']);
+const SAMPLED_ERROR_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>(['conflict', 'broken', 'failed']);
 
-function isDrop(outcome: Outcome<unknown>): boolean {
+function isTransientError(outcome: Outcome<unknown>): boolean {
   return !outcome.ok && isTransient(outcome);
 }

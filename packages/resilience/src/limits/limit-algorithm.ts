@@ -91,10 +91,10 @@ export class GradientLimit implements LimitAlgorithm {
   readonly #bounds: LimitBounds;
   #limit: number;
   #baselineMs = 0;
-  readonly #baseline = new Mean();
-  readonly #round = new Mean();
+  readonly #baselineLatency = new Mean();
+  readonly #roundLatency = new Mean();
   /** Rounds until the next baseline measurement, or 0 while measuring. */
-  #roundsLeft = 0;
+  #roundsUntilBaseline = 0;
   #isFirstBaseline = true;
 
   constructor(bounds: LimitBounds | DeprecatedLimitBounds) {
@@ -103,7 +103,7 @@ export class GradientLimit implements LimitAlgorithm {
   }
 
   get limit(): number {
-    return this.#roundsLeft > 0 || this.#isFirstBaseline ? Math.floor(this.#limit) : this.#baselineLimit();
+    return this.#roundsUntilBaseline > 0 || this.#isFirstBaseline ? Math.floor(this.#limit) : this.#baselineLimit();
   }
 
   onSample(sample: LimitSample): void {
@@ -111,7 +111,7 @@ export class GradientLimit implements LimitAlgorithm {
       this.#limit = Math.max(this.#bounds.min, this.#limit * 0.9);
       return;
     }
-    if (this.#roundsLeft === 0) this.#measureBaseline(sample);
+    if (this.#roundsUntilBaseline === 0) this.#measureBaseline(sample);
     else this.#adjustLimit(sample);
   }
 
@@ -122,24 +122,24 @@ export class GradientLimit implements LimitAlgorithm {
   #measureBaseline(sample: LimitSample): void {
     // Skip calls that began before the limit was lowered: their latency was measured under load.
     if (!this.#isFirstBaseline && sample.running > this.#baselineLimit()) return;
-    this.#baseline.add(sample.durationMs);
-    if (this.#baseline.count < Math.max(BASELINE_CALLS, BASELINE_ROUNDS * this.limit)) return;
-    this.#baselineMs = this.#baseline.take();
-    this.#roundsLeft = this.#isFirstBaseline ? ROUNDS_FOR_FIRST_BASELINE : ROUNDS_PER_BASELINE;
+    this.#baselineLatency.add(sample.durationMs);
+    if (this.#baselineLatency.count < Math.max(BASELINE_CALLS, BASELINE_ROUNDS * this.limit)) return;
+    this.#baselineMs = this.#baselineLatency.getAndReset();
+    this.#roundsUntilBaseline = this.#isFirstBaseline ? ROUNDS_FOR_FIRST_BASELINE : ROUNDS_PER_BASELINE;
     this.#isFirstBaseline = false;
   }
 
   #adjustLimit(sample: LimitSample): void {
     // An underused limit gives no evidence that a higher one would help.
     if (sample.running * 2 < this.#limit) return;
-    this.#round.add(sample.durationMs);
-    if (this.#round.count < this.#limit) return;
-    const currentMs = Math.max(this.#round.take(), 0.001);
+    this.#roundLatency.add(sample.durationMs);
+    if (this.#roundLatency.count < this.#limit) return;
+    const currentMs = Math.max(this.#roundLatency.getAndReset(), 0.001);
     const gradient = Math.max(0.5, Math.min(1, (TOLERANCE * this.#baselineMs) / currentMs));
     const target = this.#limit * gradient + Math.sqrt(this.#limit);
     const next = this.#limit * (1 - SMOOTHING) + target * SMOOTHING;
     this.#limit = Math.max(this.#bounds.min, Math.min(this.#bounds.max, next));
-    this.#roundsLeft--;
+    this.#roundsUntilBaseline--;
   }
 }
 
@@ -152,7 +152,7 @@ class Mean {
     this.#sum += value;
   }
 
-  take(): number {
+  getAndReset(): number {
     const mean = this.#sum / this.count;
     this.count = 0;
     this.#sum = 0;

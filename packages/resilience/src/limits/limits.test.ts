@@ -4,7 +4,7 @@ import { isTransient } from '../base/classify.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { coalesce } from '../coalesce/coalesce.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
-import { anError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, httpErr, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { adaptiveLimit } from './adaptive-limit.ts';
 import { AimdLimit, GradientLimit } from './limit-algorithm.ts';
@@ -16,11 +16,11 @@ describe('a rate limit', () => {
   test('admits a burst immediately, then admits at its rate, and reports retryAfterMs', async () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 10, per: '1s', burst: 3, runtime: clock.runtime });
-    const outcomes = () => Promise.all(Array.from({ length: 4 }, () => limit.tryRun(() => 1)));
-    expect((await outcomes()).map((outcome) => outcome.ok)).toEqual([true, true, true, false]);
+    const runFourCalls = () => Promise.all(Array.from({ length: 4 }, () => limit.tryRun(() => 1)));
+    expect((await runFourCalls()).map((outcome) => outcome.ok)).toEqual([true, true, true, false]);
     expect(await limit.tryRun(() => 1)).toMatchObject({ error: { code: 'RATE_LIMITED', retryAfterMs: 100 } });
     await clock.advance(100);
-    expect((await outcomes()).map((outcome) => outcome.ok)).toEqual([true, false, false, false]);
+    expect((await runFourCalls()).map((outcome) => outcome.ok)).toEqual([true, false, false, false]);
     await clock.advance(1_000_000);
     expect(limit.inspect()).toMatchObject({ available: 3 });
   });
@@ -45,18 +45,18 @@ describe('a rate limit', () => {
     const step = fc.record({ gapMs: fc.nat(5), cancelIndex: fc.nat(9) });
     const steps = fc.array(step, { minLength: 50, maxLength: 100 });
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 4 }), steps, (permits, all) => {
+      fc.property(fc.integer({ min: 1, max: 4 }), steps, (permits, generatedSteps) => {
         const core = new WindowLimitCore(permits, 10);
         let now = 0;
         const starts: number[] = [];
-        for (const { gapMs, cancelIndex } of all) {
+        for (const { gapMs, cancelIndex } of generatedSteps) {
           now += gapMs;
           // Cancel the waiting call at index `cancelIndex`. If there is no such call, add a new one.
           const cancelledStart = starts.filter((start) => start > now)[cancelIndex];
           if (cancelledStart === undefined) {
             starts.push(now + core.decide(now, Infinity));
           } else {
-            core.giveBack(cancelledStart);
+            core.refund(cancelledStart);
             starts.splice(starts.indexOf(cancelledStart), 1);
           }
         }
@@ -89,7 +89,7 @@ describe('a rate limit', () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 1, per: '1s', waitFor: '2s', runtime: clock.runtime });
     const startTimes: number[] = [];
-    const calls = Array.from({ length: 4 }, () => watch(limit.run(() => startTimes.push(clock.now()))));
+    const calls = Array.from({ length: 4 }, () => track(limit.run(() => startTimes.push(clock.now()))));
     await clock.settle();
     expect(calls[3]).toMatchObject({ state: 'failed', error: { code: 'RATE_LIMITED', retryAfterMs: 3_000 } });
     await clock.advance(10_000);
@@ -101,13 +101,13 @@ describe('a rate limit', () => {
     const limit = rateLimit({ permits: 1, per: '1s', waitFor: '1s', runtime: clock.runtime });
     await limit.run(() => 1);
     const controller = new AbortController();
-    const waiting = watch(limit.run(() => 2, { signal: controller.signal }));
+    const waiting = track(limit.run(() => 2, { signal: controller.signal }));
     await clock.settle();
     expect(await limit.tryRun(() => 3)).toMatchObject({ ok: false });
     controller.abort();
     await clock.settle();
     expect(waiting.state).toBe('failed');
-    const next = watch(limit.run(() => 4));
+    const next = track(limit.run(() => 4));
     await clock.advance(1_000);
     expect(next).toMatchObject({ state: 'ok', value: 4 });
   });
@@ -131,9 +131,9 @@ describe('an adaptive limit', () => {
 
   test('gradient: converges near the target’s capacity, from below and from above', () => {
     for (const initial of [2, 20, 400]) {
-      const settled = runUntilConverged(new GradientLimit({ ...bounds, initial }), 50);
-      expect(settled).toBeGreaterThan(40);
-      expect(settled).toBeLessThan(150);
+      const finalLimit = runUntilConverged(new GradientLimit({ ...bounds, initial }), 50);
+      expect(finalLimit).toBeGreaterThan(40);
+      expect(finalLimit).toBeLessThan(150);
     }
   });
 
@@ -146,9 +146,9 @@ describe('an adaptive limit', () => {
   });
 
   test('aimd: oscillates just below the concurrency at which the target drops calls', () => {
-    const settled = runUntilConverged(new AimdLimit(bounds), 1_000, 100);
-    expect(settled).toBeGreaterThanOrEqual(80);
-    expect(settled).toBeLessThanOrEqual(101);
+    const finalLimit = runUntilConverged(new AimdLimit(bounds), 1_000, 100);
+    expect(finalLimit).toBeGreaterThanOrEqual(80);
+    expect(finalLimit).toBeLessThanOrEqual(101);
   });
 
   test('aimd: rare failures do not keep the limit low for a high-capacity target', () => {
@@ -167,13 +167,13 @@ describe('an adaptive limit', () => {
       const work = () =>
         new Promise((resolve) => void clock.schedule(-Math.log(1 - clock.random()) * 200, () => resolve(1)));
       let successes = 0;
-      const call = () => {
+      const callRepeatedly = () => {
         void limit.tryRun(work).then(({ ok }) => {
           if (ok) successes++;
         });
-        if (clock.now() < 30_000) clock.schedule(2, call);
+        if (clock.now() < 30_000) clock.schedule(2, callRepeatedly);
       };
-      call();
+      callRepeatedly();
       await clock.advance(10_000);
       successes = 0;
       await clock.advance(20_000);
@@ -193,7 +193,7 @@ describe('an adaptive limit', () => {
     const limit = adaptiveLimit({ algorithm: 'aimd', initial: 10, runtime });
     const users = pipeline('users', timeout({ after: '1s', runtime }), limit);
     const calls = Array.from({ length: 11 }, () =>
-      watch(
+      track(
         users.run(
           ({ signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
         ),
@@ -213,7 +213,7 @@ describe('an adaptive limit', () => {
       let isDown = false;
       const work = () =>
         new Promise((resolve, reject) => {
-          clock.schedule(10, () => (isDown ? reject(status(503)) : resolve(1)));
+          clock.schedule(10, () => (isDown ? reject(httpErr(503)) : resolve(1)));
         });
       const caller = async () => {
         while (clock.now() < 6_000) await limit.tryRun(work);
@@ -237,7 +237,7 @@ describe('an adaptive limit', () => {
     const samples: number[] = [];
     limit.algorithm.onSample = ({ durationMs }) => samples.push(durationMs);
     const work = () => new Promise((resolve) => void clock.schedule(10, () => resolve(1)));
-    for (let call = 0; call < 2; call++) watch(limit.run(work));
+    for (let call = 0; call < 2; call++) track(limit.run(work));
     await clock.advance(20);
     expect(samples).toEqual([10, 10]);
   });
@@ -261,7 +261,7 @@ describe('an adaptive limit', () => {
     const clock = new VirtualPlatform();
     const limit = adaptiveLimit({ algorithm: 'aimd', initial: 10, runtime: clock.runtime });
     const controller = new AbortController();
-    watch(limit.run(() => new Promise(() => {}), { signal: controller.signal }));
+    track(limit.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
     controller.abort(new Error('caller aborted'));
     await clock.settle();
@@ -274,7 +274,7 @@ test.each(['adaptive limit', 'throttle'])('the %s ignores rejections by an inner
   const limit = adaptiveLimit({ runtime });
   const throttler = throttle({ runtime });
   const fullBulkhead = bulkhead({ limit: 1, runtime });
-  watch(fullBulkhead.run(() => new Promise(() => {})));
+  track(fullBulkhead.run(() => new Promise(() => {})));
   // `coalesce` splits the pipeline, so the outer policy sees the rejection as the work's own error.
   const users = pipeline('users', kind === 'throttle' ? throttler : limit, coalesce({ runtime }), fullBulkhead);
   for (let call = 0; call < 50; call++) {
@@ -305,7 +305,7 @@ describe('a throttle', () => {
       if (call === 20_000) [sent, accepted] = [0, 0];
       const outcome = await throttler.tryRun(() => {
         sent++;
-        if (clock.now() < busyUntilMs) throw status(503);
+        if (clock.now() < busyUntilMs) throw httpErr(503);
         accepted++;
         busyUntilMs = clock.now() + 10;
       });
@@ -323,7 +323,7 @@ describe('a throttle', () => {
     const throttler = throttle({ runtime });
     const users = pipeline('users', timeout({ after: 10, runtime }), throttler);
     for (let call = 0; call < 30; call++) {
-      watch(users.run(() => new Promise(() => {})));
+      track(users.run(() => new Promise(() => {})));
       await clock.advance(10);
     }
     expect(throttler.inspect()['refuseProbability']).toBe(0.9);
@@ -333,9 +333,9 @@ describe('a throttle', () => {
     const clock = new VirtualPlatform();
     const throttler = throttle({ runtime: clock.runtime, window: '10s' });
     for (let call = 0; call < 100; call++) await throttler.tryRun(() => Promise.reject(anError()));
-    expect(throttler.core.refuseProbability(clock.now())).toBe(0.9);
+    expect(throttler.core.rejectionProbability(clock.now())).toBe(0.9);
     await clock.advance(11_000);
-    expect(throttler.core.refuseProbability(clock.now())).toBe(0);
+    expect(throttler.core.rejectionProbability(clock.now())).toBe(0);
   });
 
   test('after an outage of two minutes, half of the calls reach the target again within a minute', async () => {
@@ -350,7 +350,7 @@ describe('a throttle', () => {
       return successes;
     };
     await countSuccesses(30, () => 1);
-    await countSuccesses(120, () => Promise.reject(status(503)));
+    await countSuccesses(120, () => Promise.reject(httpErr(503)));
     await countSuccesses(59, () => 1);
     expect(await countSuccesses(1, () => 1)).toBeGreaterThan(25);
   });

@@ -38,7 +38,7 @@ export class RateLimitCore {
   }
 
   /** Refunds the token of a call that was cancelled while waiting to start at `_startMs`. */
-  giveBack(_startMs?: number): void {
+  refund(_startMs?: number): void {
     this.#tokens = Math.min(this.burst, this.#tokens + 1);
   }
 
@@ -53,17 +53,22 @@ export class RateLimitCore {
     }
     this.#lastRefillMs = now;
   }
+
+  /** @deprecated Use `refund`. */
+  giveBack(_startMs?: number): void {
+    this.refund(_startMs);
+  }
 }
 
 /** Minimum number of expired entries before the list is compacted, which copies it. */
-const MIN_COMPACTION = 1_000;
+const COMPACTION_THRESHOLD = 1_000;
 
 /** A sliding-window log: admits at most `permits` calls in any interval of `perMs`. */
 export class WindowLimitCore extends RateLimitCore {
   /** Start times in ascending order. Times in the future belong to waiting calls. */
-  readonly #starts: number[] = [];
+  readonly #startTimes: number[] = [];
   /** The index of the first entry that is still in the window. */
-  #first = 0;
+  #firstLiveIndex = 0;
 
   constructor(permits: number, perMs: number) {
     super(permits, perMs, permits);
@@ -79,34 +84,34 @@ export class WindowLimitCore extends RateLimitCore {
   override waitMs(now: number): number {
     this.#expire(now);
     // The next call may start once the Nth most recent call has left the window, where N is `permits`.
-    const index = this.#starts.length - this.permits;
-    if (index < this.#first) return 0;
-    const waitMs = (this.#starts[index] ?? now) + this.perMs - now;
+    const index = this.#startTimes.length - this.permits;
+    if (index < this.#firstLiveIndex) return 0;
+    const waitMs = (this.#startTimes[index] ?? now) + this.perMs - now;
     // Allows for rounding, so that a caller who retries after exactly `retryAfterMs` is admitted.
     return waitMs < 0.001 ? 0 : waitMs;
   }
 
-  override giveBack(startMs = this.#starts.at(-1)): void {
-    const index = startMs === undefined ? -1 : this.#starts.lastIndexOf(startMs);
-    if (index >= this.#first) this.#starts.splice(index, 1);
+  override refund(startMs = this.#startTimes.at(-1)): void {
+    const index = startMs === undefined ? -1 : this.#startTimes.lastIndexOf(startMs);
+    if (index >= this.#firstLiveIndex) this.#startTimes.splice(index, 1);
   }
 
   override available(now: number): number {
     this.#expire(now);
-    return Math.max(0, this.permits - (this.#starts.length - this.#first));
+    return Math.max(0, this.permits - (this.#startTimes.length - this.#firstLiveIndex));
   }
 
   /** Inserts in order: after a waiting call was cancelled, a new call may start before others that wait. */
   #insert(startMs: number): void {
-    let index = this.#starts.length;
-    while (index > this.#first && (this.#starts[index - 1] ?? 0) > startMs) index--;
-    this.#starts.splice(index, 0, startMs);
+    let index = this.#startTimes.length;
+    while (index > this.#firstLiveIndex && (this.#startTimes[index - 1] ?? 0) > startMs) index--;
+    this.#startTimes.splice(index, 0, startMs);
   }
 
   #expire(now: number): void {
-    while ((this.#starts[this.#first] ?? Infinity) + this.perMs <= now) this.#first++;
-    if (this.#first < MIN_COMPACTION || this.#first * 2 < this.#starts.length) return;
-    this.#starts.splice(0, this.#first);
-    this.#first = 0;
+    while ((this.#startTimes[this.#firstLiveIndex] ?? Infinity) + this.perMs <= now) this.#firstLiveIndex++;
+    if (this.#firstLiveIndex < COMPACTION_THRESHOLD || this.#firstLiveIndex * 2 < this.#startTimes.length) return;
+    this.#startTimes.splice(0, this.#firstLiveIndex);
+    this.#firstLiveIndex = 0;
   }
 }

@@ -1,16 +1,16 @@
-import { checkRange, type Duration, durationMs, positiveDurationMs, withDefaults } from '../base/options.ts';
+import { checkRange, type Duration, toDurationMs, toPositiveDurationMs, withDefaults } from '../base/options.ts';
 import type { Call } from '../pipeline/call.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
   ADMITTED,
-  type Admission,
-  type Departure,
-  PASSED,
+  type EnterResult,
+  type LeaveResult,
+  PROPAGATE,
   QUEUED,
   SlowPathStage,
   type Waiter,
 } from '../pipeline/stage.ts';
-import type { Alarm, Runtime } from '../runtime/runtime.ts';
+import type { Runtime, TimerHandle } from '../runtime/runtime.ts';
 import { RateLimitCore, WindowLimitCore } from './rate-limit-core.ts';
 
 export interface RateLimitOptions extends PolicyOptions {
@@ -38,11 +38,11 @@ export class RateLimit extends Policy {
     const { permits, per, burst, waitFor, ...policyOptions } = withDefaults('rateLimit', options, RATE_LIMIT_DEFAULTS);
     super('rate-limit', policyOptions);
     this.core = createCore(permits, per, burst);
-    this.#waitForMs = durationMs(waitFor, 'waitFor');
+    this.#waitForMs = toDurationMs(waitFor, 'waitFor');
   }
 
   /** @internal */
-  override at(): Part {
+  override createPart(): PipelinePart {
     const stage = new RateLimitStage(this.core, this.#waitForMs, this.name, this.runtime);
     return { type: 'stage', stage, cancels: false, gate: true };
   }
@@ -60,7 +60,7 @@ export function rateLimit(options: RateLimitOptions): RateLimit {
 
 function createCore(permits: number, per: Duration, burst: number | undefined): RateLimitCore {
   checkRange(permits, 'permits', 0.001, 1e9);
-  const perMs = positiveDurationMs(per, 'per');
+  const perMs = toPositiveDurationMs(per, 'per');
   if (burst !== undefined) return new RateLimitCore(permits, perMs, checkRange(burst, 'burst', 1, 1e9));
   // A window needs whole permits: 0.5 per second becomes 1 per 2 seconds, and 2.5 becomes 2.
   return permits < 1 ? new WindowLimitCore(1, perMs / permits) : new WindowLimitCore(Math.floor(permits), perMs);
@@ -80,7 +80,7 @@ class RateLimitStage extends SlowPathStage {
     this.#runtime = runtime;
   }
 
-  override enter(call: Call): Admission {
+  override enter(call: Call): EnterResult {
     const now = this.#runtime.now();
     const waitMs = this.#core.decide(now, call.immediate ? 0 : this.#waitForMs);
     if (waitMs === 0) return ADMITTED;
@@ -96,14 +96,14 @@ class RateLimitStage extends SlowPathStage {
     );
   }
 
-  override leave(): Departure {
-    return PASSED;
+  override leave(): LeaveResult {
+    return PROPAGATE;
   }
 }
 
 class TokenWaiter implements Waiter {
   readonly #core: RateLimitCore;
-  readonly #timer: Alarm;
+  readonly #timer: TimerHandle;
   readonly #startMs: number;
 
   constructor(core: RateLimitCore, call: Call, now: number, waitMs: number) {
@@ -114,6 +114,6 @@ class TokenWaiter implements Waiter {
 
   cancel(): void {
     this.#timer.cancel();
-    this.#core.giveBack(this.#startMs);
+    this.#core.refund(this.#startMs);
   }
 }

@@ -22,7 +22,7 @@ export class ThrottleCore {
 
   /** Returns whether the call is admitted. `randomValue` must be in [0, 1). */
   decide(now: number, randomValue: number): boolean {
-    if (randomValue >= this.refuseProbability(now)) return true;
+    if (randomValue >= this.rejectionProbability(now)) return true;
     this.#window.record(now, true, false);
     this.#rejectedCount++;
     return false;
@@ -33,7 +33,7 @@ export class ThrottleCore {
     this.#window.record(now, !accepted, false);
   }
 
-  refuseProbability(now: number): number {
+  rejectionProbability(now: number): number {
     const window = this.#window;
     window.advance(now);
     const accepts = window.calls - window.failures;
@@ -43,5 +43,10 @@ export class ThrottleCore {
   /** The number of calls rejected locally. */
   get refused(): number {
     return this.#rejectedCount;
+  }
+
+  /** @deprecated Use `rejectionProbability`. */
+  refuseProbability(now: number): number {
+    return this.rejectionProbability(now);
   }
 }

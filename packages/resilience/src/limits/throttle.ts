@@ -1,9 +1,9 @@
 import { getVerdict } from '../base/classify.ts';
-import { checkRange, checkSyncCallback, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
+import { checkRange, checkSyncCallback, type Duration, toPositiveDurationMs, withDefaults } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
 import type { Call } from '../pipeline/call.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, PASSED, SlowPathStage } from '../pipeline/stage.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { ADMITTED, type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
 import { ThrottleCore } from './throttle-core.ts';
 
 export interface ThrottleOptions extends PolicyOptions {
@@ -23,23 +23,23 @@ export const THROTTLE_DEFAULTS = { ratio: 2, window: '30s', on: undefined } as c
 
 export class Throttle extends Policy {
   readonly core: ThrottleCore;
-  readonly #on: OutcomePredicate | undefined;
+  readonly #isFailure: OutcomePredicate | undefined;
 
   constructor(options: ThrottleOptions = {}) {
     const { ratio, window, on, ...policyOptions } = withDefaults('throttle', options, THROTTLE_DEFAULTS);
     super('throttle', policyOptions);
-    this.core = new ThrottleCore(checkRange(ratio, 'ratio', 1, 1_000), positiveDurationMs(window, 'window'));
-    this.#on = checkSyncCallback(on, 'on');
+    this.core = new ThrottleCore(checkRange(ratio, 'ratio', 1, 1_000), toPositiveDurationMs(window, 'window'));
+    this.#isFailure = checkSyncCallback(on, 'on');
   }
 
   /** @internal */
-  override at(depth: number): Part {
-    const stage = new ThrottleStage(this.core, this.#on, this.name, depth);
+  override createPart(depth: number): PipelinePart {
+    const stage = new ThrottleStage(this.core, this.#isFailure, this.name, depth);
     return { type: 'stage', stage, cancels: false, gate: true };
   }
 
   override inspect(): Readonly<Record<string, unknown>> {
-    return { refuseProbability: this.core.refuseProbability(this.runtime.now()), refused: this.core.refused };
+    return { refuseProbability: this.core.rejectionProbability(this.runtime.now()), refused: this.core.refused };
   }
 }
 
@@ -53,19 +53,19 @@ export function throttle(options?: ThrottleOptions): Throttle {
 
 class ThrottleStage extends SlowPathStage {
   readonly #core: ThrottleCore;
-  readonly #on: OutcomePredicate | undefined;
+  readonly #isFailure: OutcomePredicate | undefined;
   readonly #name: string;
   readonly #depth: number;
 
-  constructor(core: ThrottleCore, on: OutcomePredicate | undefined, name: string, depth: number) {
+  constructor(core: ThrottleCore, isFailure: OutcomePredicate | undefined, name: string, depth: number) {
     super();
     this.#core = core;
-    this.#on = on;
+    this.#isFailure = isFailure;
     this.#name = name;
     this.#depth = depth;
   }
 
-  override enter(call: Call): Admission {
+  override enter(call: Call): EnterResult {
     if (this.#core.decide(call.runtime.now(), call.runtime.random())) return ADMITTED;
     return call.reject(
       'THROTTLED',
@@ -73,10 +73,10 @@ class ThrottleStage extends SlowPathStage {
     );
   }
 
-  override leave(call: Call): Departure {
+  override leave(call: Call): LeaveResult {
     const neverStarted = !call.ok && !call.hasStarted;
-    const verdict = neverStarted ? 'ignored' : getVerdict(call, this.#depth, this.#on);
+    const verdict = neverStarted ? 'ignored' : getVerdict(call, this.#depth, this.#isFailure);
     if (verdict !== 'ignored') this.#core.settle(call.runtime.now(), verdict === 'success');
-    return PASSED;
+    return PROPAGATE;
   }
 }

@@ -105,9 +105,9 @@ export class Call {
   #isCooperative = false;
   #admitted = false;
   /** The work's promise, while the frame awaits it. */
-  #awaited: Promise<unknown> | null = null;
+  #workPromise: Promise<unknown> | null = null;
   /** Resumes the waiting frame. */
-  #wake: ((reason?: unknown) => void) | null = null;
+  #resumeFrame: ((reason?: unknown) => void) | null = null;
 
   constructor(runtime: Runtime, reporter: Reporter, options: CallOptions | undefined, throws: boolean) {
     this.runtime = runtime;
@@ -215,7 +215,7 @@ export class Call {
   }
 
   /** Takes over the outcome of a branch. */
-  #adopt(outcome: Outcome<unknown>): void {
+  #adoptOutcome(outcome: Outcome<unknown>): void {
     if (!outcome.ok) {
       this.fail(outcome.error);
       return;
@@ -248,13 +248,13 @@ export class Call {
   end(isBranch: boolean): void {
     this.isRunning = false;
     this.#isCooperative = false;
-    this.#wake = null;
-    this.#awaited = null;
-    if (isBranch && this.ok) this.#adopt(this.value as Outcome<unknown>);
+    this.#resumeFrame = null;
+    this.#workPromise = null;
+    if (isBranch && this.ok) this.#adoptOutcome(this.value as Outcome<unknown>);
   }
 
   /** Resets the per-attempt state before a retry. */
-  nextAttempt(): void {
+  advanceAttempt(): void {
     this.attempt++;
     this.hasStarted = false;
     this.abandoned = false;
@@ -268,7 +268,7 @@ export class Call {
   /**
    * Whether the caller or an outer stage cancelled the call. The stage at this depth must then leave the outcome alone.
    */
-  cancelledOutside(depth: number): boolean {
+  isCancelledFromOutside(depth: number): boolean {
     return this.#cancelDepth < depth;
   }
 
@@ -283,7 +283,7 @@ export class Call {
     this.#cancelError = error;
     this.#isCooperative = cooperative && this.isRunning;
     if (this.isRunning) this.context?.cancel(error);
-    if (this.#isCooperative || this.#wake === null) return;
+    if (this.#isCooperative || this.#resumeFrame === null) return;
     this.#abandon();
     this.#resume();
   }
@@ -362,18 +362,18 @@ export class Call {
     } catch (error) {
       this.failWith(error);
     }
-    this.#wake = null;
-    this.#awaited = null;
+    this.#resumeFrame = null;
+    this.#workPromise = null;
   }
 
   /** Awaits the result, but rejects as soon as the call is cancelled. The work then continues unobserved. */
   race(result: unknown): Promise<unknown> {
     const awaited = Promise.resolve(result);
-    this.#awaited = awaited;
+    this.#workPromise = awaited;
     return new Promise((resolve, reject) => {
       // Pass `resolve` unwrapped, and add no other listener: otherwise V8 cannot build an async stack trace.
       awaited.then(resolve, reject);
-      this.#wake = reject;
+      this.#resumeFrame = reject;
       if (!this.isCancelled || this.#isCooperative) return;
       this.#abandon();
       this.#resume();
@@ -386,7 +386,7 @@ export class Call {
       return Promise.resolve();
     }
     return new Promise((resolve) => {
-      this.#wake = resolve as () => void;
+      this.#resumeFrame = resolve as () => void;
     });
   }
 
@@ -398,12 +398,12 @@ export class Call {
     const { context } = this;
     if (!this.abandoned || context === null) return;
     const settle = (): void => context.settle();
-    this.#awaited?.then(settle, settle);
+    this.#workPromise?.then(settle, settle);
   }
 
   #resume(): void {
-    const wake = this.#wake;
-    this.#wake = null;
+    const wake = this.#resumeFrame;
+    this.#resumeFrame = null;
     wake?.(this.#cancelError);
   }
 }

@@ -2,10 +2,10 @@ import type { GiveUpReason } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 
 /** Counts the attempts in this process, to order them by their start. */
-let attempts = 0;
+let attemptCounter = 0;
 
 export function lastAttemptSerial(): number {
-  return attempts;
+  return attemptCounter;
 }
 
 /** The context of one attempt, passed to the work. Pass it on as `parent` to a nested pipeline. */
@@ -17,7 +17,7 @@ export class Context {
   /** Whether this attempt is a retry, or runs within one. If so, a retry budget has already been charged for it. */
   readonly repeats: boolean;
   /** @internal Orders all attempts in this process by their start. */
-  readonly serial: number = ++attempts;
+  readonly serial: number = ++attemptCounter;
   readonly #runtime: Runtime;
   /** Allocated lazily: most attempts never read their signal, and are neither cancelled nor abandoned. */
   #cancellation: Cancellation | null = null;
@@ -70,7 +70,7 @@ export class Context {
 }
 
 class Cancellation {
-  readonly #callbacks: (() => void)[] = [];
+  readonly #settleCallbacks: (() => void)[] = [];
   #settled = false;
   #controller: AbortController | null = null;
   #cancelled = false;
@@ -97,12 +97,12 @@ class Cancellation {
 
   settle(): void {
     this.#settled = true;
-    for (const callback of this.#callbacks.splice(0)) callback();
+    for (const callback of this.#settleCallbacks.splice(0)) callback();
   }
 
   whenSettled(callback: () => void): void {
     if (this.#settled) callback();
-    else this.#callbacks.push(callback);
+    else this.#settleCallbacks.push(callback);
   }
 }
 
@@ -134,7 +134,7 @@ let finalizationRegistry: FinalizationRegistry<() => void> | null = null;
 /** Calls back after the body has been garbage-collected. `callback` must not reference the body. */
 export function whenCollected(body: object, callback: () => void): void {
   if (typeof FinalizationRegistry === 'undefined') return;
-  finalizationRegistry ??= new FinalizationRegistry((call) => call());
+  finalizationRegistry ??= new FinalizationRegistry((cleanUp) => cleanUp());
   finalizationRegistry.register(body, callback);
 }
 

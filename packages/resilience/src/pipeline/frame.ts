@@ -4,7 +4,7 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { Call, type CallOptions, type Work } from './call.ts';
 import { Context } from './context.ts';
 import type { Reporter } from './reporter.ts';
-import { ADMITTED, type Departure, FastPath, PASSED, PENDING, REJECTED, type Stage } from './stage.ts';
+import { ADMITTED, FastPath, type LeaveResult, PENDING, PROPAGATE, REJECTED, type Stage } from './stage.ts';
 
 /**
  * A policy that runs the inner policies several times concurrently (`hedge`), or once on behalf of several callers
@@ -47,7 +47,7 @@ export class Frame {
   readonly #permitFastPath: FastPath | null;
   readonly #permitDepth: number;
   readonly #isOutermost: boolean;
-  readonly #next: FrameParts['next'];
+  readonly #nextBranch: FrameParts['next'];
 
   constructor(parts: FrameParts) {
     this.#runtime = parts.runtime;
@@ -62,7 +62,7 @@ export class Frame {
     const allFast = slowStages.length === 0 && permitStages.length <= 1;
     this.#hasFastPath = allFast && parts.next === null && parts.outermost;
     this.#isOutermost = parts.outermost;
-    this.#next = parts.next;
+    this.#nextBranch = parts.next;
   }
 
   /** With `throws`, resolves with the value or rejects. Otherwise resolves with an `Outcome`. */
@@ -113,40 +113,40 @@ export class Frame {
     for (let depth = fastPaths.length - 1; depth >= 0; depth--) {
       const fastPath = fastPaths[depth] as FastPath;
       fastPath.running--;
-      if (fastPath.heedsSuccess || fastPath.permit < 0) this.#stages[depth]?.leaveFastPath?.(permit);
+      if (fastPath.heedsSuccess || fastPath.permit < 0) this.#stages[depth]?.onFastPathSuccess?.(permit);
     }
     this.#reporter.succeeded++;
   }
 
-  async #traverse(call: Call, work: Work<unknown>, startDepth: number, startsInward: boolean): Promise<unknown> {
+  async #traverse(call: Call, work: Work<unknown>, startDepth: number, startByEntering: boolean): Promise<unknown> {
     const stages = this.#stages;
     const innermost = stages.length;
     let depth = startDepth;
-    let inward = startsInward;
+    let isEntering = startByEntering;
     for (;;) {
-      for (; inward && depth < innermost; depth++) {
+      for (; isEntering && depth < innermost; depth++) {
         const admission = (stages[depth] as Stage).enter(call);
         if (admission !== ADMITTED && (admission === REJECTED || !(await call.waitInQueue()))) break;
       }
-      if (inward && depth === innermost && call.begin()) {
+      if (isEntering && depth === innermost && call.begin()) {
         try {
-          const result = this.#start(work, call);
+          const result = this.#startWork(work, call);
           call.onResult(await (this.#canCancel || call.hasSignals ? call.race(result) : result));
         } catch (error) {
           call.failWith(error);
         }
-        call.end(this.#next !== null);
+        call.end(this.#nextBranch !== null);
       }
-      inward = false;
-      while (depth > 0 && !inward) {
-        const departure = leave(stages[--depth] as Stage, call);
-        if (departure === PASSED) continue;
+      isEntering = false;
+      while (depth > 0 && !isEntering) {
+        const departure = leaveStage(stages[--depth] as Stage, call);
+        if (departure === PROPAGATE) continue;
         if (departure === PENDING) await call.settlePending();
-        else inward = call.delayMs === 0 || (await call.sleep());
-        if (inward && call.preparation !== null) inward = await call.prepare(call.preparation);
+        else isEntering = call.delayMs === 0 || (await call.sleep());
+        if (isEntering && call.preparation !== null) isEntering = await call.prepare(call.preparation);
       }
-      if (!inward) break;
-      call.nextAttempt();
+      if (!isEntering) break;
+      call.advanceAttempt();
       depth++;
     }
     call.close();
@@ -163,15 +163,16 @@ export class Frame {
     return call;
   }
 
-  #start(work: Work<unknown>, call: Call): unknown {
-    const next = this.#next;
+  #startWork(work: Work<unknown>, call: Call): unknown {
+    const next = this.#nextBranch;
     const context = call.context as Context;
     return next === null ? work(context) : next.branch.execute(next.inner, work, call, context);
   }
 }
 
 function findUsageError(work: unknown, options: CallOptions | undefined): Error | null {
-  const problem = typeof work === 'function' ? findProblem(options) : `work is ${formatValue(work)}, not a function`;
+  const problem =
+    typeof work === 'function' ? findInvalidOption(options) : `work is ${formatValue(work)}, not a function`;
   if (problem === null) return null;
   const usage =
     "run(({ signal }) => query(signal), { signal, idempotent: true, key: 'a', priority: 1, parent: context })";
@@ -179,7 +180,7 @@ function findUsageError(work: unknown, options: CallOptions | undefined): Error 
 }
 
 /** Unknown fields are allowed, because callers may pass on their own options. */
-function findProblem(options: CallOptions | undefined): string | null {
+function findInvalidOption(options: CallOptions | undefined): string | null {
   if (options === undefined) return null;
   if (typeof options !== 'object') return `options is ${formatValue(options)}`;
   if ('aborted' in options) return 'options is an AbortSignal';
@@ -194,11 +195,11 @@ function findProblem(options: CallOptions | undefined): string | null {
  * Leaves a stage. If a user's predicate throws, its error becomes the outcome, so that the call still unwinds through
  * the outer stages.
  */
-function leave(stage: Stage, call: Call): Departure {
+function leaveStage(stage: Stage, call: Call): LeaveResult {
   try {
     return stage.leave(call);
   } catch (error) {
     call.fail(error);
-    return PASSED;
+    return PROPAGATE;
   }
 }

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, Deferred, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, Deferred, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { pipeline } from './pipeline.ts';
 import type { PipelineEvent } from './reporter.ts';
@@ -49,12 +49,12 @@ describe('a pipeline', () => {
   test('P1: a hundred parallel calls of 100 ms take 100 ms', async () => {
     const { clock } = setUp();
     const users = createFullPipeline(clock);
-    const slow = () => new Promise<void>((resolve) => void clock.schedule(100, resolve));
-    const all = watch(Promise.all(Array.from({ length: 100 }, () => users.run(slow))));
+    const slowWork = () => new Promise<void>((resolve) => void clock.schedule(100, resolve));
+    const allCalls = track(Promise.all(Array.from({ length: 100 }, () => users.run(slowWork))));
     await clock.advance(99);
-    expect(all.state).toBe('pending');
+    expect(allCalls.state).toBe('pending');
     await clock.advance(1);
-    expect(all.state).toBe('ok');
+    expect(allCalls.state).toBe('ok');
   });
 
   test('P2, S12: a call made from within a guarded call does not wait for itself', async () => {
@@ -84,7 +84,7 @@ describe('a pipeline', () => {
       calls++;
       throw refusedError();
     };
-    const call = watch(retry({ runtime, baseDelay: '10s', jitter: 'none' }).run(work, { signal: controller.signal }));
+    const call = track(retry({ runtime, baseDelay: '10s', jitter: 'none' }).run(work, { signal: controller.signal }));
     await clock.advance(1);
     expect(call.state).toBe('pending');
     const reason = new Error('the user left');
@@ -100,7 +100,7 @@ describe('a pipeline', () => {
     const { clock } = setUp();
     const users = createFullPipeline(clock);
     const controller = new AbortController();
-    const call = watch(users.run(() => new Promise(() => {}), { signal: controller.signal }));
+    const call = track(users.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
     controller.abort();
     await clock.settle();
@@ -125,7 +125,7 @@ describe('a pipeline', () => {
       signal = context.signal;
       return new Promise(() => {});
     };
-    watch(
+    track(
       retry({ runtime }).run((context) => inner.run(work, { parent: context, signal: nestedController.signal }), {
         signal: parentController.signal,
       }),
@@ -161,7 +161,7 @@ describe('a pipeline', () => {
     users.subscribe(() => fail('listener failed'));
     users.subscribe((event) => events.push(event));
     let calls = 0;
-    const call = watch(users.run(() => (++calls < 3 ? fail('backend') : 'good')));
+    const call = track(users.run(() => (++calls < 3 ? fail('backend') : 'good')));
     await clock.advance(1_000);
     expect(call).toMatchObject({ state: 'ok', value: 'good' });
     expect(events.map((event) => event.type)).toEqual(['retry', 'retry']);
@@ -176,13 +176,13 @@ describe('a pipeline', () => {
       timeout({ after: 100, runtime }),
     );
     const signals: AbortSignal[] = [];
-    const call = watch(
+    const call = track(
       users.run((context) => {
         signals.push(context.signal);
         return context.attempt === 1 ? new Promise(() => {}) : `attempt ${context.attempt}`;
       }),
     );
-    const other = watch(users.run(() => new Promise((resolve) => void clock.schedule(99, () => resolve('other')))));
+    const other = track(users.run(() => new Promise((resolve) => void clock.schedule(99, () => resolve('other')))));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'ok', value: 'attempt 2' });
     expect(signals.map((signal) => signal.aborted)).toEqual([true, false]);
@@ -193,10 +193,10 @@ describe('a pipeline', () => {
     const { clock } = setUp();
     const users = createFullPipeline(clock);
     for (let call = 0; call < 1_000; call++) await users.run(() => call);
-    const before = JSON.stringify(users.inspect()).length;
+    const sizeBefore = JSON.stringify(users.inspect()).length;
     for (let call = 0; call < 9_000; call++) await users.run(() => call);
     expect(users.counters()).toMatchObject({ calls: 10_000, succeeded: 10_000 });
-    expect(JSON.stringify(users.inspect()).length).toBe(before + 2);
+    expect(JSON.stringify(users.inspect()).length).toBe(sizeBefore + 2);
   });
 
   test('passes the attempt number and the deadline to the work', async () => {
@@ -206,16 +206,16 @@ describe('a pipeline', () => {
       timeout({ after: '2s', runtime }),
       retry({ runtime, baseDelay: 500, jitter: 'none' }),
     );
-    const seen: unknown[] = [];
-    const call = watch(
+    const observedContexts: unknown[] = [];
+    const call = track(
       users.run((context) => {
-        seen.push([context.attempt, context.deadline, context.remainingMs()]);
+        observedContexts.push([context.attempt, context.deadline, context.remainingMs()]);
         if (context.attempt < 3) throw anError();
       }),
     );
     await clock.advance(1_600);
     expect(call.state).toBe('ok');
-    expect(seen).toEqual([
+    expect(observedContexts).toEqual([
       [1, 2_000, 2_000],
       [2, 2_000, 1_500],
       [3, 2_000, 500],
@@ -304,7 +304,7 @@ describe('calls without options, which take the fast path', () => {
       pipeline('timeout first', timeout({ after: 100, runtime }), limit),
       pipeline('bulkhead first', limit, timeout({ after: 100, runtime })),
     ]) {
-      const call = watch(users.run(() => new Promise((resolve) => void clock.schedule(99, () => resolve('in time')))));
+      const call = track(users.run(() => new Promise((resolve) => void clock.schedule(99, () => resolve('in time')))));
       await clock.advance(1_000);
       expect(call).toMatchObject({ state: 'ok', value: 'in time' });
       expect(users.counters()).toMatchObject({ calls: 1, succeeded: 1, failed: 0, timeouts: 0 });
@@ -317,7 +317,7 @@ describe('calls without options, which take the fast path', () => {
     const { clock, runtime } = setUp();
     const users = pipeline('users', bulkhead({ limit: 1, queue: 2, runtime }));
     const work = new Deferred<string>();
-    const calls = [1, 2, 3].map(() => watch(users.run(() => work.promise)));
+    const calls = [1, 2, 3].map(() => track(users.run(() => work.promise)));
     work.resolve('done');
     await clock.settle();
     expect(calls.map((call) => call.state)).toEqual(['ok', 'ok', 'ok']);
@@ -328,7 +328,7 @@ describe('calls without options, which take the fast path', () => {
     const limit = bulkhead({ limit: 1, queue: 1, runtime });
     const users = pipeline('users', timeout({ after: 100, runtime }), limit);
     void limit.run(() => new Promise(() => {}));
-    const call = watch(users.run(() => 1));
+    const call = track(users.run(() => 1));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT' } });
     expect(limit.core.waiting).toBe(0);
@@ -342,7 +342,7 @@ describe('calls without options, which take the fast path', () => {
       retry({ runtime, baseDelay: 100, jitter: 'none' }),
     );
     let attempts = 0;
-    const call = watch(
+    const call = track(
       users.run(() => {
         if (++attempts === 1) throw refusedError();
         return new Promise(() => {});
@@ -362,7 +362,7 @@ describe('cancellation', () => {
     const limit = bulkhead({ limit: 1, runtime });
     const users = pipeline('users', timeout({ after: 100, runtime }), limit);
     const work = new Deferred<string>();
-    const call = watch(users.run(() => work.promise));
+    const call = track(users.run(() => work.promise));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT' } });
     expect(limit.core.running).toBe(1);
@@ -375,8 +375,8 @@ describe('cancellation', () => {
     const { clock, runtime } = setUp();
     const cooperative = timeout({ after: 100, mode: 'cooperative', runtime });
     const work = new Deferred<string>();
-    const slow = watch(cooperative.run(() => work.promise));
-    const abortableCall = watch(
+    const slow = track(cooperative.run(() => work.promise));
+    const abortableCall = track(
       cooperative.run(
         ({ signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
       ),
@@ -393,7 +393,7 @@ describe('cancellation', () => {
     const { clock, runtime } = setUp();
     const cooperative = timeout({ after: 100, mode: 'cooperative', runtime });
     const controller = new AbortController();
-    const call = watch(cooperative.run(() => new Promise(() => {}), { signal: controller.signal }));
+    const call = track(cooperative.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.advance(200);
     expect(call.state).toBe('pending');
     controller.abort();
@@ -405,7 +405,7 @@ describe('cancellation', () => {
     const { clock, runtime } = setUp();
     const controller = new AbortController();
     const reason = new Error('from within');
-    const call = watch(
+    const call = track(
       retry({ runtime }).run(
         () => {
           controller.abort(reason);
@@ -427,7 +427,7 @@ describe('cancellation', () => {
       retry({ runtime, baseDelay: 10, jitter: 'none' }),
       limit,
     );
-    const call = watch(users.run(() => Promise.reject(refusedError())));
+    const call = track(users.run(() => Promise.reject(refusedError())));
     await clock.settle();
     void limit.run(() => new Promise(() => {}));
     await clock.advance(100);

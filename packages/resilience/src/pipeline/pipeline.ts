@@ -1,10 +1,18 @@
-import { createHold, type Hold } from '../base/listeners.ts';
+import { createHold, type ReleaseHandle } from '../base/listeners.ts';
 import { checkPolicies, misconfigured } from '../base/options.ts';
 import { createRejection, type Outcome } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { Call, type Work } from './call.ts';
 import type { Frame } from './frame.ts';
-import { type AddsOf, type AnyPolicy, buildFrame, type Need, type NeedsOf, type OptionsFor, Runner } from './policy.ts';
+import {
+  type AddsOf,
+  type AnyPolicy,
+  buildFrame,
+  type NeedsOf,
+  Runner,
+  type RunOptionName,
+  type RunOptionsArgs,
+} from './policy.ts';
 import { type PipelineCounters, type PipelineEvent, Reporter } from './reporter.ts';
 import { ADMITTED, type Stage } from './stage.ts';
 
@@ -22,12 +30,12 @@ export interface PipelineInspection {
 }
 
 /** An ordered list of policies around the calls to one target. Create one per target and reuse it. */
-export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<Adds, Needs> {
+export class Pipeline<Adds = never, Needs extends RunOptionName = never> extends Runner<Adds, Needs> {
   readonly name: string;
   readonly policies: readonly AnyPolicy[];
   readonly #frame: Frame;
   readonly #reporter: Reporter;
-  readonly #gates: readonly Stage[];
+  readonly #admissionStages: readonly Stage[];
   readonly #runtime: Runtime;
   #isolationCount = 0;
 
@@ -46,15 +54,15 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
     this.#runtime = runtime;
     this.#reporter = new Reporter(name);
     this.#frame = buildFrame(policies, runtime, this.#reporter);
-    this.#gates = collectGates(policies);
+    this.#admissionStages = collectAdmissionStages(policies);
   }
 
-  override run<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<T | Adds> {
+  override run<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<T | Adds> {
     if (this.#isolationCount > 0) return Promise.reject(this.#createIsolatedError(true));
     return super.run(work, ...options);
   }
 
-  override tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
+  override tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<Outcome<T | Adds>> {
     if (this.#isolationCount > 0) return Promise.resolve({ ok: false, error: this.#createIsolatedError(false) });
     return super.tryRun(work, ...options);
   }
@@ -63,7 +71,7 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
    * Rejects new calls with ISOLATED until every handle that this method returned has been released. Calls in flight
    * continue.
    */
-  isolate(): Hold {
+  isolate(): ReleaseHandle {
     this.#isolationCount++;
     return createHold(() => {
       this.#isolationCount--;
@@ -77,11 +85,11 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
    */
   tryAcquire(): SlotResult {
     if (this.#isolationCount > 0) return { ok: false, error: this.#createIsolatedError(false), [Symbol.dispose]() {} };
-    return acquire(this.#gates, this.#runtime, this.#reporter);
+    return tryAcquireSlot(this.#admissionStages, this.#runtime, this.#reporter);
   }
 
   /** Subscribes to the pipeline's events. */
-  subscribe(listener: (event: PipelineEvent) => void): Hold {
+  subscribe(listener: (event: PipelineEvent) => void): ReleaseHandle {
     return this.#reporter.listeners.subscribe(listener);
   }
 
@@ -123,19 +131,19 @@ export function pipeline<const Policies extends readonly [AnyPolicy, ...AnyPolic
   return new Pipeline(name, policies);
 }
 
-function collectGates(policies: readonly AnyPolicy[]): Stage[] {
-  const gates: Stage[] = [];
+function collectAdmissionStages(policies: readonly AnyPolicy[]): Stage[] {
+  const stages: Stage[] = [];
   for (const policy of policies) {
-    const part = policy.at(gates.length);
-    if (part.type === 'stage' && part.gate) gates.push(part.stage);
+    const part = policy.createPart(stages.length);
+    if (part.type === 'stage' && part.gate) stages.push(part.stage);
   }
-  return gates;
+  return stages;
 }
 
 /** Both variants are disposable, so that `using slot = pipeline.tryAcquire()` always works. */
-export type SlotResult = Slot | RefusedSlot;
+export type SlotResult = Slot | RejectedSlot;
 
-export interface RefusedSlot extends Disposable {
+export interface RejectedSlot extends Disposable {
   readonly ok: false;
   readonly error: unknown;
 }
@@ -148,7 +156,7 @@ export class Slot implements Disposable {
   readonly ok = true;
   readonly #stages: readonly Stage[];
   readonly #call: Call;
-  #ended = false;
+  #isFreed = false;
 
   constructor(stages: readonly Stage[], call: Call) {
     this.#stages = stages;
@@ -157,51 +165,51 @@ export class Slot implements Disposable {
 
   /** Frees the slot and reports a success. */
   succeed(value?: unknown): void {
-    if (this.#ended) return;
+    if (this.#isFreed) return;
     this.#call.succeed(value);
-    this.#end();
+    this.#free();
   }
 
   /** Frees the slot and reports a failure. */
   fail(error: unknown): void {
-    if (this.#ended) return;
+    if (this.#isFreed) return;
     this.#call.fail(error);
-    this.#end();
+    this.#free();
   }
 
   /** Frees the slot without reporting a success or a failure. */
   release(): void {
-    if (this.#ended) return;
+    if (this.#isFreed) return;
     this.#call.handleEvent();
-    this.#end();
+    this.#free();
   }
 
   [Symbol.dispose](): void {
     this.release();
   }
 
-  #end(): void {
-    this.#ended = true;
-    leave(this.#stages, this.#stages.length, this.#call);
+  #free(): void {
+    this.#isFreed = true;
+    leaveStages(this.#stages, this.#stages.length, this.#call);
   }
 }
 
 /** Enters the admission stages in order. If a stage rejects the call, leaves the stages already entered. */
-export function acquire(gates: readonly Stage[], runtime: Runtime, reporter: Reporter): SlotResult {
+export function tryAcquireSlot(stages: readonly Stage[], runtime: Runtime, reporter: Reporter): SlotResult {
   const call = new Call(runtime, reporter, undefined, false);
   call.immediate = true;
   reporter.calls++;
-  for (const [depth, gate] of gates.entries()) {
-    if (gate.enter(call) === ADMITTED) continue;
+  for (const [depth, stage] of stages.entries()) {
+    if (stage.enter(call) === ADMITTED) continue;
     const error = call.error;
-    leave(gates, depth, call);
+    leaveStages(stages, depth, call);
     return { ok: false, error, [Symbol.dispose]() {} };
   }
   call.begin();
-  return new Slot(gates, call);
+  return new Slot(stages, call);
 }
 
-function leave(gates: readonly Stage[], enteredCount: number, call: Call): void {
-  for (let depth = enteredCount; depth > 0; depth--) gates[depth - 1]?.leave(call);
+function leaveStages(stages: readonly Stage[], enteredCount: number, call: Call): void {
+  for (let depth = enteredCount; depth > 0; depth--) stages[depth - 1]?.leave(call);
   call.count();
 }

@@ -7,30 +7,30 @@ import { Reporter } from './reporter.ts';
 import type { Stage } from './stage.ts';
 
 /** The name of a run option that a policy requires. */
-export type Need = keyof RunOptions;
+export type RunOptionName = keyof RunOptions;
 
 /** The options argument of `run`. It is optional unless a policy requires an option. */
-export type OptionsFor<Needs extends Need> = [Needs] extends [never]
+export type RunOptionsArgs<Needs extends RunOptionName> = [Needs] extends [never]
   ? [options?: RunOptions]
   : [options: RunOptions & { readonly [Name in Needs]-?: NonNullable<RunOptions[Name]> }];
 
-declare const types: unique symbol;
+declare const phantomTypes: unique symbol;
 
 /**
  * Base class of pipelines and standalone policies. `Adds` is the type of substitute results, such as a fallback's
  * value. `Needs` lists the required run options, such as a cache's key.
  */
-export abstract class Runner<Adds = never, Needs extends Need = never> {
+export abstract class Runner<Adds = never, Needs extends RunOptionName = never> {
   /** For inference only. */
-  declare readonly [types]?: { readonly adds: Adds; readonly needs: Needs };
+  declare readonly [phantomTypes]?: { readonly adds: Adds; readonly needs: Needs };
 
   /** Returns the work's value. Throws the work's error, the signal's reason, or a ResilienceError. */
-  run<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<T | Adds> {
+  run<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<T | Adds> {
     return this.frame().run(work, options[0], true) as Promise<T | Adds>;
   }
 
   /** Like `run`, but returns the outcome as a value. It never throws, and a rejection captures no stack trace. */
-  tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
+  tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<Outcome<T | Adds>> {
     return this.frame().run(work, options[0], false) as Promise<Outcome<T | Adds>>;
   }
 
@@ -38,14 +38,16 @@ export abstract class Runner<Adds = never, Needs extends Need = never> {
   protected abstract frame(): Frame;
 }
 
-export type AddsOf<R> = R extends { readonly [types]?: { readonly adds: infer Adds } } ? Adds : never;
-export type NeedsOf<R> = R extends { readonly [types]?: { readonly needs: infer Needs extends Need } } ? Needs : never;
+export type AddsOf<R> = R extends { readonly [phantomTypes]?: { readonly adds: infer Adds } } ? Adds : never;
+export type NeedsOf<R> = R extends { readonly [phantomTypes]?: { readonly needs: infer Needs extends RunOptionName } }
+  ? Needs
+  : never;
 
 /**
  * What a policy contributes to a pipeline: a stage, or a branch. `cancels` is whether the stage can cancel a call.
  * `gate` is whether it admits or rejects calls, and so takes part in `tryAcquire`.
  */
-export type Part =
+export type PipelinePart =
   | { readonly type: 'stage'; readonly stage: Stage; readonly cancels: boolean; readonly gate: boolean }
   | { readonly type: 'branch'; readonly branch: Branch };
 
@@ -58,7 +60,7 @@ export interface PolicyOptions {
 }
 
 /** Base class of all policies. A policy works standalone or in any number of pipelines, which then share its state. */
-export abstract class Policy<Adds = never, Needs extends Need = never> extends Runner<Adds, Needs> {
+export abstract class Policy<Adds = never, Needs extends RunOptionName = never> extends Runner<Adds, Needs> {
   readonly kind: string;
   readonly name: string;
   readonly runtime: Runtime;
@@ -75,7 +77,7 @@ export abstract class Policy<Adds = never, Needs extends Need = never> extends R
   }
 
   /** @internal Creates this policy's stage or branch for position `depth` in a pipeline. */
-  abstract at(depth: number): Part;
+  abstract createPart(depth: number): PipelinePart;
 
   /** Returns the current state as plain data, for registries and exporters. */
   abstract inspect(): Readonly<Record<string, unknown>>;
@@ -87,7 +89,7 @@ export abstract class Policy<Adds = never, Needs extends Need = never> extends R
 }
 
 /** A policy with any type arguments, for use in lists. */
-export type AnyPolicy = Policy<unknown, Need>;
+export type AnyPolicy = Policy<unknown, RunOptionName>;
 
 /** Fuses the policies, outermost first, into one frame. A branch starts a nested frame for the policies after it. */
 export function buildFrame(
@@ -99,7 +101,7 @@ export function buildFrame(
   const stages: Stage[] = [];
   let cancels = false;
   for (const [index, policy] of policies.entries()) {
-    const part = policy.at(stages.length);
+    const part = policy.createPart(stages.length);
     if (part.type === 'branch') {
       const inner = buildFrame(policies.slice(index + 1), runtime, reporter, false);
       return new Frame({ runtime, reporter, stages, cancels, outermost, next: { branch: part.branch, inner } });

@@ -12,7 +12,7 @@ import { rateLimit } from '../limits/rate-limit.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { anError, refusedError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, httpErr, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import type { Work } from './call.ts';
 import { Pipeline } from './pipeline.ts';
@@ -81,7 +81,7 @@ interface CallPlan {
   readonly omitsOptions: boolean;
 }
 
-const plans: fc.Arbitrary<CallPlan[]> = fc.array(
+const arbitraryPlans: fc.Arbitrary<CallPlan[]> = fc.array(
   fc.record({
     atMs: fc.integer({ min: 0, max: 200 }),
     kind: fc.constantFrom('value', 'refused', 'failure', 'client', 'throws', 'deaf', 'heeds'),
@@ -102,25 +102,25 @@ function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: nu
     if (kind === 'throws') throw anError();
     running.count++;
     return new Promise<unknown>((resolve, reject) => {
-      const end = (settle: () => void) => () => {
+      const finishWith = (settle: () => void) => () => {
         running.count--;
         settle();
       };
       if (kind === 'heeds') {
         context.signal.addEventListener(
           'abort',
-          end(() => reject(context.signal.reason)),
+          finishWith(() => reject(context.signal.reason)),
         );
         return;
       }
-      const settle: Record<Exclude<CallPlan['kind'], 'throws' | 'heeds'>, () => void> = {
+      const settlersByKind: Record<Exclude<CallPlan['kind'], 'throws' | 'heeds'>, () => void> = {
         value: () => resolve(context.attempt),
         deaf: () => resolve('late'),
         refused: () => reject(refusedError()),
         failure: () => reject(anError()),
-        client: () => reject(status(404)),
+        client: () => reject(httpErr(404)),
       };
-      clock.schedule(kind === 'deaf' ? 2_000 : plan.takesMs, end(settle[kind]));
+      clock.schedule(kind === 'deaf' ? 2_000 : plan.takesMs, finishWith(settlersByKind[kind]));
     });
   };
 }
@@ -135,7 +135,7 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
     .sort((left, right) => left.atMs - right.atMs)
     .map((plan) => {
       const controller = new AbortController();
-      const trackedCall: { call?: ReturnType<typeof watch>; reason: Error; plan: CallPlan; afterAbort?: unknown } = {
+      const trackedCall: { call?: ReturnType<typeof track>; reason: Error; plan: CallPlan; afterAbort?: unknown } = {
         reason: new Error('caller aborted'),
         plan,
       };
@@ -147,18 +147,18 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
           plan.abortAfterMs !== null ? options : plan.omitsOptions ? undefined : withoutSignal
         ) as never;
         const work = createWork(plan, clock, running);
-        trackedCall.call = watch<unknown>(
+        trackedCall.call = track<unknown>(
           plan.usesTryRun ? users.tryRun(work, runOptions) : users.run(work, runOptions),
         );
       });
       if (plan.abortAfterMs !== null) {
         const abortMs = plan.atMs + plan.abortAfterMs;
         clock.schedule(abortMs, () => {
-          const pending = trackedCall.call?.state === 'pending';
+          const wasPending = trackedCall.call?.state === 'pending';
           controller.abort(trackedCall.reason);
           // A zero-delay timer fires after all microtasks that the abort triggered.
           clock.schedule(0, () => {
-            if (pending) trackedCall.afterAbort = trackedCall.call?.error;
+            if (wasPending) trackedCall.afterAbort = trackedCall.call?.error;
           });
         });
       }
@@ -173,7 +173,7 @@ describe('random pipelines', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 5 }),
-        plans,
+        arbitraryPlans,
         async (kinds, callPlans) => {
           const { clock, users, policies, calls, running } = await runPlans(kinds, callPlans);
           const endsOnlyOnAbort = (plan: CallPlan) => plan.kind === 'heeds';
@@ -183,10 +183,10 @@ describe('random pipelines', () => {
             if (!callPlans.some(endsOnlyOnAbort)) expect(call?.state, JSON.stringify(plan)).not.toBe('pending');
           }
           const counters = users.counters();
-          const pending = calls.filter(({ call }) => call?.state === 'pending').length;
+          const pendingCount = calls.filter(({ call }) => call?.state === 'pending').length;
           expect(counters.calls).toBe(callPlans.length);
-          expect(counters.succeeded + counters.failed).toBe(callPlans.length - pending);
-          if (running.count > 0 || pending > 0) return;
+          expect(counters.succeeded + counters.failed).toBe(callPlans.length - pendingCount);
+          if (running.count > 0 || pendingCount > 0) return;
           expect(clock.pending, 'pending timers').toBe(0);
           for (const policy of policies) {
             if (policy.kind === 'bulkhead') expect((policy as unknown as Bulkhead).core.running).toBe(0);
@@ -204,7 +204,7 @@ describe('random pipelines', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 4 }),
-        plans,
+        arbitraryPlans,
         async (kinds, callPlans) => {
           const { calls } = await runPlans(
             kinds,

@@ -48,11 +48,11 @@ export class Reporter {
   calls = 0;
   succeeded = 0;
   failed = 0;
-  #retries = 0;
-  #timeouts = 0;
-  #hedges = 0;
-  #coalesced = 0;
-  #degraded = 0;
+  #retryCount = 0;
+  #timeoutCount = 0;
+  #hedgeCount = 0;
+  #coalescedCount = 0;
+  #degradedCount = 0;
   readonly #rejectionsByCode: Record<ResilienceCode, number> = {
     CIRCUIT_OPEN: 0,
     ISOLATED: 0,
@@ -69,7 +69,7 @@ export class Reporter {
   }
 
   retry(attempt: number, delayMs: number, outcome: Outcome<unknown>): void {
-    this.#retries++;
+    this.#retryCount++;
     this.listeners.emit({ type: 'retry', pipeline: this.pipeline, attempt, delayMs, outcome });
   }
 
@@ -79,26 +79,26 @@ export class Reporter {
 
   refused(code: ResilienceCode): void {
     this.#rejectionsByCode[code]++;
-    if (this.listeners.any) this.listeners.emit({ type: 'refused', pipeline: this.pipeline, code });
+    if (this.listeners.hasListeners) this.listeners.emit({ type: 'refused', pipeline: this.pipeline, code });
   }
 
   timedOut(timeoutMs: number): void {
-    this.#timeouts++;
+    this.#timeoutCount++;
     this.listeners.emit({ type: 'timed-out', pipeline: this.pipeline, timeoutMs });
   }
 
   hedged(attempt: number): void {
-    this.#hedges++;
+    this.#hedgeCount++;
     this.listeners.emit({ type: 'hedged', pipeline: this.pipeline, attempt });
   }
 
   coalesced(key: string): void {
-    this.#coalesced++;
+    this.#coalescedCount++;
     this.listeners.emit({ type: 'coalesced', pipeline: this.pipeline, key });
   }
 
   degraded(how: Degradation): void {
-    this.#degraded++;
+    this.#degradedCount++;
     this.listeners.emit({ type: 'degraded', pipeline: this.pipeline, how });
   }
 
@@ -107,13 +107,13 @@ export class Reporter {
       calls: this.calls,
       succeeded: this.succeeded,
       failed: this.failed,
-      retries: this.#retries,
-      timeouts: this.#timeouts,
-      hedges: this.#hedges,
-      coalesced: this.#coalesced,
-      degraded: this.#degraded,
+      retries: this.#retryCount,
+      timeouts: this.#timeoutCount,
+      hedges: this.#hedgeCount,
+      coalesced: this.#coalescedCount,
+      degraded: this.#degradedCount,
       refused: Object.fromEntries(Object.entries(this.#rejectionsByCode).filter(([, count]) => count > 0)),
-      listenersThrown: this.listeners.thrown,
+      listenersThrown: this.listeners.errorCount,
     };
   }
 }

@@ -7,23 +7,23 @@ export const ADMITTED = 0;
 export const REJECTED = 1;
 /** The call is queued: `call.waiter` is set, and will admit or reject it later. */
 export const QUEUED = 2;
-export type Admission = typeof ADMITTED | typeof REJECTED | typeof QUEUED;
+export type EnterResult = typeof ADMITTED | typeof REJECTED | typeof QUEUED;
 
 /** The call's outcome, which the stage may have changed, passes to the next outer stage. */
-export const PASSED = 0;
+export const PROPAGATE = 0;
 /** The call is retried after waiting `call.delayMs` and running `call.preparation`. */
 export const RETRY = 1;
 /** `call.pending` is a promise of the value that replaces the call's outcome. */
 export const PENDING = 2;
-export type Departure = typeof PASSED | typeof RETRY | typeof PENDING;
+export type LeaveResult = typeof PROPAGATE | typeof RETRY | typeof PENDING;
 
 /**
  * A policy's adapter for one position in one pipeline. The frame calls `leave` exactly once for each call that the
  * stage admitted, and never for a call that was rejected or cancelled while queued.
  */
 export interface Stage {
-  enter(call: Call): Admission;
-  leave(call: Call): Departure;
+  enter(call: Call): EnterResult;
+  leave(call: Call): LeaveResult;
 
   /**
    * State that lets the frame skip allocating a `Call` for calls without options. Null if the stage must see every
@@ -39,7 +39,7 @@ export interface Stage {
    * Called after a fast-path call succeeds, if `fastPath.heedsSuccess` is set or the fast path closed while the call
    * was running.
    */
-  leaveFastPath?(permit: number): void;
+  onFastPathSuccess?(permit: number): void;
 }
 
 /** Represents a call in a stage's queue. */
@@ -52,8 +52,8 @@ export interface Waiter {
 export abstract class SlowPathStage implements Stage {
   readonly fastPath = null;
 
-  abstract enter(call: Call): Admission;
-  abstract leave(call: Call): Departure;
+  abstract enter(call: Call): EnterResult;
+  abstract leave(call: Call): LeaveResult;
 }
 
 /**

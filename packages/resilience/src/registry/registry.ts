@@ -1,10 +1,10 @@
 import { misconfigured } from '../base/options.ts';
 import { type Pipeline, type PipelineInspection, pipeline } from '../pipeline/pipeline.ts';
-import type { AddsOf, AnyPolicy, Need, NeedsOf } from '../pipeline/policy.ts';
+import type { AddsOf, AnyPolicy, NeedsOf, RunOptionName } from '../pipeline/policy.ts';
 
 /** Keeps pipelines by name, for inspection and metrics. */
 export class Registry {
-  readonly #pipelines = new Map<string, Pipeline<unknown, Need>>();
+  readonly #pipelines = new Map<string, Pipeline<unknown, RunOptionName>>();
 
   /** Creates and registers a pipeline. Throws MISCONFIGURED if the name is taken. */
   pipeline<const Policies extends readonly [AnyPolicy, ...AnyPolicy[]]>(
@@ -14,12 +14,12 @@ export class Registry {
     if (this.#pipelines.has(name)) {
       throw misconfigured(`A pipeline named "${name}" already exists. Reuse it, or choose another name.`);
     }
-    const created = pipeline(name, ...policies);
-    this.#pipelines.set(name, created as unknown as Pipeline<unknown, Need>);
-    return created;
+    const newPipeline = pipeline(name, ...policies);
+    this.#pipelines.set(name, newPipeline as unknown as Pipeline<unknown, RunOptionName>);
+    return newPipeline;
   }
 
-  get(name: string): Pipeline<unknown, Need> | undefined {
+  get(name: string): Pipeline<unknown, RunOptionName> | undefined {
     return this.#pipelines.get(name);
   }
 

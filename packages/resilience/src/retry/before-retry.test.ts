@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
-import { Deferred, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { Deferred, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { retry } from './retry.ts';
 
@@ -11,7 +11,7 @@ describe('beforeRetry', () => {
   test('is awaited before each retry, so that the next attempt has a new token', async () => {
     const clock = new VirtualPlatform();
     const sleep = (ms: number) => new Promise<void>((resolve) => void clock.schedule(ms, resolve));
-    const seen: unknown[] = [];
+    const hookCalls: unknown[] = [];
     let token = 'old';
     const users = retry({
       runtime: clock.runtime,
@@ -20,11 +20,11 @@ describe('beforeRetry', () => {
       on: ({ ok }) => !ok,
       beforeRetry: async ({ attempt, delayMs, outcome }, context) => {
         await sleep(50);
-        seen.push([clock.now(), attempt, delayMs, outcome.ok, context.attempt]);
+        hookCalls.push([clock.now(), attempt, delayMs, outcome.ok, context.attempt]);
         token = 'new';
       },
     });
-    const call = watch(
+    const call = track(
       users.run(({ attempt }) => {
         if (token === 'old') throw unauthorized();
         return [clock.now(), attempt];
@@ -32,16 +32,16 @@ describe('beforeRetry', () => {
     );
     await clock.advance(1_000);
     expect(call.value).toEqual([60, 2]);
-    expect(seen).toEqual([[60, 1, 10, false, 2]]);
+    expect(hookCalls).toEqual([[60, 1, 10, false, 2]]);
   });
 
   test('fails the call with the hook’s error if the hook throws', async () => {
-    const denied = new Error('no new token');
+    const refreshError = new Error('no new token');
     const clock = new VirtualPlatform();
-    const users = retry({ runtime: clock.runtime, beforeRetry: () => Promise.reject(denied) });
-    const call = watch(users.run(() => Promise.reject(refusedError())));
+    const users = retry({ runtime: clock.runtime, beforeRetry: () => Promise.reject(refreshError) });
+    const call = track(users.run(() => Promise.reject(refusedError())));
     await clock.advance(1_000);
-    expect(call.error).toBe(denied);
+    expect(call.error).toBe(refreshError);
   });
 
   test('is cancelled through its signal when the call times out or the caller aborts', async () => {
@@ -51,8 +51,8 @@ describe('beforeRetry', () => {
     const hang = (_: unknown, { signal }: { signal: AbortSignal }) => new Promise(() => void signals.push(signal));
     const users = pipeline('users', timeout({ after: '1s', runtime }), retry({ runtime, beforeRetry: hang }));
     const controller = new AbortController();
-    const timedOutCall = watch(users.run(() => Promise.reject(refusedError())));
-    const abortedCall = watch(users.run(() => Promise.reject(refusedError()), { signal: controller.signal }));
+    const timedOutCall = track(users.run(() => Promise.reject(refusedError())));
+    const abortedCall = track(users.run(() => Promise.reject(refusedError()), { signal: controller.signal }));
     await clock.advance(500);
     controller.abort(new Error('caller aborted'));
     await clock.advance(500);
@@ -71,7 +71,7 @@ describe('beforeRetry', () => {
       limit,
       retry({ runtime, beforeRetry: () => refresh.promise }),
     );
-    watch(users.run(() => Promise.reject(refusedError())));
+    track(users.run(() => Promise.reject(refusedError())));
     await clock.advance(1_000);
     expect(limit.inspect()).toMatchObject({ running: 1 });
     refresh.resolve();

@@ -10,16 +10,24 @@ import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
 import { retryBudget } from './retry-core.ts';
 
-const on = (outcome: Outcome<unknown>): boolean => outcome.ok && outcome.value === 'processing';
+const isStillProcessing = (outcome: Outcome<unknown>): boolean => outcome.ok && outcome.value === 'processing';
 
 function setUp(options: RetryOptions = {}) {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
-  const poll = retry({ on, maxRetries: 100, growth: 'constant', baseDelay: 10, jitter: 'none', runtime, ...options });
+  const poller = retry({
+    on: isStillProcessing,
+    maxRetries: 100,
+    growth: 'constant',
+    baseDelay: 10,
+    jitter: 'none',
+    runtime,
+    ...options,
+  });
   let polls = 0;
-  const job = (): string => (++polls < 40 ? 'processing' : 'done');
-  const settle = async <T>(call: Promise<T>): Promise<T> => (await Promise.all([call, clock.advance(60_000)]))[0];
-  return { runtime, poll, job, settle };
+  const getJobStatus = (): string => (++polls < 40 ? 'processing' : 'done');
+  const runToEnd = async <T>(call: Promise<T>): Promise<T> => (await Promise.all([call, clock.advance(60_000)]))[0];
+  return { runtime, poll: poller, job: getJobStatus, settle: runToEnd };
 }
 
 test('the default budget does not limit polling', async () => {
@@ -42,19 +50,23 @@ test('exhausting an explicit budget ends polling with an error', async () => {
 
 test('the gaveUp reason passes through outer policies, unless they replace the value', async () => {
   const { runtime, poll, settle } = setUp();
-  const shared = pipeline('jobs', coalesce({ runtime }), timeout({ after: 100, runtime }), poll);
-  expect(await settle(shared.tryRun(() => 'processing', { key: 'a' }))).toMatchObject({ gaveUp: 'deadline' });
-  const replaced = pipeline(
+  const coalescing = pipeline('jobs', coalesce({ runtime }), timeout({ after: 100, runtime }), poll);
+  expect(await settle(coalescing.tryRun(() => 'processing', { key: 'a' }))).toMatchObject({ gaveUp: 'deadline' });
+  const withFallback = pipeline(
     'jobs',
-    fallback(() => 'late', { on, runtime }),
+    fallback(() => 'late', { on: isStillProcessing, runtime }),
     poll,
   );
-  expect(await settle(replaced.tryRun(() => 'processing'))).toEqual({ ok: true, value: 'late', degraded: 'fallback' });
+  expect(await settle(withFallback.tryRun(() => 'processing'))).toEqual({
+    ok: true,
+    value: 'late',
+    degraded: 'fallback',
+  });
 });
 
 test('a hedge and a service also set gaveUp when they return a value that counts as a failure', async () => {
   const { runtime, job, settle } = setUp();
-  const hedged = hedge({ after: 10, idempotent: true, on, runtime });
+  const hedged = hedge({ after: 10, idempotent: true, on: isStillProcessing, runtime });
   expect(await settle(hedged.tryRun(job))).toEqual({ ok: true, value: 'processing', gaveUp: 'attempts' });
   const call = service('jobs', { runtime }).tryRun(() => new Response('', { status: 500 }), { idempotent: true });
   expect(await settle(call)).toMatchObject({ ok: true, value: { status: 500 }, gaveUp: 'attempts' });

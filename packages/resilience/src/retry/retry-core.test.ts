@@ -1,6 +1,6 @@
 /** Exhaustively checks the retry policy against a small reference model, for short sequences of outcomes. */
 import { expect, test } from 'vitest';
-import { anError, refusedError, resetError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, httpErr, refusedError, resetError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { retry } from './retry.ts';
 import { retryBudget } from './retry-core.ts';
 
@@ -9,7 +9,7 @@ const OUTCOMES = {
   refused: () => Promise.reject(refusedError()),
   broken: () => Promise.reject(resetError()),
   failed: () => Promise.reject(anError()),
-  client: () => Promise.reject(status(400)),
+  client: () => Promise.reject(httpErr(400)),
   bug: () => Promise.reject(new TypeError('bug')),
 } as const;
 
@@ -28,16 +28,16 @@ function expectedAttempts(
   return Math.min(firstNonRetryable === -1 ? outcomes.length : firstNonRetryable + 1, maxRetries + 1, tokens + 1);
 }
 
-function sequences(length: number): OutcomeName[][] {
+function allSequences(length: number): OutcomeName[][] {
   if (length === 0) return [[]];
-  return sequences(length - 1).flatMap((head) =>
+  return allSequences(length - 1).flatMap((head) =>
     (Object.keys(OUTCOMES) as OutcomeName[]).map((outcome) => [...head, outcome]),
   );
 }
 
 test('P16, P17: makes exactly the attempts that the model predicts, for every sequence of four outcomes', async () => {
   let calls = 0;
-  for (const outcomes of sequences(4)) {
+  for (const outcomes of allSequences(4)) {
     for (const [maxRetries, tokens, idempotent] of [
       [3, 9, false],
       [3, 9, true],
@@ -49,7 +49,7 @@ test('P16, P17: makes exactly the attempts that the model predicts, for every se
       const budget = retryBudget({ burst: tokens, ratio: 0 });
       const policy = retry({ runtime: clock.runtime, maxRetries, budget, idempotent, baseDelay: 0 });
       let attempts = 0;
-      const call = watch(policy.run(() => OUTCOMES[outcomes[attempts++] as OutcomeName]()));
+      const call = track(policy.run(() => OUTCOMES[outcomes[attempts++] as OutcomeName]()));
       await clock.settle();
       const expected = expectedAttempts(outcomes, maxRetries, tokens, idempotent);
       expect(attempts, `${outcomes.join()} ${maxRetries} ${tokens} ${idempotent}`).toBe(expected);

@@ -1,21 +1,21 @@
 import { areNonNegative, checkRange, checkUsage, withDefaults } from '../base/options.ts';
 import type { GiveUpReason } from '../base/outcome.ts';
 
-export const GROWTHS = ['constant', 'linear', 'exponential'] as const;
-export const JITTERS = ['full', 'equal', 'decorrelated', 'none'] as const;
+export const GROWTH_MODES = ['constant', 'linear', 'exponential'] as const;
+export const JITTER_MODES = ['full', 'equal', 'decorrelated', 'none'] as const;
 
 /** How the backoff delay grows with each attempt. */
-export type Growth = (typeof GROWTHS)[number];
+export type BackoffGrowth = (typeof GROWTH_MODES)[number];
 
 /**
  * Randomizes delays, so that clients that failed together do not retry together. `full` picks from [0, delay], `equal`
  * from [delay/2, delay], and `decorrelated` from [base, 3 times the previous delay], each capped. Brooker, Exponential
  * Backoff and Jitter, 2015.
  */
-export type Jitter = (typeof JITTERS)[number];
+export type Jitter = (typeof JITTER_MODES)[number];
 
 export interface Backoff {
-  readonly growth: Growth;
+  readonly growth: BackoffGrowth;
   readonly jitter: Jitter;
   readonly baseMs: number;
   readonly maxMs: number;
@@ -28,14 +28,14 @@ export function backoffMs(backoff: Backoff, failures: number, previousMs: number
   const isValid = isBackoff(backoff) && areNonNegative(failures, previousMs) && typeof random === 'function';
   checkUsage(isValid, 'backoffMs({ growth, jitter, baseMs, maxMs }, failures, previousMs, random)');
   const { baseMs, maxMs } = backoff;
-  const fullMs = Math.min(maxMs, baseMs * multiplier(backoff.growth, failures));
+  const unjitteredMs = Math.min(maxMs, baseMs * multiplier(backoff.growth, failures));
   switch (backoff.jitter) {
     case 'none':
-      return fullMs;
+      return unjitteredMs;
     case 'full':
-      return random() * fullMs;
+      return random() * unjitteredMs;
     case 'equal':
-      return fullMs / 2 + (random() * fullMs) / 2;
+      return unjitteredMs / 2 + (random() * unjitteredMs) / 2;
     case 'decorrelated': {
       const lastMs = Math.max(baseMs, previousMs);
       return Math.min(maxMs, baseMs + random() * (lastMs * 3 - baseMs));
@@ -45,13 +45,13 @@ export function backoffMs(backoff: Backoff, failures: number, previousMs: number
 
 function isBackoff(backoff: Backoff): boolean {
   return (
-    GROWTHS.includes(backoff?.growth) &&
-    JITTERS.includes(backoff.jitter) &&
+    GROWTH_MODES.includes(backoff?.growth) &&
+    JITTER_MODES.includes(backoff.jitter) &&
     areNonNegative(backoff.baseMs, backoff.maxMs)
   );
 }
 
-function multiplier(growth: Growth, failures: number): number {
+function multiplier(growth: BackoffGrowth, failures: number): number {
   switch (growth) {
     case 'constant':
       return 1;
@@ -91,7 +91,7 @@ export class RetryBudget {
   readonly retriesPerSecond: number;
   #tokens: number;
   /** Time of the last refill, or undefined before the first use. */
-  #refilledMs: number | undefined = undefined;
+  #lastRefillMs: number | undefined = undefined;
   #deniedCount = 0;
 
   constructor(options: RetryBudgetOptions = {}) {
@@ -110,9 +110,9 @@ export class RetryBudget {
 
   /** Adds the tokens accrued since the last refill. `now` is the runtime's time in ms. */
   refill(now: number): void {
-    const earned = (Math.max(0, now - (this.#refilledMs ?? now)) / 1_000) * this.retriesPerSecond;
-    this.#refilledMs = now;
-    this.#tokens = Math.max(this.#tokens, Math.min(this.burst, this.#tokens + earned));
+    const accruedTokens = (Math.max(0, now - (this.#lastRefillMs ?? now)) / 1_000) * this.retriesPerSecond;
+    this.#lastRefillMs = now;
+    this.#tokens = Math.max(this.#tokens, Math.min(this.burst, this.#tokens + accruedTokens));
   }
 
   /** Withdraws the token for one retry, if there is one. Without `now`, no time-based refill happens first. */

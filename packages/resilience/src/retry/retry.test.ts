@@ -6,22 +6,22 @@ import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { Runtime } from '../runtime/runtime.ts';
-import { anError, refusedError, resetError, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, httpErr, refusedError, resetError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
-import { backoffMs, type Growth, type Jitter, retryBudget } from './retry-core.ts';
+import { type BackoffGrowth, backoffMs, type Jitter, retryBudget } from './retry-core.ts';
 
 /** Runs work that always throws `createError()`. Returns the time of each attempt, and the state of the call. */
-async function runFailing(error: () => unknown, options: RetryOptions = {}, forMs = 1_000_000) {
+async function runFailing(createError: () => unknown, options: RetryOptions = {}, durationMs = 1_000_000) {
   const clock = new VirtualPlatform();
   const times: number[] = [];
-  const call = watch(
+  const call = track(
     retry({ runtime: clock.runtime, jitter: 'none', ...options }).run(() => {
       times.push(clock.now());
-      throw error();
+      throw createError();
     }),
   );
-  await clock.advance(forMs);
+  await clock.advance(durationMs);
   return { times, call };
 }
 
@@ -35,7 +35,7 @@ describe('a retry policy', () => {
   test('returns the first success', async () => {
     const clock = new VirtualPlatform();
     let calls = 0;
-    const call = watch(
+    const call = track(
       retry({ runtime: clock.runtime }).run(() => {
         if (++calls < 3) throw anError();
         return calls;
@@ -52,20 +52,20 @@ describe('a retry policy', () => {
       if (clock.random() < 0.7) throw new Error('Operation failed');
       return 'Success';
     };
-    const calls = Array.from({ length: 40 }, () => watch(policy.run(unreliableOperation)));
+    const calls = Array.from({ length: 40 }, () => track(policy.run(unreliableOperation)));
     await clock.advance(60_000);
     const successes = calls.filter((call) => call.value === 'Success').length;
     // With unlimited retry budget, 1 - 0.7^4 of the calls would succeed, but the budget allows only 18 retries.
     expect(successes).toBeGreaterThan(40 * 0.3);
     expect(successes).toBeLessThan(40);
-    const codes = new Set(calls.filter((call) => call.state === 'failed').map((call) => String(call.error)));
-    expect([...codes].every((text) => /Operation failed|retry budget/.test(text))).toBe(true);
+    const errorMessages = new Set(calls.filter((call) => call.state === 'failed').map((call) => String(call.error)));
+    expect([...errorMessages].every((text) => /Operation failed|retry budget/.test(text))).toBe(true);
   });
 
   test('retries a returned value that `on` selects', async () => {
     const clock = new VirtualPlatform();
     const responses = [{ status: 503 }, { status: 429 }, { status: 200 }];
-    const call = watch(retry({ runtime: clock.runtime, on: isTransient }).run(() => responses.shift()));
+    const call = track(retry({ runtime: clock.runtime, on: isTransient }).run(() => responses.shift()));
     await clock.advance(10_000);
     expect(call).toMatchObject({ state: 'ok', value: { status: 200 } });
   });
@@ -73,16 +73,16 @@ describe('a retry policy', () => {
   test('returns the last value instead of throwing, even when the budget is empty', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const empty = retryBudget({ burst: 0, ratio: 0 });
-    const result = await retry({ runtime, on: isTransient, budget: empty }).run(() => ({ status: 503 }));
+    const emptyBudget = retryBudget({ burst: 0, ratio: 0 });
+    const result = await retry({ runtime, on: isTransient, budget: emptyBudget }).run(() => ({ status: 503 }));
     expect(result).toEqual({ status: 503 });
   });
 
   test('passes the attempt, the delay and the outcome to onRetry', async () => {
-    const seen: unknown[] = [];
-    await runFailing(refusedError, { maxRetries: 2, baseDelay: 10, onRetry: (event) => void seen.push(event) });
+    const retryEvents: unknown[] = [];
+    await runFailing(refusedError, { maxRetries: 2, baseDelay: 10, onRetry: (event) => void retryEvents.push(event) });
     const outcome = { ok: false, error: expect.objectContaining({ code: 'ECONNREFUSED' }) };
-    expect(seen).toEqual([
+    expect(retryEvents).toEqual([
       { attempt: 1, delayMs: 10, outcome },
       { attempt: 2, delayMs: 20, outcome },
     ]);
@@ -99,7 +99,7 @@ test('nested policies do not multiply retries, even if every call throws the sam
   const { runtime } = clock;
   const unavailable = anError();
   const [outer, inner] = [retry({ runtime, budget: null }), retry({ runtime, budget: null })];
-  const both = pipeline('both', retry({ runtime, budget: null }), retry({ runtime, budget: null }));
+  const doubleRetry = pipeline('both', retry({ runtime, budget: null }), retry({ runtime, budget: null }));
   let calls = 0;
   const work = () => {
     calls++;
@@ -107,11 +107,11 @@ test('nested policies do not multiply retries, even if every call throws the sam
   };
   for (const run of [
     () => outer.run(() => inner.run(work)),
-    () => both.run(work),
+    () => doubleRetry.run(work),
     () => outer.run(() => inner.run(work)),
   ]) {
     calls = 0;
-    watch(run());
+    track(run());
     await clock.advance(100_000);
     expect(calls).toBe(4);
   }
@@ -122,7 +122,7 @@ test('an inner retry policy resets its count when the outer policy retries the c
   const { runtime } = clock;
   const users = pipeline('users', retry({ runtime, on: isTransient }), retry({ runtime, maxRetries: 1 }));
   const results = [anError, () => 503, anError, () => 200];
-  const call = watch(
+  const call = track(
     users.run(() => {
       const result = results.shift()?.();
       if (result instanceof Error) throw result;
@@ -157,7 +157,7 @@ describe('a response that is discarded before a retry releases its connection', 
     const clock = new VirtualPlatform();
     const released: string[] = [];
     const policy = retry({ runtime: clock.runtime, on: isTransient, maxRetries: 1 });
-    const call = watch(policy.run(() => respond(released)));
+    const call = track(policy.run(() => respond(released)));
     await clock.advance(10_000);
     expect(call.state).toBe('ok');
     expect(released).toEqual(expected);
@@ -167,9 +167,9 @@ describe('a response that is discarded before a retry releases its connection', 
     const released: string[] = [];
     const oneRetry = { maxRetries: 1, idempotent: true };
     const body = { ...webBody(released), cancel: () => Promise.reject(new TypeError('locked')) };
-    await runFailing(() => Object.assign(status(503), { response: { body: webBody(released) } }), oneRetry);
+    await runFailing(() => Object.assign(httpErr(503), { response: { body: webBody(released) } }), oneRetry);
     expect(released).toEqual(['cancelled']);
-    const { times } = await runFailing(() => Object.assign(status(503), { response: { body } }), oneRetry);
+    const { times } = await runFailing(() => Object.assign(httpErr(503), { response: { body } }), oneRetry);
     expect(times).toHaveLength(2);
   });
 });
@@ -178,7 +178,7 @@ test.each([
   ['maxRetry', { maxRetry: 5 } as RetryOptions],
   ['onRetry', { onRetry: 'log' } as unknown as RetryOptions],
   ['jitter', { jitter: 'ful' as Jitter }],
-  ['growth', { growth: 'exponental' as Growth }],
+  ['growth', { growth: 'exponental' as BackoffGrowth }],
 ])('rejects an invalid %s option', (option, options) => {
   const expected = { code: 'MISCONFIGURED', message: expect.stringContaining(option) };
   expect(() => retry(options)).toThrow(expect.objectContaining(expected));
@@ -189,7 +189,7 @@ describe('P16, S13: which failures are retried', () => {
     ['a programming error', () => new TypeError('x is not a function')],
     ['an assertion', () => Object.assign(new Error('assert'), { name: 'AssertionError' })],
     ['an abort', () => new DOMException('aborted', 'AbortError')],
-    ['a client error', () => status(404)],
+    ['a client error', () => httpErr(404)],
   ])('P16: does not retry %s', async (_, error) => {
     expect((await runFailing(error)).times).toEqual([0]);
   });
@@ -197,18 +197,18 @@ describe('P16, S13: which failures are retried', () => {
   test('P16: does not retry a call rejected by an open circuit', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const guard = breaker({ consecutiveFailures: 1, runtime });
-    await guard.tryRun(() => Promise.reject(anError()));
+    const circuit = breaker({ consecutiveFailures: 1, runtime });
+    await circuit.tryRun(() => Promise.reject(anError()));
     let retries = 0;
-    const users = pipeline('users', retry({ runtime, onRetry: () => retries++ }), guard);
+    const users = pipeline('users', retry({ runtime, onRetry: () => retries++ }), circuit);
     expect(await users.tryRun(() => 1)).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });
     expect(retries).toBe(0);
   });
 
   test.each([
     ['a broken connection', resetError],
-    ['a bad gateway', () => status(502)],
-    ['a 503 without Retry-After', () => status(503)],
+    ['a bad gateway', () => httpErr(502)],
+    ['a 503 without Retry-After', () => httpErr(503)],
     ['a fetch timeout', () => new DOMException('timeout', 'TimeoutError')],
     ['a fetch that lost its connection', () => Object.assign(new TypeError('fetch failed'), { cause: resetError() })],
   ])('P16: retries %s only for idempotent work, because the outcome is unknown', async (_, error) => {
@@ -217,22 +217,22 @@ describe('P16, S13: which failures are retried', () => {
   });
 
   test.each([
-    ['axios', (method: string) => Object.assign(status(502), { config: { method: method.toLowerCase() } })],
+    ['axios', (method: string) => Object.assign(httpErr(502), { config: { method: method.toLowerCase() } })],
     ['got', (method: string) => Object.assign(resetError(), { options: { method } })],
-    ['ky', (method: string) => Object.assign(status(504), { request: new Request('http://a/', { method }) })],
+    ['ky', (method: string) => Object.assign(httpErr(504), { request: new Request('http://a/', { method }) })],
     [
       'a wrapper around axios',
       (method: string) => new Error('no', { cause: Object.assign(resetError(), { config: { method } }) }),
     ],
   ])('P16: reads the HTTP method from an error of %s, and retries GET but not POST or DELETE', async (_, error) => {
-    const counts = async (options?: RetryOptions) =>
+    const countAttempts = async (options?: RetryOptions) =>
       Promise.all(
         ['GET', 'HEAD', 'POST', 'DELETE'].map(
           async (method) => (await runFailing(() => error(method), options)).times.length,
         ),
       );
-    expect(await counts()).toEqual([4, 4, 1, 1]);
-    expect(await counts({ idempotent: false })).toEqual([1, 1, 1, 1]);
+    expect(await countAttempts()).toEqual([4, 4, 1, 1]);
+    expect(await countAttempts({ idempotent: false })).toEqual([1, 1, 1, 1]);
   });
 
   test('P16: a call’s idempotent option overrides the policy’s', async () => {
@@ -243,18 +243,18 @@ describe('P16, S13: which failures are retried', () => {
       calls++;
       throw resetError();
     };
-    watch(retry({ runtime }).run(work, { idempotent: true }));
+    track(retry({ runtime }).run(work, { idempotent: true }));
     await clock.advance(100_000);
     expect(calls).toBe(4);
-    watch(retry({ runtime, idempotent: true }).run(work, { idempotent: false }));
+    track(retry({ runtime, idempotent: true }).run(work, { idempotent: false }));
     await clock.advance(100_000);
     expect(calls).toBe(5);
   });
 
   test.each([
     ['a refused connection', refusedError],
-    ['too many requests', () => status(429)],
-    ['a 503 with Retry-After', () => Object.assign(status(503), { headers: { 'retry-after': '1' } })],
+    ['too many requests', () => httpErr(429)],
+    ['a 503 with Retry-After', () => Object.assign(httpErr(503), { headers: { 'retry-after': '1' } })],
     ['a deadlocked transaction', () => Object.assign(new Error('deadlock'), { code: '40P01' })],
     ['a fetch that never connected', () => Object.assign(new TypeError('fetch failed'), { cause: refusedError() })],
   ])('retries %s, because the work was certainly not executed', async (_, error) => {
@@ -270,7 +270,7 @@ describe('P16, S13: which failures are retried', () => {
       bulkhead({ limit: 1, runtime }),
     );
     void users.run(() => new Promise((resolve) => void clock.schedule(50, () => resolve(1))));
-    const call = watch(users.run(() => 2));
+    const call = track(users.run(() => 2));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'ok', value: 2 });
   });
@@ -282,35 +282,35 @@ describe('P17, S13: the retry budget', () => {
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 0.2, retriesPerSecond: 0, burst: 10 });
     const users = retry({ runtime, budget, baseDelay: 1, maxRetries: 10 });
-    let attempted = 0;
+    let attempts = 0;
     for (let call = 0; call < 1_000; call++) {
-      watch(
+      track(
         users.run(() => {
-          attempted++;
+          attempts++;
           throw refusedError();
         }),
       );
       await clock.advance(1);
     }
     await clock.advance(100_000);
-    expect(attempted).toBeLessThanOrEqual(1_000 * 1.2 + 10);
-    expect(attempted).toBeGreaterThan(1_100);
+    expect(attempts).toBeLessThanOrEqual(1_000 * 1.2 + 10);
+    expect(attempts).toBeGreaterThan(1_100);
   });
 
   test('P17: every retry policy has a budget by default', async () => {
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime, baseDelay: 1 });
-    let attempted = 0;
+    let attempts = 0;
     for (let call = 0; call < 500; call++) {
-      watch(
+      track(
         users.run(() => {
-          attempted++;
+          attempts++;
           throw refusedError();
         }),
       );
     }
     await clock.advance(100_000);
-    expect(attempted).toBeLessThanOrEqual(500 * 1.2 + 10);
+    expect(attempts).toBeLessThanOrEqual(500 * 1.2 + 10);
   });
 
   test('P17: an exhausted budget throws BUDGET_EXHAUSTED with the failure as its cause', async () => {
@@ -324,7 +324,7 @@ describe('P17, S13: the retry budget', () => {
     const layer = () => retry({ runtime, baseDelay: 1, budget: null });
     const [outer, middle, inner] = [layer(), layer(), layer()];
     let calls = 0;
-    const call = watch(
+    const call = track(
       outer.run(() =>
         middle.run(() =>
           inner.run(() => {
@@ -378,7 +378,7 @@ describe('P17, S13: the retry budget', () => {
     const [outer, inner] = [layer(), layer()];
     let calls = 0;
     for (let round = 0; round < 100; round++) {
-      watch(
+      track(
         outer.run((context) =>
           inner.run(
             () => {
@@ -406,7 +406,7 @@ describe('P17, S13: the retry budget', () => {
       retry({ runtime, budget: null, on: isTransient, maxRetries: 5 }),
       retry({ runtime, budget }),
     );
-    watch(users.run(() => ({ status: 503 })));
+    track(users.run(() => ({ status: 503 })));
     await clock.advance(100_000);
     expect(budget.available).toBe(1);
   });
@@ -414,17 +414,17 @@ describe('P17, S13: the retry budget', () => {
   test('a service that makes one call a minute never runs out of retry budget', async () => {
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime });
-    let attempted = 0;
+    let attempts = 0;
     for (let call = 0; call < 20; call++) {
-      watch(
+      track(
         users.run(() => {
-          attempted++;
+          attempts++;
           throw refusedError();
         }),
       );
       await clock.advance(60_000);
     }
-    expect(attempted).toBe(20 * 4);
+    expect(attempts).toBe(20 * 4);
   });
 
   test('refills three retries per second regardless of the ratio, up to its burst', () => {
@@ -472,14 +472,14 @@ describe('P18: Retry-After', () => {
   });
 
   test('P18: may be a date, which is compared with the Date header', async () => {
-    const dated = () =>
+    const errorWithDate = () =>
       Object.assign(new Error('HTTP 503'), {
         response: {
           status: 503,
           headers: { 'retry-after': 'Tue, 01 Mar 2033 00:00:04 GMT', date: 'Mon, 28 Feb 2033 23:59:57 GMT' },
         },
       });
-    const { times } = await runFailing(dated, { maxRetries: 1, baseDelay: '1s' });
+    const { times } = await runFailing(errorWithDate, { maxRetries: 1, baseDelay: '1s' });
     expect(times).toEqual([0, 7_000]);
   });
 
@@ -493,8 +493,8 @@ describe('P18: Retry-After', () => {
   test.each(HTTP_DATES)('P18: may be a date in the form %s, with or without a Date header', (_, date) => {
     const toOutcome = (headers: object) => ({ ok: true, value: { status: 503, headers } }) as const;
     expect(retryAfterOf(toOutcome({ 'retry-after': date }), { unixMs })).toBe(10_000);
-    const dated = toOutcome({ 'retry-after': date, date: 'Sun, 06 Nov 1994 08:49:30 GMT' });
-    expect(retryAfterOf(dated, { unixMs })).toBe(7_000);
+    const withDateHeader = toOutcome({ 'retry-after': date, date: 'Sun, 06 Nov 1994 08:49:30 GMT' });
+    expect(retryAfterOf(withDateHeader, { unixMs })).toBe(7_000);
     expect(retryAfterOf(toOutcome({ 'retry-after': date }), {})).toBeUndefined();
   });
 
@@ -503,9 +503,9 @@ describe('P18: Retry-After', () => {
     const times: number[] = [];
     const work = () => {
       times.push(clock.now());
-      throw Object.assign(status(503), { headers: { 'retry-after': HTTP_DATES[0][1] } });
+      throw Object.assign(httpErr(503), { headers: { 'retry-after': HTTP_DATES[0][1] } });
     };
-    watch(retry({ runtime: new Runtime(clock), maxRetries: 1 }).run(work));
+    track(retry({ runtime: new Runtime(clock), maxRetries: 1 }).run(work));
     await clock.advance(20_000);
     expect(times).toEqual([0, 10_000]);
   });
@@ -522,7 +522,7 @@ describe('P18: Retry-After', () => {
       timeout({ after: '3s', runtime }),
       retry({ runtime, baseDelay: '5s', jitter: 'none' }),
     );
-    const call = watch(users.run(() => Promise.reject(refusedError())));
+    const call = track(users.run(() => Promise.reject(refusedError())));
     await clock.settle();
     expect(call).toMatchObject({ state: 'failed', error: { code: 'ECONNREFUSED' } });
   });
@@ -532,7 +532,7 @@ describe('P18: Retry-After', () => {
     const { runtime } = clock;
     const inner = retry({ runtime, baseDelay: '5s', jitter: 'none' });
     const outer = timeout({ after: '3s', runtime });
-    const call = watch(outer.run((context) => inner.run(() => Promise.reject(refusedError()), { parent: context })));
+    const call = track(outer.run((context) => inner.run(() => Promise.reject(refusedError()), { parent: context })));
     await clock.settle();
     expect(call).toMatchObject({ state: 'failed', error: { code: 'ECONNREFUSED' } });
   });
@@ -544,7 +544,7 @@ describe('P19, S13: backoff', () => {
     const users = retry({ runtime: clock.runtime, baseDelay: '1s', maxRetries: 1, budget: null });
     const retryTimes: number[] = [];
     for (let client = 0; client < 100; client++) {
-      watch(
+      track(
         users.run((context) => {
           if (context.attempt > 1) retryTimes.push(clock.now());
           throw refusedError();
@@ -552,16 +552,16 @@ describe('P19, S13: backoff', () => {
       );
     }
     await clock.advance(10_000);
-    const perTenth = Array.from(
+    const countsPer100Ms = Array.from(
       { length: 10 },
-      (_, tenth) => retryTimes.filter((timeMs) => Math.floor(timeMs / 100) === tenth).length,
+      (_, bucket) => retryTimes.filter((timeMs) => Math.floor(timeMs / 100) === bucket).length,
     );
     expect(retryTimes).toHaveLength(100);
-    expect(Math.max(...perTenth)).toBeLessThanOrEqual(25);
-    expect(Math.min(...perTenth)).toBeGreaterThan(0);
+    expect(Math.max(...countsPer100Ms)).toBeLessThanOrEqual(25);
+    expect(Math.min(...countsPer100Ms)).toBeGreaterThan(0);
   });
 
-  const growths: readonly Growth[] = ['constant', 'linear', 'exponential'];
+  const growths: readonly BackoffGrowth[] = ['constant', 'linear', 'exponential'];
   const jitters: readonly Jitter[] = ['full', 'equal', 'decorrelated', 'none'];
 
   test('delays stay within their bounds for every growth and jitter', () => {
@@ -577,17 +577,17 @@ describe('P19, S13: backoff', () => {
         fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),
         fc.integer({ min: 0, max: 60_000 }),
         (backoff, failures, randomValue, previous) => {
-          const wait = backoffMs(backoff, failures, Math.min(previous, backoff.maxMs), () => randomValue);
+          const delayMs = backoffMs(backoff, failures, Math.min(previous, backoff.maxMs), () => randomValue);
           const minDelays = { full: 0, none: backoff.baseMs, decorrelated: backoff.baseMs, equal: backoff.baseMs / 2 };
-          expect(wait).toBeGreaterThanOrEqual(minDelays[backoff.jitter]);
-          expect(wait).toBeLessThanOrEqual(backoff.maxMs);
+          expect(delayMs).toBeGreaterThanOrEqual(minDelays[backoff.jitter]);
+          expect(delayMs).toBeLessThanOrEqual(backoff.maxMs);
         },
       ),
     );
   });
 
   test('is constant, linear or exponential, as configured', () => {
-    const delays = (growth: Growth) =>
+    const delays = (growth: BackoffGrowth) =>
       [1, 2, 3, 4, 9].map((failures) =>
         backoffMs({ growth, jitter: 'none', baseMs: 100, maxMs: 5_000 }, failures, 0, () => 0.5),
       );

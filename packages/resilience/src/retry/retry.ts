@@ -7,8 +7,8 @@ import {
   checkOneOf,
   checkSyncCallback,
   type Duration,
-  durationMs,
-  positiveDurationMs,
+  toDurationMs,
+  toPositiveDurationMs,
   withDefaults,
 } from '../base/options.ts';
 import { type GiveUpReason, type Outcome, type OutcomePredicate, ResilienceError } from '../base/outcome.ts';
@@ -17,12 +17,20 @@ import { releaseResponse, retryAfterOf } from '../base/response.ts';
 import { detectLibraryRetries, isFromSafeRequest, type LibraryRetries } from '../base/service-error.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, FastPath, PASSED, RETRY, type Stage } from '../pipeline/stage.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
-  GROWTHS,
-  type Growth,
-  JITTERS,
+  ADMITTED,
+  type EnterResult,
+  FastPath,
+  type LeaveResult,
+  PROPAGATE,
+  RETRY,
+  type Stage,
+} from '../pipeline/stage.ts';
+import {
+  type BackoffGrowth,
+  GROWTH_MODES,
+  JITTER_MODES,
   type Jitter,
   RetryBudget,
   RetryCore,
@@ -44,7 +52,7 @@ export interface RetryOptions extends PolicyOptions {
   /** The maximum backoff delay. Default: 20s. */
   readonly maxDelay?: Duration;
   /** How the backoff grows: `constant`, `linear` or `exponential`. Default: exponential. */
-  readonly growth?: Growth;
+  readonly growth?: BackoffGrowth;
   /**
    * The jitter strategy: `full`, `equal`, `decorrelated` or `none`. `full` resolves contention with the fewest calls.
    * Default: full.
@@ -129,18 +137,18 @@ export class Retry extends Policy {
       checkOneOf(resolved[option] ?? false, option, [true, false]);
     if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
     super('retry', resolved);
-    const maxMs = durationMs(resolved.maxDelay, 'maxDelay');
+    const maxMs = toDurationMs(resolved.maxDelay, 'maxDelay');
     this.options = resolved;
     this.core = new RetryCore({
       maxRetries: checkInteger(resolved.maxRetries, 'maxRetries', 0),
       backoff: {
-        growth: checkOneOf(resolved.growth, 'growth', GROWTHS),
-        jitter: checkOneOf(resolved.jitter, 'jitter', JITTERS),
-        baseMs: Math.min(maxMs, durationMs(resolved.baseDelay, 'baseDelay')),
+        growth: checkOneOf(resolved.growth, 'growth', GROWTH_MODES),
+        jitter: checkOneOf(resolved.jitter, 'jitter', JITTER_MODES),
+        baseMs: Math.min(maxMs, toDurationMs(resolved.baseDelay, 'baseDelay')),
         maxMs,
       },
-      maxRetryAfterMs: maxRetryAfter === undefined ? maxMs : durationMs(maxRetryAfter, 'maxRetryAfter'),
-      deadlineMs: deadline === undefined ? Infinity : positiveDurationMs(deadline, 'deadline'),
+      maxRetryAfterMs: maxRetryAfter === undefined ? maxMs : toDurationMs(maxRetryAfter, 'maxRetryAfter'),
+      deadlineMs: deadline === undefined ? Infinity : toPositiveDurationMs(deadline, 'deadline'),
       budget: budget === undefined ? new RetryBudget() : budget,
     });
     observeRedirects();
@@ -148,7 +156,7 @@ export class Retry extends Policy {
   }
 
   /** @internal */
-  override at(depth: number): Part {
+  override createPart(depth: number): PipelinePart {
     const stage = new RetryStage(this.core, this.options, this.#listeners, depth);
     return { type: 'stage', stage, cancels: false, gate: false };
   }
@@ -190,7 +198,7 @@ class RetryStage implements Stage {
     if (this.fastPath !== null) this.fastPath.budget = core.rules.budget;
   }
 
-  enter(call: Call): Admission {
+  enter(call: Call): EnterResult {
     const { deadlineMs } = this.#core.rules;
     this.#core.begin(call.isRetry);
     // An outer policy may retry the call, which then starts with a fresh count here.
@@ -198,31 +206,31 @@ class RetryStage implements Stage {
     return ADMITTED;
   }
 
-  leave(call: Call): Departure {
-    if (call.ok && this.#options.on === undefined) return PASSED;
+  leave(call: Call): LeaveResult {
+    if (call.ok && this.#options.on === undefined) return PROPAGATE;
     // The caller has cancelled the call.
-    if (call.isCancelled) return PASSED;
+    if (call.isCancelled) return PROPAGATE;
     const outcome = call.outcome();
     const outcomeClass = classify(outcome);
     const retryable = this.#options.on === undefined ? getTraits(outcomeClass).retry : this.#options.on(outcome);
-    if (outcome.ok && !retryable) return PASSED;
-    return this.#decide(call, outcome, outcomeClass, retryable);
+    if (outcome.ok && !retryable) return PROPAGATE;
+    return this.#retryOrGiveUp(call, outcome, outcomeClass, retryable);
   }
 
-  #decide(call: Call, outcome: Outcome<unknown>, outcomeClass: OutcomeClass, retryable: boolean): Departure {
+  #retryOrGiveUp(call: Call, outcome: Outcome<unknown>, outcomeClass: OutcomeClass, retryable: boolean): LeaveResult {
     const progress = this.#getOrCreateState(call);
     const serial = call.context?.serial ?? 0;
     if (progress.failures === 0) progress.firstSerial = serial;
     const retryAfterMs = this.#retryAfterMs(call, outcome);
-    const wasRejected = outcomeClass === 'unavailable' && retryAfterMs !== undefined;
+    const wasRejectedByTarget = outcomeClass === 'unavailable' && retryAfterMs !== undefined;
     const cannotRunAgain = call.options?.once === true && call.hasStarted;
     const isRedirected = call.hasStarted && call.context !== null && mayHaveBeenRedirected(call.context, outcome);
     const failure = {
       retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'final',
       ambiguous:
         cannotRunAgain ||
-        (getTraits(outcomeClass).ambiguous && !wasRejected) ||
-        (isRedirected && mayBeHttp(outcomeClass, outcome)),
+        (getTraits(outcomeClass).ambiguous && !wasRejectedByTarget) ||
+        (isRedirected && mayBeHttpOutcome(outcomeClass, outcome)),
       idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
       retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedByInnerLayer(serial, outcome.error),
       // Polling a healthy target is not a retry storm, so it is free unless the user passed a budget.
@@ -239,16 +247,17 @@ class RetryStage implements Stage {
       call.preparation =
         beforeRetry === undefined ? null : (context) => beforeRetry({ attempt, delayMs, outcome }, context);
       call.reporter.retry(attempt, delayMs, outcome);
-      if (this.#listeners.any) this.#listeners.emit({ attempt, delayMs, outcome });
+      if (this.#listeners.hasListeners) this.#listeners.emit({ attempt, delayMs, outcome });
       releaseResponse(outcome);
       return RETRY;
     }
     call.reporter.gaveUp(attempt, decision.reason, outcome);
-    if (!outcome.ok) this.#fail(call, outcome.error, decision.reason, { first: progress.firstSerial, last: serial });
+    if (!outcome.ok)
+      this.#giveUpOnError(call, outcome.error, decision.reason, { first: progress.firstSerial, last: serial });
     // Throw, because the last polled value would not tell the caller that the shared budget ran out.
     else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(createBudgetError(outcome.value));
     else call.gaveUp = decision.reason;
-    return PASSED;
+    return PROPAGATE;
   }
 
   /** After a redirect, the HTTP method in the error is ignored, because a POST may have been redirected to a GET. */
@@ -262,9 +271,9 @@ class RetryStage implements Stage {
     return retryAfter === undefined ? retryAfterOf(outcome, call.runtime.platform) : retryAfter(outcome);
   }
 
-  #fail(call: Call, error: unknown, reason: GiveUpReason, attempts: AttemptRange): void {
-    const isFinal = reason === 'attempts' || reason === 'deadline';
-    if (isFinal && typeof error === 'object' && error !== null) exhaustedErrors.set(error, attempts);
+  #giveUpOnError(call: Call, error: unknown, reason: GiveUpReason, attempts: AttemptRange): void {
+    const isExhausted = reason === 'attempts' || reason === 'deadline';
+    if (isExhausted && typeof error === 'object' && error !== null) exhaustedErrors.set(error, attempts);
     if (error instanceof FailedResponse) error.gaveUp = reason;
     else if (reason === 'budget') call.fail(createBudgetError(error));
   }
@@ -282,7 +291,7 @@ class RetryStage implements Stage {
  * Whether the outcome could come from an HTTP request. An HTTP client's unclassified errors, such as TLS errors, have a
  * `code`.
  */
-function mayBeHttp(outcomeClass: OutcomeClass, outcome: Outcome<unknown>): boolean {
+function mayBeHttpOutcome(outcomeClass: OutcomeClass, outcome: Outcome<unknown>): boolean {
   if (outcomeClass !== 'failed')
     return outcomeClass === 'refused' || outcomeClass === 'limited' || outcomeClass === 'unavailable';
   return outcome.ok || typeof (outcome.error as { readonly code?: unknown } | null | undefined)?.code === 'string';

@@ -1,7 +1,7 @@
 import { checkMethods } from '../base/options.ts';
 
 /** A handle for a scheduled timer. */
-export interface Alarm {
+export interface TimerHandle {
   cancel(): void;
   /** Sets whether the timer keeps the process alive, like Node's `ref` and `unref`. Optional. */
   keepAlive?(keep: boolean): void;
@@ -12,7 +12,7 @@ export interface Platform {
   /** Monotonic time in milliseconds, from any origin. Do not use a wall clock, which can jump. */
   now(): number;
   /** Calls back once, not before `delayMs` have passed. */
-  schedule(delayMs: number, callback: () => void): Alarm;
+  schedule(delayMs: number, callback: () => void): TimerHandle;
   /**
    * Wall-clock time in milliseconds since 1970, used only to interpret HTTP dates. Without it, such dates are ignored.
    */

@@ -2,7 +2,7 @@ import { mock } from 'node:test';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { retry } from '../retry/retry.ts';
-import { refusedError, watch } from '../testing/support.test-support.ts';
+import { refusedError, track } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { SystemClock } from './system.ts';
 
@@ -21,84 +21,90 @@ const nodeTimers = (apis: ('setTimeout' | 'Date')[]): FakeTimers => ({
 });
 
 // Vitest, Jest and Sinon have the same fake timers.
-const WITH_CLOCK: [string, FakeTimers][] = [
+const FAKES_WITH_CLOCK: [string, FakeTimers][] = [
   ['Vitest, Jest and Sinon', vitestTimers()],
   ['Vitest, with the real performance.now', vitestTimers(['setTimeout', 'clearTimeout', 'Date'])],
   ['Vitest, with the real Date', vitestTimers(['setTimeout', 'clearTimeout', 'performance'])],
   ['node:test', nodeTimers(['setTimeout', 'Date'])],
 ];
-const WITHOUT_CLOCK: [string, FakeTimers][] = [
+const FAKES_WITHOUT_CLOCK: [string, FakeTimers][] = [
   ['Vitest, Jest and Sinon, faking only setTimeout', vitestTimers(['setTimeout'])],
   ['node:test, faking only setTimeout', nodeTimers(['setTimeout'])],
 ];
 
-function reset(): void {
+function restoreRealTimers(): void {
   vi.unstubAllGlobals();
   vi.restoreAllMocks();
   vi.useRealTimers();
   mock.timers.reset();
 }
 
-async function settle(): Promise<void> {
+async function flushMicrotasks(): Promise<void> {
   for (let round = 0; round < 64; round++) await undefined;
 }
 
 const hang = () => new Promise<never>(() => {});
 const fail = () => Promise.reject(refusedError());
 
-afterEach(reset);
+afterEach(restoreRealTimers);
 
 describe('policies that use the system runtime', () => {
-  test.each([...WITH_CLOCK, ...WITHOUT_CLOCK])('work before, during and after fake timers: %s', async (_, fake) => {
-    const policy = timeout(5);
-    const before = policy.tryRun(hang);
-    fake.install();
-    const during = watch(policy.tryRun(hang));
-    let calls = 0;
-    const retried = watch(retry({ baseDelay: 5_000, jitter: 'none' }).run(() => (++calls === 1 ? fail() : 'good')));
-    await settle();
-    expect([during.state, retried.state]).toEqual(['pending', 'pending']);
-    fake.tick(5_000);
-    await settle();
-    expect(during).toMatchObject({ state: 'ok', value: { error: { code: 'TIMEOUT' } } });
-    expect(retried).toMatchObject({ state: 'ok', value: 'good' });
-    reset();
-    expect(await before).toMatchObject({ error: { code: 'TIMEOUT' } });
-    expect(await policy.tryRun(hang)).toMatchObject({ error: { code: 'TIMEOUT' } });
-  });
+  test.each([...FAKES_WITH_CLOCK, ...FAKES_WITHOUT_CLOCK])(
+    'work before, during and after fake timers: %s',
+    async (_, fake) => {
+      const policy = timeout(5);
+      const callBeforeFakes = policy.tryRun(hang);
+      fake.install();
+      const callUnderFakes = track(policy.tryRun(hang));
+      let calls = 0;
+      const retried = track(retry({ baseDelay: 5_000, jitter: 'none' }).run(() => (++calls === 1 ? fail() : 'good')));
+      await flushMicrotasks();
+      expect([callUnderFakes.state, retried.state]).toEqual(['pending', 'pending']);
+      fake.tick(5_000);
+      await flushMicrotasks();
+      expect(callUnderFakes).toMatchObject({ state: 'ok', value: { error: { code: 'TIMEOUT' } } });
+      expect(retried).toMatchObject({ state: 'ok', value: 'good' });
+      restoreRealTimers();
+      expect(await callBeforeFakes).toMatchObject({ error: { code: 'TIMEOUT' } });
+      expect(await policy.tryRun(hang)).toMatchObject({ error: { code: 'TIMEOUT' } });
+    },
+  );
 
-  test.each([...WITH_CLOCK, ...WITHOUT_CLOCK])('clear their timer under fake timers too: %s', async (_, fake) => {
-    const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
-    const before = timers();
-    let end = (): void => {};
-    const call = timeout('1h').run(() => new Promise<void>((resolve) => void (end = resolve)));
-    expect(timers()).toBe(before + 1);
-    fake.install();
-    end();
-    await call;
-    expect(timers()).toBe(before);
-  });
+  test.each([...FAKES_WITH_CLOCK, ...FAKES_WITHOUT_CLOCK])(
+    'clear their timer under fake timers too: %s',
+    async (_, fake) => {
+      const countTimers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
+      const initialCount = countTimers();
+      let finishWork = (): void => {};
+      const call = timeout('1h').run(() => new Promise<void>((resolve) => void (finishWork = resolve)));
+      expect(countTimers()).toBe(initialCount + 1);
+      fake.install();
+      finishWork();
+      await call;
+      expect(countTimers()).toBe(initialCount);
+    },
+  );
 
-  test.each(WITH_CLOCK)('a breaker follows the time of fake timers: %s', async (_, fake) => {
-    const guard = breaker({ consecutiveFailures: 1, openFor: '30s', jitter: 0 });
-    await guard.tryRun(fail);
+  test.each(FAKES_WITH_CLOCK)('a breaker follows the time of fake timers: %s', async (_, fake) => {
+    const circuit = breaker({ consecutiveFailures: 1, openFor: '30s', jitter: 0 });
+    await circuit.tryRun(fail);
     fake.install();
-    expect(await guard.tryRun(() => 1)).toMatchObject({ error: { code: 'CIRCUIT_OPEN' } });
+    expect(await circuit.tryRun(() => 1)).toMatchObject({ error: { code: 'CIRCUIT_OPEN' } });
     fake.tick(30_000);
-    expect(await guard.run(() => 1)).toBe(1);
+    expect(await circuit.run(() => 1)).toBe(1);
   });
 
   test('a retry continues when a test makes timers fire synchronously', async () => {
     vi.stubGlobal('setTimeout', (callback: () => void) => callback());
     let calls = 0;
-    const call = watch(retry({ baseDelay: '10s' }).run(() => (++calls === 1 ? fail() : 'good')));
-    await settle();
+    const call = track(retry({ baseDelay: '10s' }).run(() => (++calls === 1 ? fail() : 'good')));
+    await flushMicrotasks();
     expect(call).toMatchObject({ state: 'ok', value: 'good' });
   });
 });
 
 describe('the system clock', () => {
-  test.each(WITH_CLOCK)('does not jump when fake timers are installed and removed: %s', (_, fake) => {
+  test.each(FAKES_WITH_CLOCK)('does not jump when fake timers are installed and removed: %s', (_, fake) => {
     const clock = new SystemClock();
     const start = clock.now();
     fake.install();
@@ -106,7 +112,7 @@ describe('the system clock', () => {
     fake.tick(3_600_000);
     const later = clock.now();
     expect(later - start).toBeGreaterThanOrEqual(3_600_000);
-    reset();
+    restoreRealTimers();
     expect(clock.now() - later).toBeGreaterThanOrEqual(0);
     expect(clock.now() - later).toBeLessThan(1_000);
   });

@@ -1,4 +1,4 @@
-import { type Alarm, type Platform, Runtime } from './runtime.ts';
+import { type Platform, Runtime, type TimerHandle } from './runtime.ts';
 
 // The only file that uses the real clock, timers and `Math.random`.
 
@@ -16,25 +16,25 @@ export class SystemClock {
   #performanceNow = (performance as Clock).now;
   #dateNow = (Date as Clock).now;
   /** Reads the most recently seen `performance.now`, even after it has been replaced. */
-  #read = bindNow(performance);
+  #readPerformanceNow = bindNow(performance);
   #offsetMs = 0;
-  #fakeDate = detectFakeDate(this.#read());
+  #fakeDate = detectFakeDate(this.#readPerformanceNow());
 
   now(): number {
     const source: Clock = performance;
-    const dates: Clock = Date;
-    if (source.now !== this.#performanceNow || dates.now !== this.#dateNow) this.#switchSource(source, dates);
-    const readMs = this.#read();
-    if (this.#fakeDate !== null) this.#offsetMs += this.#fakeDate.aheadMs(this.#read);
-    return readMs + this.#offsetMs;
+    const dateSource: Clock = Date;
+    if (source.now !== this.#performanceNow || dateSource.now !== this.#dateNow) this.#switchSource(source, dateSource);
+    const performanceMs = this.#readPerformanceNow();
+    if (this.#fakeDate !== null) this.#offsetMs += this.#fakeDate.measureDriftMs(this.#readPerformanceNow);
+    return performanceMs + this.#offsetMs;
   }
 
-  #switchSource(source: Clock, dates: Clock): void {
-    const beforeMs = this.#read();
+  #switchSource(source: Clock, dateSource: Clock): void {
+    const beforeMs = this.#readPerformanceNow();
     this.#performanceNow = source.now;
-    this.#dateNow = dates.now;
-    this.#read = bindNow(source);
-    const afterMs = this.#read();
+    this.#dateNow = dateSource.now;
+    this.#readPerformanceNow = bindNow(source);
+    const afterMs = this.#readPerformanceNow();
     this.#offsetMs += beforeMs - afterMs;
     this.#fakeDate = detectFakeDate(afterMs);
   }
@@ -47,7 +47,7 @@ export class SystemClock {
 const ROUNDING_MS = 2;
 
 /** Measures how far a faked `Date` runs ahead of `performance`. */
-class FakeDate {
+class FakeDateTracker {
   #dateMs = Date.now();
   #performanceMs: number;
 
@@ -59,23 +59,23 @@ class FakeDate {
    * Returns how much more the date advanced than `performance` since the last call. A date that stops or goes back
    * yields 0.
    */
-  aheadMs(readPerformance: () => number): number {
+  measureDriftMs(readPerformance: () => number): number {
     const performanceMs = readPerformance();
     const dateMs = Date.now();
     // If the process was paused between the two readings, they are not comparable.
     if (readPerformance() - performanceMs >= 1) return 0;
-    const aheadMs = dateMs - this.#dateMs - (performanceMs - this.#performanceMs);
-    if (aheadMs >= 0 && aheadMs < ROUNDING_MS) return 0;
+    const driftMs = dateMs - this.#dateMs - (performanceMs - this.#performanceMs);
+    if (driftMs >= 0 && driftMs < ROUNDING_MS) return 0;
     this.#dateMs = dateMs;
     this.#performanceMs = performanceMs;
-    return Math.max(0, Math.ceil(aheadMs));
+    return Math.max(0, Math.ceil(driftMs));
   }
 }
 
 /** Returns null for the real `Date`, whose jumps must be ignored. */
-function detectFakeDate(performanceMs: number): FakeDate | null {
+function detectFakeDate(performanceMs: number): FakeDateTracker | null {
   const isReal = Function.prototype.toString.call((Date as Clock).now).includes('[native code]');
-  return isReal ? null : new FakeDate(performanceMs);
+  return isReal ? null : new FakeDateTracker(performanceMs);
 }
 
 function bindNow(source: Clock): () => number {
@@ -87,7 +87,7 @@ function bindNow(source: Clock): () => number {
  * Wraps `setTimeout`. It keeps the matching `clearTimeout`, because fake timers may replace the globals in the
  * meantime.
  */
-class SystemTimer implements Alarm {
+class SystemTimer implements TimerHandle {
   #callback: (() => void) | null;
   readonly #clear: typeof clearTimeout;
   readonly #timer: unknown;
@@ -120,7 +120,7 @@ class SystemTimer implements Alarm {
   }
 }
 
-function systemPlatform(): Platform {
+function createSystemPlatform(): Platform {
   const clock = new SystemClock();
   return {
     now: () => clock.now(),
@@ -130,4 +130,4 @@ function systemPlatform(): Platform {
   };
 }
 
-export const systemRuntime: Runtime = /* @__PURE__ */ new Runtime(/* @__PURE__ */ systemPlatform());
+export const systemRuntime: Runtime = /* @__PURE__ */ new Runtime(/* @__PURE__ */ createSystemPlatform());

@@ -23,11 +23,10 @@ export interface FetchArguments {
 }
 
 /** The members of `RequestInit` that are converted to strings. */
-const STRING_MEMBERS = 'method referrer referrerPolicy mode credentials cache redirect integrity duplex priority'.split(
-  ' ',
-);
+const STRING_INIT_KEYS =
+  'method referrer referrerPolicy mode credentials cache redirect integrity duplex priority'.split(' ');
 /** `fetch` reads these members even if they are inherited, as in a `Request`. `dispatcher` is specific to undici. */
-const MEMBERS = [...STRING_MEMBERS, 'headers', 'body', 'keepalive', 'signal', 'window', 'dispatcher'];
+const INIT_KEYS = [...STRING_INIT_KEYS, 'headers', 'body', 'keepalive', 'signal', 'window', 'dispatcher'];
 
 /**
  * Copies the arguments of a `fetch` call, except the `ignored` members of `init`. Like `fetch`, it fails with a
@@ -39,22 +38,23 @@ export function copyFetchArguments(
   ignored: readonly string[] = [],
 ): FetchArguments {
   const original = getStringTag(input) === 'Request' ? (input as Request) : null;
-  const target = original ?? (getStringTag(input) === 'URL' ? construct<URL>(input, input) : `${input as string}`);
+  const target =
+    original ?? (getStringTag(input) === 'URL' ? constructSameClass<URL>(input, input) : `${input as string}`);
   const { signal = original?.signal, ...init } = copyInit(callerInit, ignored);
   if (signal !== undefined && signal !== null && typeof (signal as Fields)['addEventListener'] !== 'function') {
     throw createTypeError(
       `Invalid value for signal: ${formatValue(signal)}. Use an AbortSignal, such as controller.signal.`,
     );
   }
-  const usesOwnBody = (init['body'] ?? null) === null && (original?.body ?? null) !== null;
+  const usesRequestBody = (init['body'] ?? null) === null && (original?.body ?? null) !== null;
   // A new Request takes the body over, so that the caller can no longer read it.
-  const request = usesOwnBody && original instanceof Request ? new Request(original) : original;
+  const request = usesRequestBody && original instanceof Request ? new Request(original) : original;
   if (original !== null) {
     // Passing any `init` member resets the referrer, and each attempt passes a signal, so the referrer is kept
     // explicitly.
-    if (MEMBERS.every((name) => (callerInit as Fields | null | undefined)?.[name] === undefined)) {
+    if (INIT_KEYS.every((name) => (callerInit as Fields | null | undefined)?.[name] === undefined)) {
       const { referrer, referrerPolicy } =
-        original instanceof Request && !usesOwnBody ? new Request(original) : (request as Request);
+        original instanceof Request && !usesRequestBody ? new Request(original) : (request as Request);
       Object.assign(init, { referrer, referrerPolicy });
     }
     if (init['headers'] === undefined) init['headers'] = copyHeaders(original.headers);
@@ -64,7 +64,7 @@ export function copyFetchArguments(
     init,
     method: init['method'] === undefined ? (original?.method ?? 'GET') : `${init['method'] as string}`,
     signal: (signal ?? undefined) as AbortSignal | undefined,
-    isReplayable: !usesOwnBody && !isStream(init['body']),
+    isReplayable: !usesRequestBody && !isStream(init['body']),
     original,
   };
 }
@@ -77,19 +77,19 @@ function copyInit(callerInit: unknown, ignored: readonly string[]): Fields {
     throw createTypeError(
       `Invalid value for init: ${formatValue(callerInit)}. Use an object, as in fetch(url, { method: 'POST' }).`,
     );
-  for (const name of new Set([...MEMBERS, ...Object.keys(callerInit)])) {
+  for (const name of new Set([...INIT_KEYS, ...Object.keys(callerInit)])) {
     const value = ignored.includes(name) ? undefined : callerInit[name];
     if (value === undefined) continue;
     if (name === 'headers') init[name] = copyHeaders(value);
     else if (name === 'body') init[name] = copyBody(value);
-    else init[name] = STRING_MEMBERS.includes(name) ? toPrimitive(value) : value;
+    else init[name] = STRING_INIT_KEYS.includes(name) ? toPrimitive(value) : value;
   }
   return init;
 }
 
 function copyHeaders(headers: unknown): unknown {
   if (!isObject(headers)) return headers;
-  if (getStringTag(headers) === 'Headers') return construct(headers, headers);
+  if (getStringTag(headers) === 'Headers') return constructSameClass(headers, headers);
   if (isIterable(headers))
     return Array.from(headers, (pair) => (isIterable(pair) ? Array.from(pair, toPrimitive) : pair));
   const record = { ...headers };
@@ -110,9 +110,9 @@ function copyBody(body: unknown): unknown {
     case 'SharedArrayBuffer':
       return (body as object as ArrayBuffer).slice(0);
     case 'URLSearchParams':
-      return construct(body, body);
+      return constructSameClass(body, body);
     case 'FormData': {
-      const form = construct<{ append(name: string, value: unknown): void }>(body);
+      const form = constructSameClass<{ append(name: string, value: unknown): void }>(body);
       for (const [name, value] of body as object as Iterable<[string, unknown]>) form.append(name, value);
       return form;
     }
@@ -129,7 +129,7 @@ function isStream(body: unknown): boolean {
  * Creates an instance of the same class as `template`, because a `fetch` implementation may accept only its own
  * classes.
  */
-function construct<T>(template: unknown, ...parameters: unknown[]): T {
+function constructSameClass<T>(template: unknown, ...parameters: unknown[]): T {
   let prototype = Object.getPrototypeOf(template) as Fields;
   // The constructor of a subclass may take other parameters.
   while (!Object.hasOwn(prototype, Symbol.toStringTag)) prototype = Object.getPrototypeOf(prototype) as Fields;

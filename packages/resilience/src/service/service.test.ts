@@ -7,7 +7,7 @@ import { hedge } from '../hedge/hedge.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
-import { Deferred, refusedError, resetError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { Deferred, refusedError, resetError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type ServiceOptions, service } from './service.ts';
 
 const USERS_URL = 'http://users/';
@@ -34,10 +34,10 @@ function setUp(
 
 type Users = ReturnType<typeof setUp>['users'];
 
-async function statusAfter(clock: VirtualPlatform, call: Promise<unknown>, ms = 60_000): Promise<unknown> {
-  const seen = watch(call);
+async function advanceAndGetStatus(clock: VirtualPlatform, call: Promise<unknown>, ms = 60_000): Promise<unknown> {
+  const trackedCall = track(call);
   await clock.advance(ms);
-  return (seen.value as Response | undefined)?.status ?? seen.error ?? seen.state;
+  return (trackedCall.value as Response | undefined)?.status ?? trackedCall.error ?? trackedCall.state;
 }
 
 describe('fetch', () => {
@@ -50,18 +50,18 @@ describe('fetch', () => {
     ['a lost connection', resetError()],
   ])('retries a GET after %s', async (_, first) => {
     const { clock, requests, users } = setUp([first, 200]);
-    expect(await statusAfter(clock, users.fetch(USERS_URL))).toBe(200);
+    expect(await advanceAndGetStatus(clock, users.fetch(USERS_URL))).toBe(200);
     expect(requests).toHaveLength(2);
   });
 
   test.each(['POST', 'PUT', 'PATCH', 'DELETE'])('retries a %s only if it is idempotent', async (method) => {
     for (const first of [503, 429, resetError(), refusedError()]) {
       const unmarked = setUp([first, 200]);
-      await statusAfter(unmarked.clock, unmarked.users.fetch(USERS_URL, { method, body: 'x' }));
+      await advanceAndGetStatus(unmarked.clock, unmarked.users.fetch(USERS_URL, { method, body: 'x' }));
       expect(unmarked.requests).toHaveLength(1);
       const marked = setUp([first, 200]);
       const call = marked.users.fetch(USERS_URL, { method, body: 'x', idempotent: true });
-      expect(await statusAfter(marked.clock, call)).toBe(200);
+      expect(await advanceAndGetStatus(marked.clock, call)).toBe(200);
     }
   });
 
@@ -70,17 +70,17 @@ describe('fetch', () => {
     ['part of a Request', [new Request(USERS_URL, { method: 'POST', body: 'x' }), { idempotent: true }]],
   ])('never retries a request whose body is %s, which can be sent only once', async (_, request) => {
     const { clock, requests, users } = setUp([503, 200]);
-    expect(await statusAfter(clock, users.fetch(...request))).toBe(503);
+    expect(await advanceAndGetStatus(clock, users.fetch(...request))).toBe(503);
     expect(requests).toHaveLength(1);
   });
 
   test('uses the method and the signal of a Request', async () => {
     const { clock, requests, users } = setUp([503, 200]);
-    expect(await statusAfter(clock, users.fetch(new Request(USERS_URL, { method: 'HEAD' })))).toBe(200);
-    await statusAfter(clock, users.fetch(new Request(USERS_URL, { method: 'DELETE' })));
+    expect(await advanceAndGetStatus(clock, users.fetch(new Request(USERS_URL, { method: 'HEAD' })))).toBe(200);
+    await advanceAndGetStatus(clock, users.fetch(new Request(USERS_URL, { method: 'DELETE' })));
     expect(requests).toHaveLength(3);
     const signal = AbortSignal.abort(new Error('caller aborted'));
-    expect(await statusAfter(clock, users.fetch(new Request(USERS_URL, { signal })))).toMatchObject({
+    expect(await advanceAndGetStatus(clock, users.fetch(new Request(USERS_URL, { signal })))).toMatchObject({
       message: 'caller aborted',
     });
   });
@@ -97,19 +97,19 @@ describe('fetch', () => {
   test('returns the last response when the retry budget is empty', async () => {
     const budget = retryBudget({ ratio: 0, retriesPerSecond: 0, burst: 1 });
     const { clock, requests, users } = setUp([503], ({ runtime }) => ({ retry: retry({ runtime, budget }) }));
-    expect(await statusAfter(clock, users.fetch(USERS_URL))).toBe(503);
+    expect(await advanceAndGetStatus(clock, users.fetch(USERS_URL))).toBe(503);
     expect(requests).toHaveLength(2);
   });
 
   test('can be passed to a client library as its fetch implementation', async () => {
     const { clock, users } = setUp([503, 200]);
     const { fetch: send }: { fetch: typeof fetch } = users;
-    expect(await statusAfter(clock, send(USERS_URL))).toBe(200);
+    expect(await advanceAndGetStatus(clock, send(USERS_URL))).toBe(200);
   });
 
   test('returns other responses without a retry', async () => {
     const { clock, requests, users } = setUp([404]);
-    expect(await statusAfter(clock, users.fetch(USERS_URL))).toBe(404);
+    expect(await advanceAndGetStatus(clock, users.fetch(USERS_URL))).toBe(404);
     expect(requests).toHaveLength(1);
   });
 
@@ -131,7 +131,7 @@ describe('fetch', () => {
   test('applies the attempt timeout to the response headers, not to the body', async () => {
     const { clock, users } = setUp([new Response(new ReadableStream())]);
     const response = await users.fetch(USERS_URL);
-    const body = watch(response.text());
+    const body = track(response.text());
     await clock.advance(4_000);
     expect(body.state).toBe('pending');
   });
@@ -142,8 +142,8 @@ describe('fetch', () => {
       limit: bulkhead({ limit: 1, runtime }),
       attemptTimeout: null,
     }));
-    watch(users.fetch(USERS_URL));
-    const second = watch(users.fetch(USERS_URL, { method: 'POST', body: 'x' }));
+    track(users.fetch(USERS_URL));
+    const second = track(users.fetch(USERS_URL, { method: 'POST', body: 'x' }));
     await clock.advance(10);
     first.resolve(new Response());
     await clock.advance(5_000);
@@ -159,7 +159,7 @@ describe('timeouts', () => {
       retry: retry({ runtime, baseDelay: 0 }),
       ...options,
     }));
-    const call = watch(users.fetch(USERS_URL));
+    const call = track(users.fetch(USERS_URL));
     let endMs = 0;
     for (; call.state === 'pending' && endMs < 100_000; endMs += 100) await clock.advance(100);
     return [requests.map(({ atMs }) => atMs), endMs];
@@ -194,21 +194,21 @@ test.each([
 
 describe('run', () => {
   test('retries idempotent work, and other work only if it was certainly not executed', async () => {
-    const attempts = async (error: () => Error, options?: { idempotent: boolean }) => {
+    const countAttempts = async (createError: () => Error, options?: { idempotent: boolean }) => {
       const { clock, users } = setUp([]);
       let count = 0;
       const work = () => {
         count++;
-        throw error();
+        throw createError();
       };
-      watch(users.run(work, options));
+      track(users.run(work, options));
       await clock.advance(60_000);
       return count;
     };
     expect([
-      await attempts(resetError, { idempotent: true }),
-      await attempts(resetError),
-      await attempts(refusedError),
+      await countAttempts(resetError, { idempotent: true }),
+      await countAttempts(resetError),
+      await countAttempts(refusedError),
     ]).toEqual([4, 1, 4]);
   });
 
@@ -219,7 +219,7 @@ describe('run', () => {
   ])('recognizes failed responses from %s', async (_, createResponse) => {
     const { clock, users } = setUp([]);
     const responses = [503, 200];
-    const call = watch(users.run(() => createResponse(responses.shift() ?? 500), { idempotent: true }));
+    const call = track(users.run(() => createResponse(responses.shift() ?? 500), { idempotent: true }));
     await clock.advance(5_000);
     expect(call.value).toMatchObject({ statusCode: 200 });
   });
@@ -283,7 +283,7 @@ describe('a failed HTTP response', () => {
     const { clock, users } = setUp([slow.promise, 503], ({ runtime }) => ({
       perAttempt: [hedge({ after: 50, idempotent: true, runtime })],
     }));
-    const call = watch(users.fetch(USERS_URL));
+    const call = track(users.fetch(USERS_URL));
     await clock.advance(100);
     slow.resolve(new Response('ann'));
     await clock.settle();

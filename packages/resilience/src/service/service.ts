@@ -5,7 +5,7 @@ import {
   checkUsage,
   type Duration,
   invalidOption,
-  positiveDurationMs,
+  toPositiveDurationMs,
   withDefaults,
 } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
@@ -15,7 +15,7 @@ import { adaptiveLimit } from '../limits/adaptive-limit.ts';
 import type { CallOptions, Work } from '../pipeline/call.ts';
 import { FailedResponse } from '../pipeline/context.ts';
 import { Pipeline } from '../pipeline/pipeline.ts';
-import type { AddsOf, AnyPolicy, Need, NeedsOf, OptionsFor } from '../pipeline/policy.ts';
+import type { AddsOf, AnyPolicy, NeedsOf, RunOptionName, RunOptionsArgs } from '../pipeline/policy.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { timeout } from '../timeout/timeout.ts';
@@ -64,11 +64,11 @@ export interface ServiceInit extends RequestInit {
   readonly key?: string | undefined;
 }
 
-type InitFor<Needs extends Need> = [Needs] extends [never]
+type FetchInitArgs<Needs extends RunOptionName> = [Needs] extends [never]
   ? [init?: ServiceInit]
   : [init: ServiceInit & { readonly [Name in Needs & keyof ServiceInit]-?: NonNullable<ServiceInit[Name]> }];
 
-const TIMEOUT_MS = 5_000;
+const DEFAULT_TIMEOUT_MS = 5_000;
 const ATTEMPT_TIMEOUT_FRACTION = 0.4;
 /**
  * Fraction of the timeout that a call may spend queued. A call that waited longer would take a slot without having time
@@ -77,7 +77,7 @@ const ATTEMPT_TIMEOUT_FRACTION = 0.4;
 const QUEUE_TIMEOUT_FRACTION = 0.6;
 
 /** An HTTP-aware pipeline: its policies treat a response with status 429 or 5xx as a failure. */
-export class Service<Adds = never, Needs extends Need = never> extends Pipeline<Adds, Needs> {
+export class Service<Adds = never, Needs extends RunOptionName = never> extends Pipeline<Adds, Needs> {
   readonly #fetch: Fetch;
 
   constructor(name: string, options: ServiceOptions<readonly AnyPolicy[]> = {}) {
@@ -95,17 +95,17 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
    * marked `idempotent`. Never retries a request whose body cannot be replayed. If all attempts fail, returns the last
    * response.
    */
-  readonly fetch = async (input: string | URL | Request, ...[init]: InitFor<Needs>): Promise<Response | Adds> => {
+  readonly fetch = async (input: string | URL | Request, ...[init]: FetchInitArgs<Needs>): Promise<Response | Adds> => {
     const request = copyFetchArguments(input, init, ['idempotent', 'key']);
     const { idempotent, key } = (init ?? {}) as ServiceInit;
     const mayRetry = checkOneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
     const once = !mayRetry || !request.isReplayable;
     const options: CallOptions = { signal: request.signal, key, idempotent: !once, once };
     const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...request.init, signal });
-    return await this.run(work, ...([options] as unknown as OptionsFor<Needs>));
+    return await this.run(work, ...([options] as unknown as RunOptionsArgs<Needs>));
   };
 
-  override async run<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<T | Adds> {
+  override async run<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<T | Adds> {
     try {
       return await super.run(throwOnFailedResponse(work), ...options);
     } catch (error) {
@@ -114,7 +114,7 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
     }
   }
 
-  override async tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
+  override async tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<Outcome<T | Adds>> {
     const outcome = await super.tryRun(throwOnFailedResponse(work), ...options);
     if (outcome.ok || !(outcome.error instanceof FailedResponse)) return outcome;
     const { response, gaveUp } = outcome.error;
@@ -134,8 +134,8 @@ export function service<const PerCall extends readonly AnyPolicy[] = readonly []
 }
 
 function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly [AnyPolicy, ...AnyPolicy[]] {
-  const shared = options.runtime === undefined ? {} : { runtime: options.runtime };
-  const timeoutMs = resolveTimeoutMs(options.timeout, 'timeout', TIMEOUT_MS);
+  const runtimeOption = options.runtime === undefined ? {} : { runtime: options.runtime };
+  const timeoutMs = resolveTimeoutMs(options.timeout, 'timeout', DEFAULT_TIMEOUT_MS);
   const attemptMs = resolveTimeoutMs(
     options.attemptTimeout,
     'attemptTimeout',
@@ -149,17 +149,18 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
     if (!Array.isArray(policies)) throw invalidOption(option, policies, 'an array of policies');
     for (const policy of policies) checkPolicy(policy, option);
   }
-  const { retry: retryPolicy = retry(shared), perCall = [], perAttempt = [] } = options;
-  const { limit = adaptiveLimit({ ...shared, ...queueFor, algorithm: 'aimd', initial: 100, queue: 10_000 }) } = options;
-  const all: readonly (AnyPolicy | null)[] = [
+  const { retry: retryPolicy = retry(runtimeOption), perCall = [], perAttempt = [] } = options;
+  const { limit = adaptiveLimit({ ...runtimeOption, ...queueFor, algorithm: 'aimd', initial: 100, queue: 10_000 }) } =
+    options;
+  const orderedPolicies: readonly (AnyPolicy | null)[] = [
     ...perCall,
-    timeoutMs === null ? null : timeout({ ...shared, after: timeoutMs }),
+    timeoutMs === null ? null : timeout({ ...runtimeOption, after: timeoutMs }),
     retryPolicy,
     ...perAttempt,
     limit,
-    attemptMs === null ? null : timeout({ ...shared, name: 'attempt', after: attemptMs, body: false }),
+    attemptMs === null ? null : timeout({ ...runtimeOption, name: 'attempt', after: attemptMs, body: false }),
   ];
-  return all.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
+  return orderedPolicies.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
 }
 
 function resolveTimeoutMs(
@@ -168,7 +169,7 @@ function resolveTimeoutMs(
   defaultMs: number | null,
 ): number | null {
   if (duration === undefined) return defaultMs;
-  return duration === null ? null : positiveDurationMs(duration, option);
+  return duration === null ? null : toPositiveDurationMs(duration, option);
 }
 
 /** Wraps the work so that it throws failed responses, which each policy then sees as errors. */

@@ -10,13 +10,13 @@ import {
   type Tracer,
   trace,
 } from '@opentelemetry/api';
-import { createHold, type Hold } from '../base/listeners.ts';
+import { createHold, type ReleaseHandle } from '../base/listeners.ts';
 import { checkMethods, withDefaults } from '../base/options.ts';
 import { isResilienceError, type Outcome } from '../base/outcome.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { checkInspectable, type Inspectable } from './prometheus.ts';
 
 const SCOPE = '@polder/resilience';
@@ -49,7 +49,7 @@ export class Telemetry extends Policy {
   }
 
   /** @internal */
-  override at(): Part {
+  override createPart(): PipelinePart {
     const branch: Branch = { execute: (inner, work, call, context) => this.#execute(inner, work, call, context) };
     return { type: 'branch', branch };
   }
@@ -63,9 +63,9 @@ export class Telemetry extends Policy {
     const startedMs = call.runtime.now();
     const span = this.#tracer.startSpan(`resilience ${pipeline}`, { attributes: { 'resilience.pipeline': pipeline } });
     const spanContext = trace.setSpan(contexts.active(), span);
-    const attempt: Work<unknown> = (attemptContext) => this.#attempt(work, attemptContext);
+    const tracedWork: Work<unknown> = (attemptContext) => this.#traceAttempt(work, attemptContext);
     const options = call.innerOptions(context, context.signal);
-    const outcome = (await contexts.with(spanContext, () => inner.run(attempt, options, false))) as Outcome<unknown>;
+    const outcome = (await contexts.with(spanContext, () => inner.run(tracedWork, options, false))) as Outcome<unknown>;
     const attributes: Attributes = { 'resilience.pipeline': pipeline, ...describeOutcome(outcome) };
     this.#durations.record((call.runtime.now() - startedMs) / 1_000, attributes);
     span.setAttributes(attributes);
@@ -75,7 +75,7 @@ export class Telemetry extends Policy {
   }
 
   /** Creates a span for each attempt, so that traces show retries and backoff delays. */
-  async #attempt(work: Work<unknown>, context: Context): Promise<unknown> {
+  async #traceAttempt(work: Work<unknown>, context: Context): Promise<unknown> {
     const attributes: Attributes = { 'resilience.attempt': context.attempt };
     const span = this.#tracer.startSpan('resilience attempt', { kind: SpanKind.INTERNAL, attributes });
     try {
@@ -96,20 +96,23 @@ export function telemetry(options?: TelemetryOptions): Telemetry {
 }
 
 /** Exports counters and states as observable metrics, which add no cost per call. */
-export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCOPE)): Hold {
+export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCOPE)): ReleaseHandle {
   checkInspectable(source, 'observe');
   checkMethods(meter, 'meter', ['createObservableCounter']);
   const calls = meter.createObservableCounter('resilience.calls', { description: 'Calls that ended', unit: '{call}' });
   const retries = meter.createObservableCounter('resilience.retries', { description: 'Retries', unit: '{attempt}' });
-  const refused = meter.createObservableCounter('resilience.refused', { description: 'Refused calls', unit: '{call}' });
-  const open = meter.createObservableGauge('resilience.breaker.open', {
+  const rejections = meter.createObservableCounter('resilience.refused', {
+    description: 'Refused calls',
+    unit: '{call}',
+  });
+  const breakerOpen = meter.createObservableGauge('resilience.breaker.open', {
     description: '1 while a breaker is not closed',
   });
-  const failures = meter.createObservableGauge('resilience.breaker.failures', {
+  const breakerFailures = meter.createObservableGauge('resilience.breaker.failures', {
     description: 'Failures that count against a breaker, or that keep it open',
   });
   const inFlight = meter.createObservableUpDownCounter('resilience.calls.in_flight', { unit: '{call}' });
-  const instruments = [calls, retries, refused, open, failures, inFlight];
+  const instruments = [calls, retries, rejections, breakerOpen, breakerFailures, inFlight];
   const collect: Parameters<Meter['addBatchObservableCallback']>[0] = (result) => {
     for (const { name, counters, inFlight: running, policies } of source.inspect()) {
       const attributes = { 'resilience.pipeline': name };
@@ -118,13 +121,13 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
       result.observe(retries, counters.retries, attributes);
       result.observe(inFlight, running, attributes);
       for (const [code, count] of Object.entries(counters.refused)) {
-        result.observe(refused, count, { ...attributes, 'error.type': code });
+        result.observe(rejections, count, { ...attributes, 'error.type': code });
       }
       for (const policy of policies.filter((each) => each.kind === 'breaker')) {
         const isOpen = policy.state['state'] === 'closed' ? 0 : 1;
         const policyAttributes = { ...attributes, 'resilience.policy': policy.name };
-        result.observe(open, isOpen, policyAttributes);
-        result.observe(failures, policy.state['failures'] as number, policyAttributes);
+        result.observe(breakerOpen, isOpen, policyAttributes);
+        result.observe(breakerFailures, policy.state['failures'] as number, policyAttributes);
       }
     }
   };

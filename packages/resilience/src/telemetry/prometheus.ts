@@ -31,17 +31,17 @@ export function prometheusText(source: Inspectable): string {
 
 function addCounters(writer: PrometheusWriter, { name, counters, inFlight, isolated }: PipelineInspection): void {
   const labels = { pipeline: name };
-  const count = (metric: string, help: string, value: number, extraLabels: PrometheusLabels = {}): void =>
+  const addCounter = (metric: string, help: string, value: number, extraLabels: PrometheusLabels = {}): void =>
     writer.family('counter', `resilience_${metric}_total`, help)({ ...labels, ...extraLabels }, value);
-  count('calls', 'Calls that ended, by outcome.', counters.succeeded, { outcome: 'success' });
-  count('calls', 'Calls that ended, by outcome.', counters.failed, { outcome: 'failure' });
-  count('retries', 'Attempts after the first.', counters.retries);
-  count('timeouts', 'Calls and attempts ended by a timeout.', counters.timeouts);
-  count('hedges', 'Hedged attempts started.', counters.hedges);
-  count('coalesced', 'Calls coalesced with a call already in flight.', counters.coalesced);
-  count('degraded', 'Calls answered by a fallback or a stale cache.', counters.degraded);
+  addCounter('calls', 'Calls that ended, by outcome.', counters.succeeded, { outcome: 'success' });
+  addCounter('calls', 'Calls that ended, by outcome.', counters.failed, { outcome: 'failure' });
+  addCounter('retries', 'Attempts after the first.', counters.retries);
+  addCounter('timeouts', 'Calls and attempts ended by a timeout.', counters.timeouts);
+  addCounter('hedges', 'Hedged attempts started.', counters.hedges);
+  addCounter('coalesced', 'Calls coalesced with a call already in flight.', counters.coalesced);
+  addCounter('degraded', 'Calls answered by a fallback or a stale cache.', counters.degraded);
   for (const [code, value] of Object.entries(counters.refused)) {
-    count('refused', 'Calls refused by a policy, by code.', value, { code });
+    addCounter('refused', 'Calls refused by a policy, by code.', value, { code });
   }
   writer.family('gauge', 'resilience_calls_in_flight', 'Calls in flight.')(labels, inFlight);
   writer.family('gauge', 'resilience_isolated', '1 while the pipeline is isolated.')(labels, isolated ? 1 : 0);
@@ -61,13 +61,13 @@ function addPolicy(
     if (typeof value === 'number') {
       writer.family('gauge', `${prefix}_${snakeCase(field)}`, `The ${field} of a ${kind}.`)(labels, value);
     } else if (kind === 'breaker' && field === 'state') {
-      for (const each of BREAKER_STATES) {
-        const gaugeValue = each === value ? 1 : 0;
+      for (const stateName of BREAKER_STATES) {
+        const gaugeValue = stateName === value ? 1 : 0;
         writer.family(
           'gauge',
           `${prefix}_state`,
           '1 for the state that a breaker is in.',
-        )({ ...labels, state: each }, gaugeValue);
+        )({ ...labels, state: stateName }, gaugeValue);
       }
     }
   }

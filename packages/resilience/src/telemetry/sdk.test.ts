@@ -16,16 +16,16 @@ import { retry } from '../retry/retry.ts';
 import { anError, refusedError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 
-const spans = new InMemorySpanExporter();
+const spanExporter = new InMemorySpanExporter();
 const metricExporter = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
 const reader = new PeriodicExportingMetricReader({ exporter: metricExporter, exportIntervalMillis: 3_600_000 });
-const meters = new MeterProvider({ readers: [reader] });
-const tracers = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spans })] });
-const tracer = tracers.getTracer('test');
-const meter = meters.getMeter('test');
+const meterProvider = new MeterProvider({ readers: [reader] });
+const tracerProvider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spanExporter })] });
+const tracer = tracerProvider.getTracer('test');
+const meter = meterProvider.getMeter('test');
 
 beforeEach(() => {
-  spans.reset();
+  spanExporter.reset();
   contexts.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
 });
 
@@ -57,8 +57,8 @@ describe('with OpenTelemetry’s SDK', () => {
       }),
     );
     caller.end();
-    const all = spans.getFinishedSpans();
-    const spansNamed = (name: string): ReadableSpan[] => all.filter((span) => span.name === name);
+    const finishedSpans = spanExporter.getFinishedSpans();
+    const spansNamed = (name: string): ReadableSpan[] => finishedSpans.filter((span) => span.name === name);
     const [call] = spansNamed('resilience users');
     const attemptSpans = spansNamed('resilience attempt');
     expect(call?.parentSpanContext?.spanId).toBe(caller.spanContext().spanId);
@@ -70,7 +70,7 @@ describe('with OpenTelemetry’s SDK', () => {
       attemptSpans.map((span) => span.spanContext().spanId),
     );
     expect(attemptSpans.map(({ attributes }) => attributes['error.type'])).toEqual(['ECONNREFUSED', undefined]);
-    expect(new Set(all.map((span) => span.spanContext().traceId)).size).toBe(1);
+    expect(new Set(finishedSpans.map((span) => span.spanContext().traceId)).size).toBe(1);
   });
 
   test('records durations in seconds, in a histogram with the advised bucket boundaries', async () => {
@@ -89,9 +89,9 @@ describe('with OpenTelemetry’s SDK', () => {
 
   test('observe() reports counters and states on each collection, until it is released', async () => {
     const { runtime } = new VirtualPlatform();
-    const all = registry();
-    const db = all.pipeline('db', breaker({ consecutiveFailures: 1, runtime }));
-    const hold = observe(all, meter);
+    const pipelines = registry();
+    const db = pipelines.pipeline('db', breaker({ consecutiveFailures: 1, runtime }));
+    const subscription = observe(pipelines, meter);
     await db.tryRun(() => Promise.reject(anError()));
     await db.tryRun(() => 1);
     const attributes = { 'resilience.pipeline': 'db' };
@@ -100,7 +100,7 @@ describe('with OpenTelemetry’s SDK', () => {
     expect(await collectDataPoints('resilience.breaker.open')).toEqual([
       { attributes: { ...attributes, 'resilience.policy': 'breaker' }, value: 1 },
     ]);
-    hold.release();
+    subscription.release();
     await db.tryRun(() => 1);
     expect(await collectDataPoints('resilience.calls')).toContainEqual(failures);
   });

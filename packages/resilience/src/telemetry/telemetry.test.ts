@@ -5,7 +5,7 @@ import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { registry } from '../registry/registry.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, refusedError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 import { prometheusText } from './prometheus.ts';
 
@@ -66,7 +66,7 @@ describe('OpenTelemetry', () => {
       telemetry({ tracer, meter, runtime }),
       retry({ runtime, baseDelay: 500, jitter: 'none', maxRetries: 1 }),
     );
-    watch(users.run(() => Promise.reject(refusedError())));
+    track(users.run(() => Promise.reject(refusedError())));
     await clock.advance(500);
     expect(spans).toEqual([
       {
@@ -96,9 +96,9 @@ describe('OpenTelemetry', () => {
   test('observe() reports counters and states on each collection, until it is released', async () => {
     const { runtime } = new VirtualPlatform();
     const { meter, collect } = createFakeTelemetry();
-    const all = registry();
-    const users = all.pipeline('users', breaker({ consecutiveFailures: 1, runtime }));
-    const hold = observe(all, meter);
+    const pipelines = registry();
+    const users = pipelines.pipeline('users', breaker({ consecutiveFailures: 1, runtime }));
+    const subscription = observe(pipelines, meter);
     await users.tryRun(() => Promise.reject(anError()));
     await users.tryRun(() => 1);
     const attributes = { 'resilience.pipeline': 'users' };
@@ -117,7 +117,7 @@ describe('OpenTelemetry', () => {
       value: 2,
       attributes: { ...attributes, 'resilience.outcome': 'failure' },
     });
-    hold.release();
+    subscription.release();
     expect(collect()).toEqual([]);
   });
 });
@@ -125,16 +125,16 @@ describe('OpenTelemetry', () => {
 describe('the Prometheus text', () => {
   test('has one header per metric, and one line per pipeline and policy', async () => {
     const { runtime } = new VirtualPlatform();
-    const all = registry();
-    const users = all.pipeline(
+    const pipelines = registry();
+    const users = pipelines.pipeline(
       'a "quoted" name',
       breaker({ name: 'db', consecutiveFailures: 1, runtime, jitter: 0 }),
       bulkhead({ limit: 3, runtime }),
     );
-    all.pipeline('other', bulkhead({ limit: 1, runtime }));
+    pipelines.pipeline('other', bulkhead({ limit: 1, runtime }));
     await users.tryRun(() => Promise.reject(anError()));
     await users.tryRun(() => 1);
-    const text = prometheusText(all);
+    const text = prometheusText(pipelines);
     const lines = text.split('\n');
     expect(lines).toContain('resilience_calls_total{pipeline="a \\"quoted\\" name",outcome="failure"} 2');
     expect(lines).toContain('resilience_refused_total{pipeline="a \\"quoted\\" name",code="CIRCUIT_OPEN"} 1');
@@ -143,7 +143,7 @@ describe('the Prometheus text', () => {
     expect(lines).toContain('resilience_bulkhead_limit{pipeline="other",policy="bulkhead"} 1');
     expect(lines.filter((line) => line === '# TYPE resilience_calls_total counter')).toHaveLength(1);
     expect(text.endsWith('\n')).toBe(true);
-    const metric = /^[a-z_]+(\{([a-z_]+="([^"\\]|\\.)*",?)*\})? -?[0-9.e+]+$/;
-    expect(lines.filter((line) => line !== '' && !line.startsWith('# ') && !metric.test(line))).toEqual([]);
+    const sampleLinePattern = /^[a-z_]+(\{([a-z_]+="([^"\\]|\\.)*",?)*\})? -?[0-9.e+]+$/;
+    expect(lines.filter((line) => line !== '' && !line.startsWith('# ') && !sampleLinePattern.test(line))).toEqual([]);
   });
 });

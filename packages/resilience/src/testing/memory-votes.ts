@@ -1,4 +1,4 @@
-import { createHold, type Hold } from '../base/listeners.ts';
+import { createHold, type ReleaseHandle } from '../base/listeners.ts';
 import { checkUsage } from '../base/options.ts';
 import type { BreakerVote, BreakerVotes } from '../breaker/shared-breaker.ts';
 
@@ -22,16 +22,16 @@ export class MemoryVotes implements BreakerVotes {
     const votes = this.#votesByTarget.get(target) ?? new Map<string, { vote: BreakerVote; untilMs: number }>();
     votes.set(vote.observer, { vote, untilMs: this.#clock.now() + vote.forMs });
     this.#votesByTarget.set(target, votes);
-    this.repeat(target);
+    this.notifyListeners(target);
   }
 
   async withdraw(target: string, observer: string): Promise<void> {
     this.#checkReachable();
     this.#votesByTarget.get(target)?.delete(observer);
-    this.repeat(target);
+    this.notifyListeners(target);
   }
 
-  watch(target: string, listener: Listener): Hold {
+  watch(target: string, listener: Listener): ReleaseHandle {
     this.#checkReachable();
     const listeners = this.#listeners.get(target) ?? new Set<Listener>();
     listeners.add(listener);
@@ -41,7 +41,7 @@ export class MemoryVotes implements BreakerVotes {
   }
 
   /** Sends the current votes to all listeners again. */
-  repeat(target: string): void {
+  notifyListeners(target: string): void {
     for (const listener of this.#listeners.get(target) ?? []) listener(this.#activeVotes(target));
   }
 
@@ -54,5 +54,10 @@ export class MemoryVotes implements BreakerVotes {
 
   #checkReachable(): void {
     if (!this.reachable) throw new Error('the store of votes cannot be reached');
+  }
+
+  /** @deprecated Use `notifyListeners`. */
+  repeat(target: string): void {
+    this.notifyListeners(target);
   }
 }

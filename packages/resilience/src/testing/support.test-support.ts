@@ -27,10 +27,10 @@ export const refusedError = (): Error => Object.assign(new Error('connect ECONNR
 export const resetError = (): Error => Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' });
 
 /** Creates an error with an HTTP status, like those that HTTP clients throw. */
-export const status = (code: number): Error => Object.assign(new Error(`HTTP ${code}`), { status: code });
+export const httpErr = (code: number): Error => Object.assign(new Error(`HTTP ${code}`), { status: code });
 
 /** Returns an object that tracks the promise's state, so that a test can check it without awaiting. */
-export function watch<T>(promise: Promise<T>): { state: 'pending' | 'ok' | 'failed'; value?: T; error?: unknown } {
+export function track<T>(promise: Promise<T>): { state: 'pending' | 'ok' | 'failed'; value?: T; error?: unknown } {
   const tracked: { state: 'pending' | 'ok' | 'failed'; value?: T; error?: unknown } = { state: 'pending' };
   promise.then(
     (value) => {

@@ -1,18 +1,18 @@
 import { areNonNegative, checkUsage } from '../base/options.ts';
-import { type Alarm, type Platform, Runtime } from '../runtime/runtime.ts';
+import { type Platform, Runtime, type TimerHandle } from '../runtime/runtime.ts';
 
 /** The number of microtask rounds that `settle` waits for. No promise chain in this package is longer. */
 const MICROTASK_ROUNDS = 64;
 
-class VirtualTimer implements Alarm {
+class VirtualTimer implements TimerHandle {
   readonly dueMs: number;
-  readonly order: number;
+  readonly sequence: number;
   /** Null once the timer has fired or been cancelled. */
   callback: (() => void) | null;
 
-  constructor(dueMs: number, order: number, callback: () => void) {
+  constructor(dueMs: number, sequence: number, callback: () => void) {
     this.dueMs = dueMs;
-    this.order = order;
+    this.sequence = sequence;
     this.callback = callback;
   }
 
@@ -23,21 +23,21 @@ class VirtualTimer implements Alarm {
 
 /** Timers with equal due times fire in the order in which they were scheduled. */
 function isBefore(left: VirtualTimer, right: VirtualTimer): boolean {
-  return left.dueMs < right.dueMs || (left.dueMs === right.dueMs && left.order < right.order);
+  return left.dueMs < right.dueMs || (left.dueMs === right.dueMs && left.sequence < right.sequence);
 }
 
 /** A virtual clock and a seeded random source, for testing code that uses policies. */
 export class VirtualPlatform implements Platform {
   readonly runtime: Runtime;
   #nowMs = 0;
-  #order = 0;
-  #seed: number;
+  #nextSequence = 0;
+  #randomState: number;
   /** A binary heap. Cancelled timers stay in it until they are due. */
   readonly #heap: VirtualTimer[] = [];
 
   constructor(seed = 1) {
     checkUsage(typeof seed === 'number', 'new VirtualPlatform(seed), with a number');
-    this.#seed = seed >>> 0;
+    this.#randomState = seed >>> 0;
     this.runtime = new Runtime(this);
   }
 
@@ -45,9 +45,9 @@ export class VirtualPlatform implements Platform {
     return this.#nowMs;
   }
 
-  schedule(delayMs: number, callback: () => void): Alarm {
+  schedule(delayMs: number, callback: () => void): TimerHandle {
     checkUsage(typeof delayMs === 'number' && typeof callback === 'function', 'schedule(delayMs, callback)');
-    const timer = new VirtualTimer(this.#nowMs + delayMs, this.#order++, callback);
+    const timer = new VirtualTimer(this.#nowMs + delayMs, this.#nextSequence++, callback);
     const heap = this.#heap;
     let index = heap.length;
     heap.push(timer);
@@ -63,8 +63,8 @@ export class VirtualPlatform implements Platform {
 
   /** Returns a uniform value in [0, 1), using a 32-bit variant of SplitMix (Steele et al., 2014). */
   random(): number {
-    this.#seed = (this.#seed + 0x9e3779b9) >>> 0;
-    let mixed = this.#seed;
+    this.#randomState = (this.#randomState + 0x9e3779b9) >>> 0;
+    let mixed = this.#randomState;
     mixed = Math.imul(mixed ^ (mixed >>> 16), 0x21f0aaad);
     mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
     return ((mixed ^ (mixed >>> 15)) >>> 0) / 4_294_967_296;

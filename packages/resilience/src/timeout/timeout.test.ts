@@ -4,7 +4,7 @@ import { hedge } from '../hedge/hedge.ts';
 import type { Context } from '../pipeline/context.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, VirtualPlatform, watch } from '../testing/support.test-support.ts';
+import { anError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type TimeoutOptions, timeout } from './timeout.ts';
 
 const hang = () => new Promise<never>(() => {});
@@ -33,17 +33,17 @@ describe('a timeout', () => {
 
   test('aborts each call in that call’s own async context', async () => {
     const requests = new AsyncLocalStorage<string>();
-    const calls = pipeline('calls', timeout(5));
-    const seen: string[] = [];
+    const timedPipeline = pipeline('calls', timeout(5));
+    const abortContexts: string[] = [];
     const call = (id: string) =>
       requests.run(id, () =>
-        calls.tryRun(({ signal }) => {
-          signal.addEventListener('abort', () => seen.push(`${id} sees ${requests.getStore()}`));
+        timedPipeline.tryRun(({ signal }) => {
+          signal.addEventListener('abort', () => abortContexts.push(`${id} sees ${requests.getStore()}`));
           return hang();
         }),
       );
     await Promise.all([call('first'), call('second')]);
-    expect(seen).toEqual(['first sees first', 'second sees second']);
+    expect(abortContexts).toEqual(['first sees first', 'second sees second']);
   });
 
   test.each<[string, object]>([
@@ -57,14 +57,14 @@ describe('a timeout', () => {
 describe('a response body that is read after the call has returned', () => {
   const response = () => new Response(new ReadableStream());
 
-  function start(result: () => unknown) {
+  function setUp(createResult: () => unknown) {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const contexts: Context[] = [];
     const work = (context: Context) => {
       void context.signal;
       contexts.push(context);
-      return result();
+      return createResult();
     };
     return { clock, runtime, work, signal: () => contexts[0]?.signal as AbortSignal };
   }
@@ -75,21 +75,21 @@ describe('a response body that is read after the call has returned', () => {
     ['that is the result itself', () => new ReadableStream()],
   ])('is aborted by a per-call or per-attempt timeout: body %s', async (_, result) => {
     for (const order of ['outside', 'inside']) {
-      const { clock, runtime, work, signal } = start(result);
+      const { clock, runtime, work, signal } = setUp(result);
       const policies = [timeout({ after: 100, runtime }), retry({ runtime })] as const;
-      const calls = order === 'outside' ? pipeline('a', ...policies) : pipeline('b', policies[1], policies[0]);
-      await calls.run(work);
+      const timedPipeline = order === 'outside' ? pipeline('a', ...policies) : pipeline('b', policies[1], policies[0]);
+      await timedPipeline.run(work);
       await clock.advance(99);
       expect(signal().aborted).toBe(false);
       await clock.advance(1);
       expect(signal().reason).toMatchObject({ code: 'TIMEOUT' });
-      expect(calls.counters()).toMatchObject({ succeeded: 1, timeouts: 0 });
+      expect(timedPipeline.counters()).toMatchObject({ succeeded: 1, timeouts: 0 });
     }
   });
 
   test('is aborted by the caller’s signal, even through a hedge', async () => {
     for (const createPolicy of [retry, (options: object) => hedge({ after: 50, idempotent: true, ...options })]) {
-      const { runtime, work, signal } = start(response);
+      const { runtime, work, signal } = setUp(response);
       const caller = new AbortController();
       await createPolicy({ runtime }).run(work, { signal: caller.signal });
       expect(signal().aborted).toBe(false);
@@ -102,7 +102,7 @@ describe('a response body that is read after the call has returned', () => {
   test('is the only kind of result that can still be aborted: plain values and sockets are not', async () => {
     const connection = Object.assign((async function* () {})(), { write() {} });
     for (const result of [{ rows: [] }, null, 'text', connection]) {
-      const { clock, runtime, work, signal } = start(() => result);
+      const { clock, runtime, work, signal } = setUp(() => result);
       const caller = new AbortController();
       await timeout({ after: 100, runtime }).run(work, { signal: caller.signal });
       expect(clock.pending).toBe(0);
@@ -131,8 +131,8 @@ describe('a call that can be cancelled', () => {
   });
 
   test('starts a thenable only once', async () => {
-    let started = 0;
-    const query = thenable((resolve) => resolve(++started));
+    let startCount = 0;
+    const query = thenable((resolve) => resolve(++startCount));
     expect(await pipeline('queries', timeout('5s'), retry()).run(() => query, { signal })).toBe(1);
   });
 
@@ -156,11 +156,11 @@ describe('a call that can be cancelled', () => {
     };
     for (let ticks = 0; ticks < 20; ticks++) {
       const caller = new AbortController();
-      let aborted = (): boolean => false;
-      const call = watch(
+      let isAborted = (): boolean => false;
+      const call = track(
         retry().run(
           async (context) => {
-            aborted = () => context.signal.aborted;
+            isAborted = () => context.signal.aborted;
             await waitMicrotasks(5);
           },
           { signal: caller.signal },
@@ -169,7 +169,7 @@ describe('a call that can be cancelled', () => {
       await waitMicrotasks(ticks);
       caller.abort(anError());
       await waitMicrotasks(20);
-      expect([ticks, call.state, aborted()]).toEqual([ticks, aborted() ? 'failed' : 'ok', call.state === 'failed']);
+      expect([ticks, call.state, isAborted()]).toEqual([ticks, isAborted() ? 'failed' : 'ok', call.state === 'failed']);
     }
   });
 });

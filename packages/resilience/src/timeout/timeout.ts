@@ -1,10 +1,10 @@
-import { checkOneOf, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
+import { checkOneOf, type Duration, toPositiveDurationMs, withDefaults } from '../base/options.ts';
 import { ResilienceError } from '../base/outcome.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context, whenCollected } from '../pipeline/context.ts';
-import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, PASSED, SlowPathStage } from '../pipeline/stage.ts';
-import type { Alarm } from '../runtime/runtime.ts';
+import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { ADMITTED, type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
+import type { TimerHandle } from '../runtime/runtime.ts';
 
 export interface TimeoutOptions extends PolicyOptions {
   /** How long the call may take. */
@@ -25,19 +25,19 @@ export class Timeout extends Policy {
   readonly afterMs: number;
   /** @internal */
   readonly coversBody: boolean;
-  readonly #cooperative: boolean;
+  readonly #isCooperative: boolean;
 
   constructor(options: TimeoutOptions) {
     const { after, body, mode, ...policyOptions } = withDefaults('timeout', options, TIMEOUT_DEFAULTS);
     super('timeout', policyOptions);
-    this.afterMs = positiveDurationMs(after, 'after');
+    this.afterMs = toPositiveDurationMs(after, 'after');
     this.coversBody = checkOneOf(body, 'body', [true, false]);
-    this.#cooperative = checkOneOf(mode, 'mode', ['abandoning', 'cooperative']) === 'cooperative';
+    this.#isCooperative = checkOneOf(mode, 'mode', ['abandoning', 'cooperative']) === 'cooperative';
   }
 
   /** @internal */
-  override at(depth: number): Part {
-    const stage = new TimeoutStage(this, depth, this.#cooperative);
+  override createPart(depth: number): PipelinePart {
+    const stage = new TimeoutStage(this, depth, this.#isCooperative);
     return { type: 'stage', stage, cancels: true, gate: false };
   }
 
@@ -54,28 +54,28 @@ export function timeout(options: Duration | TimeoutOptions): Timeout {
 class TimeoutStage extends SlowPathStage {
   readonly #policy: Timeout;
   readonly #depth: number;
-  readonly #cooperative: boolean;
+  readonly #isCooperative: boolean;
 
   constructor(policy: Timeout, depth: number, cooperative: boolean) {
     super();
     this.#policy = policy;
     this.#depth = depth;
-    this.#cooperative = cooperative;
+    this.#isCooperative = cooperative;
   }
 
-  enter(call: Call): Admission {
-    const timer = new CallTimer(call, this.#policy, this.#depth, this.#cooperative);
+  enter(call: Call): EnterResult {
+    const timer = new CallTimer(call, this.#policy, this.#depth, this.#isCooperative);
     call.stageState[this.#depth] = timer;
     call.deadline = Math.min(call.deadline, call.runtime.now() + this.#policy.afterMs);
     return ADMITTED;
   }
 
-  leave(call: Call): Departure {
+  leave(call: Call): LeaveResult {
     const timer = call.stageState[this.#depth] as CallTimer;
-    timer.leave(call);
+    timer.onCallLeave(call);
     call.deadline = timer.outerDeadline;
     call.clearCancelled(this.#depth);
-    return PASSED;
+    return PROPAGATE;
   }
 }
 
@@ -86,10 +86,10 @@ class TimeoutStage extends SlowPathStage {
 class CallTimer {
   readonly outerDeadline: number;
   readonly #policy: Timeout;
-  readonly #pipeline: string;
+  readonly #pipelineName: string;
   readonly #depth: number;
-  readonly #cooperative: boolean;
-  readonly #timer: Alarm;
+  readonly #isCooperative: boolean;
+  readonly #timer: TimerHandle;
   /**
    * Null once the call has left the stage. The timer may keep running for a response body, and must not keep that body
    * from being garbage-collected.
@@ -101,15 +101,15 @@ class CallTimer {
   constructor(call: Call, policy: Timeout, depth: number, cooperative: boolean) {
     this.outerDeadline = call.deadline;
     this.#policy = policy;
-    this.#pipeline = call.reporter.pipeline;
+    this.#pipelineName = call.reporter.pipeline;
     this.#depth = depth;
-    this.#cooperative = cooperative;
+    this.#isCooperative = cooperative;
     this.#call = call;
     this.#timer = call.runtime.platform.schedule(policy.afterMs, () => this.#expire());
   }
 
   /** By default the timer keeps running for the response body, which the caller reads after the call has returned. */
-  leave(call: Call): void {
+  onCallLeave(call: Call): void {
     const timer = this.#timer;
     const body = this.#policy.coversBody ? call.unreadBody() : null;
     this.#context = call.context;
@@ -126,15 +126,15 @@ class CallTimer {
   #expire(): void {
     const call = this.#call;
     if (call === null) {
-      this.#context?.cancel(createTimeoutError(this.#policy, this.#pipeline, undefined));
+      this.#context?.cancel(createTimeoutError(this.#policy, this.#pipelineName, undefined));
       return;
     }
     // Between attempts, the last attempt's error becomes the cause.
     const cause = call.isRunning ? undefined : call.error;
-    const error = createTimeoutError(this.#policy, this.#pipeline, cause);
+    const error = createTimeoutError(this.#policy, this.#pipelineName, cause);
     this.#error = error;
     call.reporter.timedOut(this.#policy.afterMs);
-    call.cancel(this.#depth, error, this.#cooperative);
+    call.cancel(this.#depth, error, this.#isCooperative);
   }
 }
 

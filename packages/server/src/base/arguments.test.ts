@@ -16,14 +16,14 @@ describe('starting a member', () => {
       code: 'InvalidOptions',
       message: 'options has no field "peerTLS": perhaps peerTls is meant. The member was not started.',
     });
-    const nested: readonly [object, string][] = [
+    const cases: readonly [object, string][] = [
       [{ timing: { heartbeatMs: 5 } }, 'options.timing has no field "heartbeatMs": perhaps heartbeatUs is meant'],
       [{ peerTls: { ...tls, caFile: 'x' } }, 'options.peerTls has no field "caFile"'],
       [{ members: [{ name: 'a', id: 1, port: 5 }], name: 'a' }, 'options.members[0] has no field "port"'],
       [{ quotaBytes: '2GB' }, 'options.quotaBytes must be a number of bytes, but is "2GB"'],
       [{ peerTls: { certFile: 'a' } }, 'options.peerTls lacks keyFile'],
     ];
-    for (const [options, message] of nested) {
+    for (const [options, message] of cases) {
       expect(await tryStart(options)).toMatchObject({
         code: 'InvalidOptions',
         message: expect.stringContaining(message),

@@ -10,7 +10,7 @@ export type { FieldValidators, Validator };
 export const {
   ANYTHING,
   COUNT,
-  FLAG,
+  BOOLEAN,
   FUNCTION,
   INTEGER,
   OBJECT,
@@ -24,7 +24,8 @@ export const {
 } = argumentChecks;
 
 const WELL_FORMED = createValidator(isWellFormedString, 'a string without lone surrogates');
-export const TEXT: Validator = (value, name) => argumentChecks.STRING(value, name) ?? WELL_FORMED(value, name);
+export const WELL_FORMED_STRING: Validator = (value, name) =>
+  argumentChecks.STRING(value, name) ?? WELL_FORMED(value, name);
 export const BYTE_COUNT = createValidator(
   (value) => Number.isSafeInteger(value) && Number(value) > 0,
   'a number of bytes',
@@ -43,7 +44,7 @@ export const SIGNAL = createValidator(isSignal, 'an AbortSignal, such as the `si
 /** Options shared by all blocking operations. */
 export const WAIT_OPTIONS = { signal: SIGNAL, timeoutMs: MILLISECONDS };
 
-export const PROPOSAL_FIELDS = { ...WAIT_OPTIONS, forward: FLAG };
+export const PROPOSAL_FIELDS = { ...WAIT_OPTIONS, forward: BOOLEAN };
 
 /**
  * Throws `InvalidRequest` if the argument is invalid. The message names the argument and shows `usage`, an example of a

@@ -17,11 +17,11 @@ import {
   type Propagation,
   type VectorClock,
 } from '@polder/core/clocks';
-import { checkArgument, FUNCTION, fields, oneOf, TEXT } from '../base/arguments.ts';
+import { checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { EventFile } from './event-file.ts';
 
-const OPTIONS = fields<CausalServiceOptions>(
-  { process: TEXT, file: TEXT, propagation: oneOf('header', 'baggage') },
+const OPTIONS_VALIDATOR = fields<CausalServiceOptions>(
+  { process: WELL_FORMED_STRING, file: WELL_FORMED_STRING, propagation: oneOf('header', 'baggage') },
   'process',
   'file',
 );
@@ -67,7 +67,12 @@ export class CausalService {
 
   /** Throws `InvalidProcessName`, `EventLogExists`, or a system error if the file cannot be opened. */
   constructor(options: CausalServiceOptions) {
-    checkArgument(OPTIONS, options, 'options', "new CausalService({ process: 'orders', file: 'orders.log' })");
+    checkArgument(
+      OPTIONS_VALIDATOR,
+      options,
+      'options',
+      "new CausalService({ process: 'orders', file: 'orders.log' })",
+    );
     this.#recorder = new EventRecorder({ process: options.process, sink: (event) => this.#file.append(event) });
     this.#file = new EventFile(options.file);
     this.#propagation = options.propagation ?? 'header';
@@ -86,7 +91,7 @@ export class CausalService {
   log(text: string, details?: EventDetails): LoggedEvent | null {
     // Validate outside `#tryRecord`: an invalid argument is the caller's error and must not stop logging.
     checkEvent(text, details);
-    return this.#record(() => this.#recorder.local(text, details));
+    return this.#tryRecord(() => this.#recorder.local(text, details));
   }
 
   /** Runs code outside any request, such as a timer callback, so that `logEvent` and `causalFetch` use this service. */
@@ -100,7 +105,7 @@ export class CausalService {
     checkArgument(FUNCTION, listener, 'listener', 'createServer(service.handle(listener))');
     return (request, response) => {
       const name = `${request.method ?? 'GET'} ${(request.url ?? '/').split('?', 1)[0]}`;
-      this.#receive(request.headers, name);
+      this.#recordReceive(request.headers, name);
       this.#injectClockOnWriteHead(response, name);
       // Node emits body events in the connection's async context, so rebind them to this service.
       for (const stream of [request, response] as EventEmitter[]) {
@@ -117,11 +122,12 @@ export class CausalService {
     const request = new Request(input, init);
     const { host, pathname } = new URL(request.url);
     const name = `${request.method} ${host}${pathname}`;
-    const sent = this.#record(() => this.#recorder.send(name));
-    if (sent !== null)
-      for (const [header, value] of this.#clockHeaders(sent.clock, request.headers)) request.headers.set(header, value);
+    const sendEvent = this.#tryRecord(() => this.#recorder.send(name));
+    if (sendEvent !== null)
+      for (const [header, value] of this.#clockHeaders(sendEvent.clock, request.headers))
+        request.headers.set(header, value);
     const response = await fetch(request);
-    this.#receive(Object.fromEntries(response.headers), `${response.status} ${name}`);
+    this.#recordReceive(Object.fromEntries(response.headers), `${response.status} ${name}`);
     return response;
   }
 
@@ -129,8 +135,8 @@ export class CausalService {
     this.#file.close();
   }
 
-  #receive(headers: IncomingHttpHeaders, text: string): void {
-    this.#record(() => {
+  #recordReceive(headers: IncomingHttpHeaders, text: string): void {
+    this.#tryRecord(() => {
       let clock: VectorClock | null = null;
       try {
         clock = extractClock(headers);
@@ -152,9 +158,9 @@ export class CausalService {
       if (!isRecorded) {
         isRecorded = true;
         const status = typeof parameters[0] === 'number' ? parameters[0] : response.statusCode;
-        const sent = this.#record(() => this.#recorder.send(`${status} ${name}`));
-        if (sent !== null)
-          for (const [header, value] of this.#clockHeaders(sent.clock, new Headers()))
+        const sendEvent = this.#tryRecord(() => this.#recorder.send(`${status} ${name}`));
+        if (sendEvent !== null)
+          for (const [header, value] of this.#clockHeaders(sendEvent.clock, new Headers()))
             response.setHeader(header, value);
       }
       // Once `setHeader` has been called, Node accepts a header list only as a flat array, not as pairs.
@@ -181,7 +187,7 @@ export class CausalService {
     return Object.entries(headers);
   }
 
-  #record(action: () => LoggedEvent): LoggedEvent | null {
+  #tryRecord(action: () => LoggedEvent): LoggedEvent | null {
     if (this.#failure !== null) return null;
     try {
       return action();

@@ -8,11 +8,11 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CausalService, type CausalServiceOptions, causalFetch, logEvent } from './causal-service.ts';
 
-const disk = { full: false, writes: 0 };
+const disk = { isFull: false, writes: 0 };
 const { writeSync } = fs;
 
 function countedWrite(descriptor: number, bytes: Uint8Array, offset: number): number {
-  if (disk.full) throw new Error('ENOSPC');
+  if (disk.isFull) throw new Error('ENOSPC');
   disk.writes++;
   return writeSync(descriptor, bytes, offset);
 }
@@ -24,7 +24,7 @@ let services: CausalService[];
 beforeEach(() => {
   directory = temporaryDirectory();
   servers = [];
-  disk.full = false;
+  disk.isFull = false;
   services = [];
   vi.spyOn(fs, 'writeSync').mockImplementation(countedWrite as typeof writeSync);
   syncBuiltinESMExports();
@@ -159,14 +159,14 @@ test('a request that gets no response rejects like the global fetch, and is stil
 test('a log that cannot be written stops permanently and reports why, while the service continues', async () => {
   const stock = createService('stock');
   expect(stock.log('starts')).not.toBeNull();
-  disk.full = true;
+  disk.isFull = true;
   const url = await serve(stock.handle((_request, response) => void response.end('fine')));
   const reply = await fetch(url);
   expect(await reply.text()).toBe('fine');
   expect(stock.failure).toEqual(new Error('ENOSPC'));
   expect(reply.headers.get('polder-clock')).toBeNull();
   // Half a line may have been written, which would make later lines unreadable.
-  disk.full = false;
+  disk.isFull = false;
   expect(stock.log('goes on')).toBeNull();
   expect(eventTexts(readLog('stock'), 'stock')).toEqual(['local starts']);
 });
@@ -183,11 +183,11 @@ test('headers are sent once, and nothing is written after `close`', async () => 
   expect((await fetch(url)).status).toBe(200);
   expect(eventTexts(readLog('stock'), 'stock')).toEqual(['receive GET /', 'send 200 GET /']);
   stock.close();
-  const before = disk.writes;
+  const writesBeforeClose = disk.writes;
   expect(stock.log('too late')).toBeNull();
   expect(stock.failure).toMatchObject({ code: 'EventLogClosed' });
   // The closed file's descriptor may have been reused by now.
-  expect(disk.writes).toBe(before);
+  expect(disk.writes).toBe(writesBeforeClose);
 });
 
 test('a restarted process never appends to its earlier log file (G6)', () => {

@@ -11,11 +11,11 @@ import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type Member, type MemberConfig, startMember } from '../embed/member/member.ts';
 
 let directory: string;
-let running: Member[];
+let runningMembers: Member[];
 
 beforeEach(() => {
   directory = temporaryDirectory();
-  running = [];
+  runningMembers = [];
 });
 
 afterEach(async () => {
@@ -23,8 +23,8 @@ afterEach(async () => {
 });
 
 async function stopAll(): Promise<void> {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-  running = [];
+  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  runningMembers = [];
 }
 
 const logPath = (name: string): string => join(directory, `${name}.shiviz`);
@@ -33,7 +33,7 @@ async function start(members: readonly MemberAddresses[], name: string, extra: P
   const timing = { heartbeatUs: 50_000, proposalTimeoutUs: 30_000_000 };
   const options = { name, members, timing, dataDirectory: join(directory, `${name}-data`) };
   const member = await startMember({ ...options, eventLog: { file: logPath(name) }, ...extra });
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
@@ -65,9 +65,9 @@ test('in three members’ merged log, votes precede elections and elections prec
   const started = await Promise.all(members.map(({ name }) => start(members, name)));
   const [first, other] = started;
   await first?.put('k', 'v');
-  const written = await first?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
+  const writeResult = await first?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
   // Once another member has read the write, the write's send event is in the log.
-  await other?.registers.read('r', { level: 'causal', token: written?.token ?? new Uint8Array(0) });
+  await other?.registers.read('r', { level: 'causal', token: writeResult?.token ?? new Uint8Array(0) });
   // Wait until every member has joined before stopping any.
   await Promise.all(started.map((member) => member.get('k')));
   // Stop the leader, so that the other members hold a second election.
@@ -124,7 +124,7 @@ test.runIf(process.platform !== 'win32')('only the owner may read a log, because
 
 async function startWithoutLog(members: readonly MemberAddresses[], name: string): Promise<Member> {
   const member = await startMember({ name, members, dataDirectory: join(directory, `${name}-data`) });
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 

@@ -19,7 +19,7 @@ import { EventFile } from './event-file.ts';
 import { describeFrame } from './frame-text.ts';
 
 export const MAX_EVENT_LOG_BYTES = 64 * 1024 * 1024;
-const FLUSH_MS = 100;
+const FLUSH_INTERVAL_MS = 100;
 
 export interface EventLogOptions {
   /**
@@ -54,8 +54,8 @@ export class MemberEventLog {
   readonly #recorder: EventRecorder;
   readonly #peerClocks = new Map<number, VectorClock>();
   #unwrittenEvents: LoggedEvent[] = [];
-  #timer: NodeJS.Timeout | null = null;
-  #bytes = 0;
+  #flushTimer: NodeJS.Timeout | null = null;
+  #bytesWritten = 0;
   #isClosed = false;
   #lastStatus: { role: DriverStatus['role']; commitIndex: number } = { role: 'follower', commitIndex: 0 };
 
@@ -72,7 +72,7 @@ export class MemberEventLog {
   }
 
   /** Wraps the links so that each sent frame is logged. */
-  over(links: Links): Links {
+  wrapLinks(links: Links): Links {
     return {
       send: (to, frame, channel = CHANNELS.replica) => {
         const clock = this.#logSend(to, channel, frame);
@@ -109,7 +109,7 @@ export class MemberEventLog {
   }
 
   close(): void {
-    if (!this.#isClosed) this.#end('stopped');
+    if (!this.#isClosed) this.#logAndClose('stopped');
   }
 
   #logSend(to: number, channel: number, frame: Uint8Array): Uint8Array | null {
@@ -137,7 +137,7 @@ export class MemberEventLog {
   #record(record: () => LoggedEvent): LoggedEvent | null {
     try {
       const event = record();
-      if (this.#timer === null) this.#timer = setTimeout(() => this.#flush(), FLUSH_MS).unref();
+      if (this.#flushTimer === null) this.#flushTimer = setTimeout(() => this.#flush(), FLUSH_INTERVAL_MS).unref();
       return event;
     } catch (error) {
       // The clock may have too many processes, or refer to an earlier incarnation of this member. Logging must not
@@ -148,21 +148,21 @@ export class MemberEventLog {
   }
 
   #flush(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
+    if (this.#flushTimer !== null) clearTimeout(this.#flushTimer);
+    this.#flushTimer = null;
     const events = this.#unwrittenEvents;
     this.#unwrittenEvents = [];
     try {
-      this.#bytes += this.#file.appendAll(events);
+      this.#bytesWritten += this.#file.appendAll(events);
     } catch (error) {
       return this.#fail(error);
     }
-    if (this.#bytes < this.#maxBytes || this.#isClosed) return;
-    this.#end('the log is full: it ends here');
+    if (this.#bytesWritten < this.#maxBytes || this.#isClosed) return;
+    this.#logAndClose('the log is full: it ends here');
     this.#options.logger.warn({ maxBytes: this.#maxBytes }, 'event log is full and closed; the member keeps running');
   }
 
-  #end(text: string): void {
+  #logAndClose(text: string): void {
     this.#logLocal(text);
     this.#isClosed = true;
     this.#flush();
@@ -175,6 +175,11 @@ export class MemberEventLog {
     this.#unwrittenEvents = [];
     this.#file.close();
     this.#options.logger.warn({ err: error }, 'cannot write the event log, so it is closed; the member keeps running');
+  }
+
+  /** @deprecated Use `wrapLinks`. */
+  over(links: Links): Links {
+    return this.wrapLinks(links);
   }
 }
 

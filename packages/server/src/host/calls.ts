@@ -39,7 +39,7 @@ interface PendingCall<Value> {
   /** Maps the outcome to the caller's result. Without it, the caller gets the outcome itself. */
   readonly convert: ((value: Value) => unknown) | undefined;
   /** Removes the timer and the signal's listener. */
-  readonly release: (() => void) | null;
+  readonly cleanup: (() => void) | null;
 }
 
 /**
@@ -69,7 +69,7 @@ export class PendingCalls<Value> {
     convert?: (value: Value) => Result,
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
-      let release: (() => void) | null = null;
+      let cleanup: (() => void) | null = null;
       if (signal !== undefined || timeoutMs !== undefined) {
         const onAbort = (): void => {
           if (signal !== undefined) this.fail(id, abortError(signal, true));
@@ -77,13 +77,13 @@ export class PendingCalls<Value> {
         signal?.addEventListener('abort', onAbort, { once: true });
         const onTimeout = (): void => this.fail(id, timeoutError());
         const timer = timeoutMs === undefined ? null : setTimeout(onTimeout, clampTimerMs(timeoutMs));
-        release = () => {
+        cleanup = () => {
           signal?.removeEventListener('abort', onAbort);
           if (timer !== null) clearTimeout(timer);
         };
       }
-      this.#observer.asked(id);
-      this.#calls.set(id, { resolve: resolve as PendingCall<Value>['resolve'], reject, convert, release });
+      this.#observer.onStarted(id);
+      this.#calls.set(id, { resolve: resolve as PendingCall<Value>['resolve'], reject, convert, cleanup });
     });
   }
 
@@ -94,7 +94,7 @@ export class PendingCalls<Value> {
   complete(id: number, value: Value): void {
     const call = this.#take(id);
     if (call === undefined) return;
-    this.#observer.done(id, value);
+    this.#observer.onCompleted(id, value);
     if (call.convert === undefined) return call.resolve(value);
     try {
       call.resolve(call.convert(value));
@@ -106,38 +106,34 @@ export class PendingCalls<Value> {
   fail(id: number, error: OperationError): void {
     const call = this.#take(id);
     if (call === undefined) return;
-    this.#observer.failed(id, error.code);
+    this.#observer.onFailed(id, error.code);
     call.reject(this.#convertError(error));
   }
 
-  failAll(error: () => OperationError): void {
-    for (const [id] of this.#calls.entries()) this.fail(id, error());
+  failAll(createError: () => OperationError): void {
+    for (const [id] of this.#calls.entries()) this.fail(id, createError());
   }
 
   #take(id: number): PendingCall<Value> | undefined {
     const call = this.#calls.get(id);
     this.#calls.delete(id);
-    call?.release?.();
+    call?.cleanup?.();
     return call;
   }
 }
 
 /** Retries `attempt` while it fails with this code, until the timeout. `attempt` gets the remaining time. */
 export async function retryWhileRejected<Value>(
-  {
-    code,
-    timeoutMs,
-    everyMs: intervalMs,
-  }: { readonly code: string; readonly timeoutMs: number; readonly everyMs: number },
+  { code, timeoutMs, intervalMs }: { readonly code: string; readonly timeoutMs: number; readonly intervalMs: number },
   attempt: (remainingMs: number) => Promise<Value>,
 ): Promise<Value> {
-  const endMs = performance.now() + timeoutMs;
-  for (let remainingMs = timeoutMs; ; remainingMs = endMs - performance.now()) {
+  const deadlineMs = performance.now() + timeoutMs;
+  for (let remainingMs = timeoutMs; ; remainingMs = deadlineMs - performance.now()) {
     try {
       return await attempt(remainingMs);
     } catch (error) {
       const isRetryable = error instanceof OperationError && error.code === code;
-      if (!isRetryable || performance.now() + intervalMs > endMs) throw error;
+      if (!isRetryable || performance.now() + intervalMs > deadlineMs) throw error;
       await sleep(intervalMs);
     }
   }

@@ -10,11 +10,11 @@
  * A member that repairs its state begins catching up again.
  */
 import { performance } from 'node:perf_hooks';
-import { type DriverStatus, mayVote, memberOf, votingSets } from '@polder/core';
+import { type DriverStatus, findConfiguredMember, mayVote, votingSets } from '@polder/core';
 import { abortError, asReadError, noQuorumError, stoppingError, timeoutError } from '../base/errors.ts';
 import type { CallOptions } from './calls.ts';
 
-const POLL_MS = 20;
+const POLL_INTERVAL_MS = 20;
 /** Time allowed for connecting to running peers before concluding that there is no quorum. */
 const CONNECT_GRACE_MS = 250;
 /**
@@ -49,13 +49,13 @@ export class CatchUp {
   readonly #hooks: CatchUpHooks;
   /** Id of the read that proves that this member has caught up. It is 0 until the log is loaded. */
   #readId = 0;
-  #startedMs = NEVER;
-  #hadEntries = false;
+  #startedAtMs = NEVER;
+  #hadEntriesAtStart = false;
   #isDone = false;
   #isStopped = false;
   /** Resolves at the next poll. All waiters share it. */
   #nextPollPromise: Promise<void> | null = null;
-  #wake: () => void = () => undefined;
+  #wakeWaiters: () => void = () => undefined;
 
   constructor(host: StartedHost, hooks: CatchUpHooks) {
     this.#host = host;
@@ -64,7 +64,7 @@ export class CatchUp {
 
   get state(): CatchUpState {
     if (this.#isDone) return 'done';
-    return this.isAlone && this.#hasState ? 'alone' : 'underWay';
+    return this.isAlone && this.#hasServableState ? 'alone' : 'underWay';
   }
 
   get isDone(): boolean {
@@ -82,33 +82,33 @@ export class CatchUp {
   get isBehind(): boolean {
     if (this.#isDone) return false;
     const { configuration } = this.#host.status();
-    return this.#hadEntries || memberOf(configuration, this.#host.options.self.id) === undefined;
+    return this.#hadEntriesAtStart || findConfiguredMember(configuration, this.#host.options.self.id) === undefined;
   }
 
   /**
    * Whether the member has data worth serving. An empty member, or a new one that is not yet a voter, would wrongly
    * report keys as missing.
    */
-  get #hasState(): boolean {
+  get #hasServableState(): boolean {
     const { appliedIndex, configuration, isRepairing } = this.#host.status();
     return !isRepairing && appliedIndex > 0 && mayVote(configuration, this.#host.options.self.id);
   }
 
   /** Called when the log is loaded. */
   start(): void {
-    this.#startedMs = performance.now();
-    this.#hadEntries = this.#host.status().lastIndex > 0;
+    this.#startedAtMs = performance.now();
+    this.#hadEntriesAtStart = this.#host.status().lastIndex > 0;
     this.#readId = this.#hooks.ask();
   }
 
   /** Called when the state is found corrupt. The host calls `retryRead` after the repair. */
   reset(): void {
     this.#isDone = false;
-    this.#hadEntries = true;
+    this.#hadEntriesAtStart = true;
   }
 
-  isOwnRead(read: number): boolean {
-    return read === this.#readId;
+  isCatchUpRead(readId: number): boolean {
+    return readId === this.#readId;
   }
 
   /**
@@ -120,24 +120,24 @@ export class CatchUp {
   }
 
   /** Called when a read or proposal issued after the start completes. Everything committed earlier is then applied. */
-  done(): void {
+  markCaughtUp(): void {
     if (this.#isDone || this.#host.status().isRepairing) return;
     this.#isDone = true;
-    this.#wake();
+    this.#wakeWaiters();
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#wake();
+    this.#wakeWaiters();
   }
 
   /** Resolves when stale reads may be served. Throws `NoLeader`, `Stopped`, `Aborted` or `Timeout`. */
   async wait({ signal, timeoutMs = NEVER }: CallOptions = {}): Promise<void> {
-    const untilMs = performance.now() + timeoutMs;
+    const deadlineMs = performance.now() + timeoutMs;
     while (this.state === 'underWay') {
       if (this.#isStopped) throw stoppingError();
       if (signal?.aborted === true) throw abortError(signal, false);
-      if (performance.now() >= untilMs) throw asReadError(timeoutError());
+      if (performance.now() >= deadlineMs) throw asReadError(timeoutError());
       if (this.isAlone) throw noQuorumError();
       await this.nextPoll();
     }
@@ -149,16 +149,16 @@ export class CatchUp {
    */
   async waitAtStartup(timeoutMs?: number): Promise<void> {
     // A single member only replays its own log, which always finishes.
-    const isSingle = this.#host.status().configuration.members.length === 1;
-    const untilMs = performance.now() + (timeoutMs ?? (isSingle ? NEVER : STARTUP_TIMEOUT_MS));
-    while (this.#canCatchUp && performance.now() < untilMs) await this.nextPoll();
+    const isOnlyMember = this.#host.status().configuration.members.length === 1;
+    const deadlineMs = performance.now() + (timeoutMs ?? (isOnlyMember ? NEVER : STARTUP_TIMEOUT_MS));
+    while (this.#canCatchUp && performance.now() < deadlineMs) await this.nextPoll();
   }
 
   get #canCatchUp(): boolean {
     const { registered, lastIndex, configuration } = this.#host.status();
     // A new member has no state that could be stale.
     if (this.#isDone || this.#isStopped || !registered || lastIndex === 0 || this.isAlone) return false;
-    if (performance.now() < this.#startedMs + CONNECT_GRACE_MS) return true;
+    if (performance.now() < this.#startedAtMs + CONNECT_GRACE_MS) return true;
     const connected = [this.#host.options.self.id, ...this.#host.reachable().map(({ id }) => id)];
     return votingSets(configuration).every(
       (voters) => 2 * voters.filter((id) => connected.includes(id)).length > voters.length,
@@ -168,8 +168,8 @@ export class CatchUp {
   /** Resolves when `state` may have changed. */
   nextPoll(): Promise<void> {
     this.#nextPollPromise ??= new Promise<void>((resolve) => {
-      this.#wake = resolve;
-      setTimeout(resolve, POLL_MS);
+      this.#wakeWaiters = resolve;
+      setTimeout(resolve, POLL_INTERVAL_MS);
     }).then(() => {
       this.#nextPollPromise = null;
     });

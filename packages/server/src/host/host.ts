@@ -134,10 +134,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.admission = new Admission({ ...options, rules, cluster: () => greetingClusterId(this.status()) });
     this.tcp = options.network === undefined && options.self.peerPort !== undefined ? this.#newTcp() : null;
     const onFrame = this.#onFrame.bind(this);
-    const local = options.network?.join(this.clusterMembers.introduction, disk.identity.directory, onFrame);
-    this.#transport = this.admission.over(this.tcp ?? local ?? NO_PEERS);
+    const localTransport = options.network?.join(this.clusterMembers.handshake, disk.identity.directory, onFrame);
+    this.#transport = this.admission.wrapTransport(this.tcp ?? localTransport ?? NO_PEERS);
     this.#eventLog = this.#newEventLog();
-    this.#links = this.#eventLog?.over(this.#transport) ?? this.#transport;
+    this.#links = this.#eventLog?.wrapLinks(this.#transport) ?? this.#transport;
     const send = (to: number, frame: Uint8Array): void => this.#links.send(to, frame);
     const network = { send, flush: () => this.tcp?.flush() };
     this.changes = this.#newMembershipService();
@@ -146,7 +146,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#driver = newDriver(this.options, {
       directory: disk.identity.directory,
       world: this.#world,
-      mustWaitForPeer: (member) => this.replacement.awaits(this.#transport.reachable().includes(member)),
+      mustWaitForPeer: (member) => this.replacement.mustWaitForPeer(this.#transport.reachable().includes(member)),
       admission: this.admission,
       recovery: this.#recovery,
       hosted: this.#hosted,
@@ -159,7 +159,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.catchUp = new CatchUp(this, {
       isAlone: () => this.#quorumMonitor.isLeaderOverdue,
       ask: () => {
-        this.#world.schedule();
+        this.#world.scheduleTick();
         return this.#driver.read(null);
       },
     });
@@ -181,29 +181,29 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     options: HostOptions,
     createHosted: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
     environment: MemberEnvironment = {},
-    onUnreadable?: (host: Host<Result, Query, Answer, Machine>, error: Error) => Promise<void>,
+    onLoadFailed?: (host: Host<Result, Query, Answer, Machine>, error: Error) => Promise<void>,
   ): Promise<Host<Result, Query, Answer, Machine>> {
-    let started: Host<Result, Query, Answer, Machine> | undefined;
-    const telemetry = newTelemetry(options, () => started);
+    let host: Host<Result, Query, Answer, Machine> | undefined;
+    const telemetry = newTelemetry(options, () => host);
     let disk: FileDisk | MemoryDisk | undefined;
     try {
       disk = await openDisk(options, telemetry.disk.instrument(environment.fileSystem ?? realFileSystem));
-      started = new Host(withRecordedId(options, disk.identity), telemetry, disk, createHosted, environment);
-      await started.#open(onUnreadable);
-      return started;
+      host = new Host(withRecordedId(options, disk.identity), telemetry, disk, createHosted, environment);
+      await host.#open(onLoadFailed);
+      return host;
     } catch (error) {
       telemetry.stop();
-      await (started === undefined ? disk?.close() : started.#release());
+      await (host === undefined ? disk?.close() : host.#release());
       throw error;
     }
   }
 
-  async #open(onUnreadable?: (host: this, error: Error) => Promise<void>): Promise<void> {
+  async #open(onLoadFailed?: (host: this, error: Error) => Promise<void>): Promise<void> {
     await this.#transport.listen();
     this.onClose(() =>
-      this.#openResult.promise.then((error) => (error === null ? undefined : onUnreadable?.(this, error))),
+      this.#openResult.promise.then((error) => (error === null ? undefined : onLoadFailed?.(this, error))),
     );
-    this.#world.run(() => this.#driver.start());
+    this.#world.dispatch(() => this.#driver.start());
     const error = await this.#openResult.promise;
     if (error !== null) throw error;
   }
@@ -216,8 +216,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       directory: disk.directory,
       // The owner includes the directory id, so that a new member with the same name cannot use this store.
       owner: `${cluster}/${self.name}#${disk.identity.directory}`,
-      deliver: (token, result) => this.#world.run((sink) => sink.onDisk(token, result)),
-      onDamage: () => this.#world.schedule(),
+      deliver: (token, result) => this.#world.dispatch((sink) => sink.onDisk(token, result)),
+      onDamage: () => this.#world.scheduleTick(),
       onCommitted: (seconds) => this.telemetry.onStoreCommitted(seconds),
     };
   }
@@ -227,8 +227,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       directory: this.#disk.identity.directory,
       admission: this.admission,
       onFrame: (...received) => this.#onFrame(...received),
-      onLink: (peer, up) => {
-        if (!up) return this.#world.onUnreachable(peer);
+      onLink: (peer, isUp) => {
+        if (!isUp) return this.#world.onUnreachable(peer);
         this.telemetry.onLinkUp();
         this.catchUp.retryRead();
       },
@@ -253,14 +253,14 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
         const silentPeers = ids.map((id) => this.addressesOf(id)?.name ?? id);
         this.options.logger.warn({ silent: silentPeers }, reason);
         this.#driver.giveUp();
-        this.#world.schedule();
+        this.#world.scheduleTick();
       },
     });
   }
 
   #onFrame(from: number, directory: number, frame: Uint8Array, channel: number): void {
     this.#quorumMonitor.onFrameFrom(from);
-    if (!this.admission.receives(from, channel, frame)) return;
+    if (!this.admission.filterFrame(from, channel, frame)) return;
     this.#eventLog?.received(from, channel, frame);
     if (channel === CHANNELS.replica) return this.#world.onFrame(from, directory, frame);
     this.#channels.get(channel)?.(from, directory, frame);
@@ -276,7 +276,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #newMembershipService(): MembershipService {
     return new MembershipService({
       driver: () => this.#driver,
-      schedule: () => this.#world.schedule(),
+      schedule: () => this.#world.scheduleTick(),
       clusterMembers: this.clusterMembers,
       transport: this.#transport,
       openChannel: (...channel) => this.openChannel(...channel),
@@ -362,7 +362,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     }
     if (this.isCutOff) return Promise.reject(this.clusterMembers.explainError(noQuorumError()));
     const outcome = this.#proposals.wait(this.#driver.propose(command), options, convert);
-    this.#world.schedule();
+    this.#world.scheduleTick();
     return outcome;
   }
 
@@ -370,33 +370,33 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   submit(command: Uint8Array): void {
     if (this.#earlyRejection(undefined) !== null || this.isCutOff) return;
     this.#driver.propose(command);
-    this.#world.schedule();
+    this.#world.scheduleTick();
   }
 
   /** Executes a linearizable read. */
   read(query: Query, options: CallOptions = {}): Promise<WithPosition<Answer>> {
-    return this.whenCurrent(() => this.#driver.query(query), options);
+    return this.readLinearizably(() => this.#driver.query(query), options);
   }
 
   /** Calls `read` once a quorum has confirmed that this member's state is up to date. */
-  whenCurrent<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
+  readLinearizably<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
     const rejection =
       this.#earlyRejection(options.signal) ??
       (this.isCutOff ? this.clusterMembers.explainError(noQuorumError()) : null);
     if (rejection !== null) return Promise.reject(rejection);
     const outcome = this.#reads.wait(this.#driver.read(null), read, options);
-    this.#world.schedule();
+    this.#world.scheduleTick();
     return this.clusterMembers.withExplainedFailure(outcome);
   }
 
   /** Reads this member's own state, which may be stale. */
   readLocally(query: Query): WithPosition<Answer> {
-    this.checkState();
+    this.assertReadable();
     return this.withPosition(this.#driver.query(query));
   }
 
   /** Throws `NoLeader` while this member's state is being repaired and must not be read. */
-  checkState(): void {
+  assertReadable(): void {
     if (this.status().isRepairing) throw repairingError();
   }
 
@@ -410,14 +410,14 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   snapshot(): SnapshotEncoder {
     const rejection = this.#earlyRejection(undefined);
     if (rejection !== null) throw rejection;
-    this.checkState();
+    this.assertReadable();
     const { name, source } = this.#driver.openSnapshot();
     return new SnapshotEncoder(name, source);
   }
 
   snapshotSoon(): void {
     this.#driver.snapshotSoon?.();
-    this.#world.schedule();
+    this.#world.scheduleTick();
   }
 
   /**
@@ -427,22 +427,22 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
     const rejection = this.#earlyRejection(options.signal);
     if (rejection !== null) throw rejection;
-    return transferLeadership(this.#leadership(), to, options);
+    return transferLeadership(this.#leadershipHost(), to, options);
   }
 
-  #leadership(): LeadershipHost {
+  #leadershipHost(): LeadershipHost {
     return {
       options: this.options,
       clusterMembers: this.clusterMembers,
       status: () => this.status(),
       leader: () => this.leader(),
       addressesOf: (id) => this.addressesOf(id),
-      reachable: () => this.#transport.reachable(),
+      reachableIds: () => this.#transport.reachable(),
       startTransfer: (to) => {
         this.#driver.transferLeadership(to);
-        this.#world.schedule();
+        this.#world.scheduleTick();
       },
-      until: (condition, options) => this.#statusWaiters.until(condition, this.status(), options),
+      waitUntil: (condition, options) => this.#statusWaiters.waitUntil(condition, this.status(), options),
     };
   }
 
@@ -453,7 +453,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   async until(condition: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
     const rejection = this.#earlyRejection(options.signal);
     if (rejection !== null) throw rejection;
-    await this.#statusWaiters.until(condition, this.status(), options);
+    await this.#statusWaiters.waitUntil(condition, this.status(), options);
   }
 
   #earlyRejection(signal: AbortSignal | undefined): OperationError | null {
@@ -465,13 +465,13 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   onProposed(id: number, outcome: ProposalOutcome<Result>): void {
     if (outcome.type === 'rejected') return this.#proposals.fail(id, this.#toRejectionError(outcome.reason));
-    this.catchUp.done();
+    this.catchUp.markCaughtUp();
     this.#proposals.complete(id, { term: outcome.term, index: outcome.index, value: outcome.result });
   }
 
   onRead(id: number, outcome: ReadOutcome<Answer>): void {
     assert(outcome.type === 'rejected', 'the host executes the reads itself');
-    if (this.catchUp.isOwnRead(id)) return this.catchUp.retryRead();
+    if (this.catchUp.isCatchUpRead(id)) return this.catchUp.retryRead();
     this.#reads.fail(id, this.#toRejectionError(outcome.reason));
   }
 
@@ -481,7 +481,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   onCurrent(id: number): void {
-    this.catchUp.done();
+    this.catchUp.markCaughtUp();
     this.#reads.confirm(id);
   }
 
@@ -528,7 +528,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const status = this.#driver.status();
     this.#status = status;
     if (wasRepairing && !status.isRepairing) this.catchUp.retryRead();
-    if (!this.#reads.run(status)) this.#world.schedule();
+    if (!this.#reads.runConfirmed(status)) this.#world.scheduleTick();
     this.#eventLog?.observe();
     const isChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);
     if (isChanged) this.#emitter.emitMembersChanged(() => this.membership.list());
@@ -561,8 +561,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#isRejectingRequests = true;
     // Yield, so that the caller sets `#closePromise` first.
     await Promise.resolve();
-    if (shouldHandOver) await handOver(this.#leadership());
-    await this.#end(null);
+    if (shouldHandOver) await handOver(this.#leadershipHost());
+    await this.#shutDown(null);
     this.options.logger.info('stopped');
   }
 
@@ -570,10 +570,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const error = this.replacement.onFailure(cause);
     this.#openResult.resolve(error);
     this.#isRejectingRequests = true;
-    this.#closePromise ??= this.#end(error);
+    this.#closePromise ??= this.#shutDown(error);
   }
 
-  async #end(error: Error | null): Promise<void> {
+  async #shutDown(error: Error | null): Promise<void> {
     this.#world.stop();
     this.#quorumMonitor.stop();
     this.catchUp.stop();
@@ -586,11 +586,11 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   #release(): Promise<void> {
-    this.#releasePromise ??= this.#releaseEach();
+    this.#releasePromise ??= this.#closeResources();
     return this.#releasePromise;
   }
 
-  async #releaseEach(): Promise<void> {
+  async #closeResources(): Promise<void> {
     this.#world.stop();
     this.telemetry.stop();
     this.#eventLog?.close();

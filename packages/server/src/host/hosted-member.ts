@@ -1,4 +1,4 @@
-import { checkArgument, FLAG, fields, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
+import { BOOLEAN, checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { CallOptions } from './calls.ts';
 import type { Host } from './host.ts';
@@ -7,7 +7,7 @@ import type { MemberEvents } from './member-event-emitter.ts';
 import type { MembershipClient } from './membership-client.ts';
 
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
-const CLOSE_OPTIONS = fields<CloseOptions>({ handOver: FLAG });
+const CLOSE_OPTIONS = fields<CloseOptions>({ handOver: BOOLEAN });
 
 /** The parts of a host that do not depend on its state machine. */
 type AnyHost = Pick<
@@ -54,7 +54,7 @@ export abstract class HostedMember implements AsyncDisposable {
    * `UnknownMember` or `NotReachable`. Throws `Timeout` after at most five seconds; the transfer may still complete.
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
-    if (to !== undefined) checkArgument(TEXT, to, 'to');
+    if (to !== undefined) checkArgument(WELL_FORMED_STRING, to, 'to');
     checkArgument(CALL_OPTIONS, options, 'options');
     return this.#host.transferLeadership(to, options);
   }

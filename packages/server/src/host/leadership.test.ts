@@ -21,10 +21,10 @@ function createHost(attemptsNeeded: number): LeadershipHost & { readonly transfe
     status,
     leader: () => members[leader() - 1] ?? null,
     addressesOf: () => null,
-    reachable: () => [3, 2],
+    reachableIds: () => [3, 2],
     startTransfer: (to) => transferTargets.push(to),
-    until: async (isOver, { timeoutMs = 0 }) => {
-      for (let waitedMs = 0; !isOver(status()); waitedMs += 10) {
+    waitUntil: async (condition, { timeoutMs = 0 }) => {
+      for (let waitedMs = 0; !condition(status()); waitedMs += 10) {
         if (waitedMs >= timeoutMs) throw new Error('timed out');
         await vi.advanceTimersByTimeAsync(10);
       }

@@ -10,7 +10,7 @@ import type { ResolvedOptions } from './options.ts';
 const HAND_OVER_TIMEOUT_MS = 1_000;
 /** Long enough for the successor to lose one election, and for another election to follow. */
 const TRANSFER_TIMEOUT_MS = 5_000;
-const RETRY_MS = 250;
+const RETRY_INTERVAL_MS = 250;
 const PBFT_TRANSFER_MESSAGE =
   'PBFT replaces its primary only after a timeout, because no single member may force a view change. Stop the primary to replace it.';
 
@@ -26,10 +26,10 @@ export interface LeadershipHost {
   leader(): MemberAddresses | null;
   addressesOf(id: number): MemberAddresses | null;
   /** Ids of the connected members. */
-  reachable(): readonly number[];
+  reachableIds(): readonly number[];
   /** Starts a transfer, which may fail. */
   startTransfer(to: number): void;
-  until(condition: (status: DriverStatus) => boolean, options: CallOptions): Promise<void>;
+  waitUntil(condition: (status: DriverStatus) => boolean, options: CallOptions): Promise<void>;
 }
 
 /**
@@ -53,7 +53,7 @@ export async function transferLeadership(
   if (successor === undefined)
     throw invalidTargetError('NotReachable', `${to ?? 'The rest of the cluster'} is not reachable from this member`);
   const condition = ({ leader }: DriverStatus): boolean => leader !== 0 && leader !== self.id;
-  await retryTransfer(host, targetId, () => host.until(condition, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }));
+  await retryTransfer(host, targetId, () => host.waitUntil(condition, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }));
   return host.leader() ?? host.addressesOf(successor) ?? self;
 }
 
@@ -62,7 +62,7 @@ export async function handOver(host: LeadershipHost): Promise<void> {
   if (protocolOf(host.options.consensus).signs) return;
   if (host.status().role !== 'leader' || findSuccessor(host, null) === undefined) return;
   const condition = ({ role }: DriverStatus): boolean => role !== 'leader';
-  await retryTransfer(host, null, () => host.until(condition, { timeoutMs: HAND_OVER_TIMEOUT_MS })).catch(
+  await retryTransfer(host, null, () => host.waitUntil(condition, { timeoutMs: HAND_OVER_TIMEOUT_MS })).catch(
     () => undefined,
   );
 }
@@ -72,7 +72,7 @@ async function retryTransfer(host: LeadershipHost, targetId: number | null, wait
     const to = findSuccessor(host, targetId);
     if (host.status().role === 'leader' && to !== undefined) host.startTransfer(to);
   };
-  const timer = setInterval(attempt, RETRY_MS);
+  const timer = setInterval(attempt, RETRY_INTERVAL_MS);
   try {
     attempt();
     await wait();
@@ -84,5 +84,5 @@ async function retryTransfer(host: LeadershipHost, targetId: number | null, wait
 /** Returns a reachable voter. If `targetId` is set, only that member qualifies. */
 function findSuccessor(host: LeadershipHost, targetId: number | null): number | undefined {
   const { configuration } = host.status();
-  return host.reachable().find((id) => mayVote(configuration, id) && (targetId === null || id === targetId));
+  return host.reachableIds().find((id) => mayVote(configuration, id) && (targetId === null || id === targetId));
 }

@@ -3,7 +3,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { LinearizableReads } from './linearizable-reads.ts';
 
 const POSITION = { term: 3, appliedIndex: 7 };
-const OBSERVER = { asked: () => undefined, done: () => undefined, failed: () => undefined };
+const OBSERVER = { onStarted: () => undefined, onCompleted: () => undefined, onFailed: () => undefined };
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -19,13 +19,13 @@ it('executes confirmed reads in order, within a time budget per tick, and skips 
   };
   const controller = new AbortController();
   const results = [1, 2, 3, 4, 5].map((id) => reads.wait(id, read(id), id === 2 ? { signal: controller.signal } : {}));
-  const rejected = expect(results[1]).rejects.toMatchObject({ code: 'Aborted' });
+  const rejectionCheck = expect(results[1]).rejects.toMatchObject({ code: 'Aborted' });
   for (const id of [1, 2, 3, 4]) reads.confirm(id);
   controller.abort();
-  expect(reads.run(POSITION)).toBe(false);
+  expect(reads.runConfirmed(POSITION)).toBe(false);
   expect(executed).toEqual([1, 3]);
-  expect(reads.run(POSITION)).toBe(true);
+  expect(reads.runConfirmed(POSITION)).toBe(true);
   expect(executed).toEqual([1, 3, 4]);
-  await rejected;
+  await rejectionCheck;
   expect(await results[3]).toEqual({ term: 3, index: 7, value: 4 });
 });

@@ -47,23 +47,23 @@ export class LinearizableReads {
     this.#calls.fail(id, error);
   }
 
-  failAll(error: () => OperationError): void {
+  failAll(createError: () => OperationError): void {
     this.#unconfirmedReads.clear();
     this.#confirmedReads = [];
-    this.#calls.failAll(error);
+    this.#calls.failAll(createError);
   }
 
   /** Executes confirmed reads until the tick's time budget is spent. Returns whether all of them have run. */
-  run(position: Position): boolean {
+  runConfirmed(position: Position): boolean {
     const reads = this.#confirmedReads;
     if (reads.length === 0) return true;
-    const untilMs = performance.now() + TICK_BUDGET_MS;
+    const deadlineMs = performance.now() + TICK_BUDGET_MS;
     let processedCount = 0;
     for (const { id, read } of reads) {
       processedCount++;
       // Skip reads that were aborted or have timed out.
       if (this.#calls.has(id)) this.#execute(id, read, position);
-      if (performance.now() >= untilMs) break;
+      if (performance.now() >= deadlineMs) break;
     }
     this.#confirmedReads = reads.slice(processedCount);
     return this.#confirmedReads.length === 0;

@@ -38,7 +38,7 @@ export function createLinkFaults(
         }
       }
     },
-    list: () => [...activeRules].map(([link, rule]) => `${link} ${describe(rule)}`),
+    list: () => [...activeRules].map(([link, rule]) => `${link} ${describeRule(rule)}`),
   };
 }
 
@@ -55,7 +55,7 @@ function toLinkFault(rule: LinkRule): LinkFault {
   }
 }
 
-function describe(rule: LinkRule): string {
+function describeRule(rule: LinkRule): string {
   if (rule.mode === 'lie') return `lies: ${rule.lie}`;
   if (rule.mode === 'delay') return `delay ${rule.delayMs ?? 0} ms`;
   return rule.mode === 'drop' ? `drop ${rule.dropRate ?? 0}` : rule.mode;

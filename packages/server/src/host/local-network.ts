@@ -1,14 +1,14 @@
 /** Connects members in one process without sockets, for tests and experiments. */
 import { generateKeyPairSync } from 'node:crypto';
 import { PolderError } from '@polder/core';
-import { checkArgument, listOf, TEXT } from '../base/arguments.ts';
+import { checkArgument, listOf, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { invalidTargetError } from '../base/errors.ts';
 import type { Hello } from '../transport/handshake.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import type { SigningKeys } from './signatures.ts';
 
 /** The part of the peer transport that a member needs. */
-export type MemberTransport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'>;
+export type MemberTransport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'probe' | 'setPeers'>;
 
 /** Transport of a member without peers. */
 export const NO_PEERS: MemberTransport = {
@@ -17,34 +17,34 @@ export const NO_PEERS: MemberTransport = {
   reachable: () => [],
   close: async () => {},
   setPeers: () => {},
-  ask: async () => {
+  probe: async () => {
     throw invalidTargetError('NotReachable', 'This member has neither a peerPort nor a network');
   },
 };
 
-export type OnChannelFrame = (from: number, directory: number, frame: Uint8Array, channel: number) => void;
+export type OnChannelFrame = (from: number, directoryId: number, frame: Uint8Array, channel: number) => void;
 
-type Introduction = Pick<Hello, 'member' | 'about' | 'joins'>;
+type HandshakeInfo = Pick<Hello, 'member' | 'about' | 'joins'>;
 
-interface Port {
-  readonly introduction: Introduction;
-  readonly directory: number;
+interface Endpoint {
+  readonly handshake: HandshakeInfo;
+  readonly directoryId: number;
   readonly onFrame: OnChannelFrame;
 }
 
 interface InFlightFrame {
   readonly from: number;
   readonly to: number;
-  readonly directory: number;
+  readonly directoryId: number;
   readonly frame: Uint8Array;
   readonly channel: number;
 }
 
-const NAME_LIST = listOf(TEXT);
+const NAME_LIST = listOf(WELL_FORMED_STRING);
 
 /** An in-process network for the members of one cluster. Frames arrive asynchronously and in order. */
 export class LocalNetwork {
-  readonly #ports = new Map<number, Port>();
+  readonly #endpoints = new Map<number, Endpoint>();
   readonly #idsByName = new Map<string, number>();
   readonly #disconnectedIds = new Set<number>();
   /** Maps each member to its side of the current partition. Members that are not listed share one side. */
@@ -94,42 +94,42 @@ export class LocalNetwork {
   }
 
   /** Attaches a starting member to this network, and returns its transport. */
-  join(introduction: Introduction, directory: number, onFrame: OnChannelFrame): MemberTransport {
-    const { member: id, about } = introduction;
+  join(handshake: HandshakeInfo, directoryId: number, onFrame: OnChannelFrame): MemberTransport {
+    const { member: id, about } = handshake;
     const { name } = about;
     this.#idsByName.set(name, id);
     return {
       listen: async () => {
-        if (this.#ports.has(id))
+        if (this.#endpoints.has(id))
           throw new PolderError(
             'InvalidOptions',
             `Member ${name} is already running on this network. Close it before you start it again.`,
           );
-        this.#ports.set(id, { introduction, directory, onFrame });
+        this.#endpoints.set(id, { handshake, directoryId, onFrame });
       },
-      ask: async ({ host }) => this.#probe(host, id),
+      probe: async ({ host }) => this.#probe(host, id),
       setPeers: () => {},
       send: (to: number, frame: Uint8Array, channel?: number) =>
-        this.#send({ from: id, to, directory, frame, channel: channel ?? 0 }),
-      reachable: () => [...this.#ports.keys()].filter((to) => to !== id && this.#isConnected(id, to)),
+        this.#send({ from: id, to, directoryId, frame, channel: channel ?? 0 }),
+      reachable: () => [...this.#endpoints.keys()].filter((to) => to !== id && this.#isConnected(id, to)),
       close: async () => {
-        if (this.#ports.get(id)?.onFrame === onFrame) this.#ports.delete(id);
+        if (this.#endpoints.get(id)?.onFrame === onFrame) this.#endpoints.delete(id);
       },
     };
   }
 
   /** Returns the handshake of the member named `name`. On this network, a member's name is its address. */
   #probe(name: string, to: number): Hello {
-    const port = this.#ports.get(this.#idsByName.get(name) ?? 0);
-    if (port === undefined)
+    const endpoint = this.#endpoints.get(this.#idsByName.get(name) ?? 0);
+    if (endpoint === undefined)
       throw new PolderError('NotReachable', `No member named ${name} is running on this network.`);
-    return { ...port.introduction, directory: port.directory, cluster: '', to };
+    return { ...endpoint.handshake, directory: endpoint.directoryId, cluster: '', to };
   }
 
-  #send({ from, to, directory, frame, channel }: InFlightFrame): void {
+  #send({ from, to, directoryId, frame, channel }: InFlightFrame): void {
     setImmediate(() => {
       if (!this.#isConnected(from, to)) return;
-      this.#ports.get(to)?.onFrame(from, directory, frame, channel);
+      this.#endpoints.get(to)?.onFrame(from, directoryId, frame, channel);
     });
   }
 
@@ -153,7 +153,7 @@ export class LocalNetwork {
   }
 
   #resolveId(name: string, usage: string): number {
-    checkArgument(TEXT, name, 'the name of a member', usage);
+    checkArgument(WELL_FORMED_STRING, name, 'the name of a member', usage);
     const id = this.#idsByName.get(name);
     if (id !== undefined) return id;
     const hint =

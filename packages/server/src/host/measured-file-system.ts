@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import { DISK_SECONDS, Histogram } from '../metrics/histogram.ts';
+import { DISK_BUCKETS, Histogram } from '../metrics/histogram.ts';
 import type { FileSystem, OpenFile } from '../storage/disk/file-system.ts';
 
 /** File names of log segments. */
@@ -7,7 +7,7 @@ const LOG_SEGMENT = /\.wal$/;
 
 /** Measures the log's writes and syncs. */
 export class DiskMeter {
-  readonly logSyncSeconds = new Histogram(DISK_SECONDS);
+  readonly logSyncSeconds = new Histogram(DISK_BUCKETS);
   logBytesWritten = 0;
   /** Whether the last write to the log failed for lack of space. */
   isFull = false;
@@ -36,13 +36,13 @@ export class DiskMeter {
         return written;
       },
       write: async (bytes, offset, length) => {
-        const written = await file.write(bytes, offset, length).catch((error: NodeJS.ErrnoException) => {
+        const result = await file.write(bytes, offset, length).catch((error: NodeJS.ErrnoException) => {
           this.isFull = error.code === 'ENOSPC' || error.code === 'EDQUOT';
           throw error;
         });
         this.isFull = false;
-        this.logBytesWritten += written.bytesWritten;
-        return written;
+        this.logBytesWritten += result.bytesWritten;
+        return result;
       },
       datasync: async () => {
         const startUs = this.#nowUs();

@@ -88,8 +88,8 @@ export class MemberEventEmitter {
     });
   }
 
-  emitMembersChanged(list: () => readonly MemberView[]): void {
-    this.#emit('members', () => ({ members: list() }));
+  emitMembersChanged(listMembers: () => readonly MemberView[]): void {
+    this.#emit('members', () => ({ members: listMembers() }));
   }
 
   /** Emits the event, or a process warning if there is no listener, so that a divergence never goes unnoticed. */

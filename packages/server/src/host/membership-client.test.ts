@@ -59,9 +59,9 @@ describe('an embedded member', () => {
     const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');
     await startTestMember(network, 2, true);
-    const emitted = once(first.events, 'members');
+    const membersEvent = once(first.events, 'members');
     await first.membership.add({ name: 'm2' });
-    expect((await emitted)[0]).toMatchObject({ members: [{ name: 'm1' }, { name: 'm2', votes: false }] });
+    expect((await membersEvent)[0]).toMatchObject({ members: [{ name: 'm1' }, { name: 'm2', votes: false }] });
   });
 
   it('reports rejected changes as not applied, at the leader and at a follower', async () => {

@@ -1,12 +1,12 @@
 import { PolderError } from '@polder/core';
-import { checkArgument, fields, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
+import { checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { abortError, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type CallOptions, clampTimerMs } from './calls.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 import type { MembershipService } from './membership/membership-service.ts';
-import type { MembershipRequest, NumberedChange } from './membership/request.ts';
-import { ADDRESSES } from './options.ts';
+import type { MemberChangeById, MembershipRequest } from './membership/request.ts';
+import { ADDRESS_VALIDATORS } from './options.ts';
 
 /** A member in the configuration. */
 export interface MemberView extends MemberAddresses {
@@ -25,8 +25,8 @@ interface MembershipHost {
   until(condition: () => boolean, options: CallOptions): Promise<void>;
 }
 
-const JOINER = fields(ADDRESSES);
-const OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
+const JOINER_VALIDATOR = fields(ADDRESS_VALIDATORS);
+const OPTIONS_VALIDATOR = fields<CallOptions>(WAIT_OPTIONS);
 const DEFAULT_TIMEOUT_MS = 10_000;
 /** How long to wait until a change that this member requested appears in its own configuration. */
 const PROPAGATION_TIMEOUT_MS = 2_000;
@@ -58,7 +58,7 @@ export class MembershipClient {
 
   /** Adds a process that was started with `join: true`, as a learner. */
   async add(joiner: Joiner, options?: CallOptions): Promise<MemberView> {
-    checkArgument(JOINER, joiner, 'joiner');
+    checkArgument(JOINER_VALIDATOR, joiner, 'joiner');
     // If the caller passes both a name and a port, the port takes precedence.
     const { name = '', peerHost = LOCAL_HOST, peerPort } = joiner as Partial<MemberAddresses>;
     const address = peerPort === undefined ? { host: name, port: 0 } : { host: peerHost, port: peerPort };
@@ -88,8 +88,13 @@ export class MembershipClient {
     await this.#change([this.#changeByName('promote', learner), this.#changeByName('remove', old)], options);
   }
 
-  #changeByName(type: NumberedChange['type'], name: string): NumberedChange {
-    checkArgument(TEXT, name, 'the name of a member', "membership.remove('c'), or membership.replace('c', 'd')");
+  #changeByName(type: MemberChangeById['type'], name: string): MemberChangeById {
+    checkArgument(
+      WELL_FORMED_STRING,
+      name,
+      'the name of a member',
+      "membership.remove('c'), or membership.replace('c', 'd')",
+    );
     const member = this.#host.clusterMembers.members.find((each) => each.name === name);
     if (member !== undefined) return { type, member: member.id };
     const names = this.#host.clusterMembers.members.map((each) => each.name).join(', ');
@@ -100,7 +105,7 @@ export class MembershipClient {
     throw new OperationError('MemberNotFound', 'notApplied', `There is no member ${name}. ${hint}`);
   }
 
-  async #change(changes: readonly NumberedChange[], options?: CallOptions): Promise<void> {
+  async #change(changes: readonly MemberChangeById[], options?: CallOptions): Promise<void> {
     await this.#perform({ type: 'change', changes, waits: true }, options);
     const { clusterMembers } = this.#host;
     await this.#waitUntilVisible(() =>
@@ -120,7 +125,7 @@ export class MembershipClient {
   }
 
   async #perform(request: MembershipRequest, options: CallOptions = {}): Promise<number> {
-    checkArgument(OPTIONS, options, 'options');
+    checkArgument(OPTIONS_VALIDATOR, options, 'options');
     const { signal, timeoutMs } = options;
     const timeout = AbortSignal.timeout(clampTimerMs(timeoutMs ?? DEFAULT_TIMEOUT_MS));
     try {
@@ -141,7 +146,7 @@ export class MembershipClient {
 
 export function toMemberView(member: ClusterMembers['members'][number]): MemberView {
   const { id, name, votes, peerHost, peerPort, clientHost, clientPort } = member;
-  const peers = peerPort === 0 ? {} : { peerHost, peerPort };
-  const clients = clientPort === 0 ? {} : { clientHost, clientPort };
-  return { id, name, votes, ...peers, ...clients };
+  const peerAddress = peerPort === 0 ? {} : { peerHost, peerPort };
+  const clientAddress = clientPort === 0 ? {} : { clientHost, clientPort };
+  return { id, name, votes, ...peerAddress, ...clientAddress };
 }

@@ -14,7 +14,7 @@ import { type HostOptions, type MemberEnvironment, withDefaultAddresses } from '
 import type { Recovery } from './recovery.ts';
 import { RealRandom } from './world/real-world.ts';
 
-export interface DriverParts<Result, Query, Answer> {
+export interface DriverDependencies<Result, Query, Answer> {
   readonly directory: number;
   readonly world: World;
   /** Whether a new member waits indefinitely for this peer's response before it bootstraps a cluster. */
@@ -29,10 +29,10 @@ export interface DriverParts<Result, Query, Answer> {
 
 export function newDriver<Result, Query, Answer>(
   { self, members, timing = {}, join = false, leaseReads = false, consensus, seals, network }: HostOptions,
-  parts: DriverParts<Result, Query, Answer>,
+  dependencies: DriverDependencies<Result, Query, Answer>,
 ): AnyDriver<Result, Query, Answer> {
-  const { directory, world, mustWaitForPeer, admission, recovery, hosted, clients, observer } = parts;
-  const { snapshots = {}, ...sizes } = parts.sizes;
+  const { directory, world, mustWaitForPeer, admission, recovery, hosted, clients, observer } = dependencies;
+  const { snapshots = {}, ...sizes } = dependencies.sizes;
   // A joining member learns from its peers who the members are.
   const initialMembership = {
     members: join ? [] : members.map(({ id }) => id),
@@ -51,7 +51,7 @@ export function newDriver<Result, Query, Answer>(
   const common = {
     member: self.id,
     directory,
-    readsCluster: (peer: number) => admission.readsCluster(peer),
+    readsCluster: (peer: number) => admission.supportsClusterId(peer),
     world,
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
@@ -66,7 +66,7 @@ export function newDriver<Result, Query, Answer>(
   };
   return protocolOf(consensus).newDriver(
     common,
-    { ...replicaOptions, ...initialMembership, ...recovery.options },
+    { ...replicaOptions, ...initialMembership, ...recovery.replicaOptions },
     seals,
   );
 }

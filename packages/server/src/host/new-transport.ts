@@ -19,7 +19,7 @@ export function newTransport(
     port: self.peerPort ?? 0,
     listenOn: resolveBindAddress('listenPeerUrls', listenPeerUrls, certificates.peers),
     about: withDefaultAddresses(self),
-    joins: () => clusterMembers.waits,
+    joins: () => clusterMembers.isWaitingToJoin,
     peers: clusterMembers.peers(),
     directoryOf: (id) => clusterMembers.byId(id)?.directory ?? 0,
     logger,

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { PolderError } from '@polder/core';
-import { FileDisk, openError } from '../storage/disk/file-disk.ts';
+import { FileDisk, toOpenError } from '../storage/disk/file-disk.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { Owner } from '../storage/disk/identity.ts';
 import { isQuarantineUnfinished, quarantineFiles } from '../storage/disk/quarantine.ts';
@@ -22,7 +22,7 @@ export async function openDisk(options: HostOptions, fileSystem: FileSystem): Pr
   const open = (): Promise<FileDisk> => FileDisk.open(directory, { ...owner, fileSystem });
   const quarantineAndReopen = async (reason: string): Promise<FileDisk> => {
     const folder = await quarantineFiles(directory, owner, fileSystem).catch((error: unknown) => {
-      throw openError(directory, error);
+      throw toOpenError(directory, error);
     });
     logger.warn({ code: 'SetAside', reason, folder }, `replacement: moved this member's files to ${folder}`);
     return open();

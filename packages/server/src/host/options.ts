@@ -11,10 +11,10 @@ import {
 import { type Logger, pino } from 'pino';
 import {
   ANYTHING,
+  BOOLEAN,
   BYTE_COUNT,
   createValidator,
   type FieldValidators,
-  FLAG,
   fields,
   listOf,
   MICROSECONDS,
@@ -22,8 +22,8 @@ import {
   oneOf,
   orNull,
   PORT,
-  TEXT,
   type Validator,
+  WELL_FORMED_STRING,
 } from '../base/arguments.ts';
 import { LISTEN_URLS, type ListenAddress, parseListenUrl } from '../base/listen-url.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -32,11 +32,11 @@ import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { StateKind } from '../storage/disk/state-kind.ts';
 import type { LmdbStorageOptions, MemberStorage } from '../storage/lmdb-storage.ts';
 import type { SpaceMonitorOptions } from '../storage/space-monitor.ts';
-import { stdoutLog } from '../transport/stdout-log.ts';
+import { getStdoutLog } from '../transport/stdout-log.ts';
 import { Certificates, type ClientTlsFiles, type PeerTlsFiles, type TlsFiles } from '../transport/tls/certificates.ts';
 import { isCipherSuite } from '../transport/tls/cipher-suites.ts';
 import type { LocalNetwork } from './local-network.ts';
-import type { NumberedMember, Scheme } from './membership/cluster-members.ts';
+import type { MemberWithId, Scheme } from './membership/cluster-members.ts';
 import { createSigner, type SigningKeys } from './signatures.ts';
 
 export interface EmbeddedOptions {
@@ -151,43 +151,43 @@ export type HostOptions = ResolvedOptions & {
   readonly recover?: boolean | string | undefined;
 };
 
-const TLS_FILES = {
-  certFile: TEXT,
-  keyFile: TEXT,
-  trustedCaFile: TEXT,
-  crlFile: TEXT,
-  allowedHostname: TEXT,
+const TLS_FILE_VALIDATORS = {
+  certFile: WELL_FORMED_STRING,
+  keyFile: WELL_FORMED_STRING,
+  trustedCaFile: WELL_FORMED_STRING,
+  crlFile: WELL_FORMED_STRING,
+  allowedHostname: WELL_FORMED_STRING,
   cipherSuites: listOf(createValidator(isCipherSuite, 'a cipher suite such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256')),
 };
-export const ADDRESSES: FieldValidators<MemberAddresses> & { readonly votes: Validator } = {
-  name: TEXT,
+export const ADDRESS_VALIDATORS: FieldValidators<MemberAddresses> & { readonly votes: Validator } = {
+  name: WELL_FORMED_STRING,
   id: ANYTHING,
-  peerHost: TEXT,
+  peerHost: WELL_FORMED_STRING,
   peerPort: PORT,
-  clientHost: TEXT,
+  clientHost: WELL_FORMED_STRING,
   clientPort: PORT,
   // Accepted so that members from `membership.list()` can be passed on unchanged.
-  votes: FLAG,
+  votes: BOOLEAN,
 };
-const OPTIONS: FieldValidators<EmbeddedOptions & Placement> = {
-  name: TEXT,
-  members: listOf(fields(ADDRESSES, 'name')),
-  cluster: TEXT,
-  dataDirectory: TEXT,
-  join: FLAG,
-  autoReplace: FLAG,
-  replace: FLAG,
+const OPTION_VALIDATORS: FieldValidators<EmbeddedOptions & Placement> = {
+  name: WELL_FORMED_STRING,
+  members: listOf(fields(ADDRESS_VALIDATORS, 'name')),
+  cluster: WELL_FORMED_STRING,
+  dataDirectory: WELL_FORMED_STRING,
+  join: BOOLEAN,
+  autoReplace: BOOLEAN,
+  replace: BOOLEAN,
   consensus: oneOf(...Object.keys(PROTOCOLS)),
-  signing: fields<SigningKeys>({ privateKey: TEXT, publicKeys: ANYTHING }, 'privateKey', 'publicKeys'),
+  signing: fields<SigningKeys>({ privateKey: WELL_FORMED_STRING, publicKeys: ANYTHING }, 'privateKey', 'publicKeys'),
   network: createValidator(isNetwork, 'a LocalNetwork'),
   // The type argument makes it a compile error to add a field to the option without listing it here.
   clientTls: fields<NonNullable<EmbeddedOptions['clientTls']>>(
-    { ...TLS_FILES, clientCertAuth: FLAG },
+    { ...TLS_FILE_VALIDATORS, clientCertAuth: BOOLEAN },
     'certFile',
     'keyFile',
   ),
   peerTls: fields<NonNullable<EmbeddedOptions['peerTls']>>(
-    { ...TLS_FILES, allowedCn: TEXT },
+    { ...TLS_FILE_VALIDATORS, allowedCn: WELL_FORMED_STRING },
     'certFile',
     'keyFile',
     'trustedCaFile',
@@ -199,9 +199,9 @@ const OPTIONS: FieldValidators<EmbeddedOptions & Placement> = {
     heartbeatUs: MICROSECONDS,
     proposalTimeoutUs: MICROSECONDS,
   }),
-  leaseReads: FLAG,
+  leaseReads: BOOLEAN,
   slowRequestMs: orNull(MILLISECONDS),
-  eventLog: fields<EventLogOptions>({ file: TEXT, maxBytes: BYTE_COUNT }, 'file'),
+  eventLog: fields<EventLogOptions>({ file: WELL_FORMED_STRING, maxBytes: BYTE_COUNT }, 'file'),
   logTo: createValidator(
     (value) => typeof (value as { write?: unknown } | null)?.write === 'function',
     'an object with a write method',
@@ -224,7 +224,10 @@ export function resolveOptions(
   extraValidators: Readonly<Record<string, Validator>> = {},
   ...required: readonly string[]
 ): ResolvedOptions {
-  const problem = fields<Record<string, unknown>>({ ...OPTIONS, ...extraValidators }, ...required)(options, 'options');
+  const problem = fields<Record<string, unknown>>({ ...OPTION_VALIDATORS, ...extraValidators }, ...required)(
+    options,
+    'options',
+  );
   if (problem !== null) throw new PolderError('InvalidOptions', `${problem}. The member was not started.`);
   const name = options.name ?? DEFAULT_NAME;
   // Copy the members, because the caller may change the list later.
@@ -249,7 +252,7 @@ export function resolveOptions(
     const what = options.join === true ? 'its membership is fixed' : 'it has no lease reads';
     throw new PolderError('NeedsRaft', `A cluster that runs PBFT does not support this: ${what}. Omit the option.`);
   }
-  const seals = signs ? createPbftSigner(options, self, members) : null;
+  const signer = signs ? createPbftSigner(options, self, members) : null;
   if (!signs && options.signing !== undefined) {
     throw new PolderError('InvalidOptions', 'signing is only for consensus "pbft". The member was not started.');
   }
@@ -261,15 +264,24 @@ export function resolveOptions(
     level: options.logLevel ?? (options.logTo === undefined ? 'silent' : 'info'),
     base: { member: name },
   };
-  const logger = pino(logging, options.logTo ?? stdoutLog());
-  const timing = { ...(isAlone(options, members) ? SINGLE_MEMBER_TIMING : {}), ...options.timing };
+  const logger = pino(logging, options.logTo ?? getStdoutLog());
+  const timing = { ...(isStandalone(options, members) ? SINGLE_MEMBER_TIMING : {}), ...options.timing };
   const loadCertificates = (port: string, files?: TlsFiles): Certificates | null =>
     files === undefined ? null : new Certificates(files, logger.child({ port }));
   const certificates = {
     clients: loadCertificates('clients', options.clientTls),
     peers: loadCertificates('peers', options.peerTls),
   };
-  return { ...options, cluster: options.cluster ?? 'polder', self, members, timing, logger, certificates, seals };
+  return {
+    ...options,
+    cluster: options.cluster ?? 'polder',
+    self,
+    members,
+    timing,
+    logger,
+    certificates,
+    seals: signer,
+  };
 }
 
 function createPbftSigner(
@@ -320,12 +332,12 @@ function isNetwork(value: unknown): boolean {
 }
 
 /** Returns whether this member is permanently alone, because no other member could reach it. */
-function isAlone({ network, join }: EmbeddedOptions, members: readonly MemberAddresses[]): boolean {
+function isStandalone({ network, join }: EmbeddedOptions, members: readonly MemberAddresses[]): boolean {
   return members.length === 1 && members[0]?.peerPort === undefined && network === undefined && join !== true;
 }
 
 /** Fills in the default addresses, as the configuration stores them. Port 0 means that the member does not listen. */
-export function withDefaultAddresses(member: MemberAddresses): NumberedMember {
+export function withDefaultAddresses(member: MemberAddresses): MemberWithId {
   const { id, name, peerPort = 0, clientPort = 0 } = member;
   return { id, name, peerHost: peerHost(member), peerPort, clientHost: clientHost(member), clientPort };
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterEach, expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember } from '../index.ts';
-import { NAMES, pbftOptions } from '../testing/pbft.test-support.ts';
+import { MEMBER_NAMES, pbftOptions } from '../testing/pbft.test-support.ts';
 
 let members: Member[] = [];
 
@@ -16,7 +16,7 @@ async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> 
 
 it('a PBFT member that started a view change while partitioned rejoins its peers’ current view', async () => {
   const network = new LocalNetwork();
-  members = await Promise.all(NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
+  members = await Promise.all(MEMBER_NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
   const d = members[3] as Member;
   await d.put('key', 'before');
   network.cut('d');

@@ -151,7 +151,7 @@ it('a member that hears from a majority allows time for a second election', () =
 it('the only voter does not report a missing leader while a slow start delays its own election', () => {
   const configuration = { members: [{ id: 1, votes: true }], joint: false, nextMember: 2 };
   let elapsedMs = 0;
-  const single = new QuorumMonitor({
+  const soleVoterMonitor = new QuorumMonitor({
     member: 1,
     timing: { electionTimeoutUs: 100_000 },
     status: () => ({ leader: 0, configuration }) as unknown as DriverStatus,
@@ -160,7 +160,7 @@ it('the only voter does not report a missing leader while a slow start delays it
     nowMs: () => elapsedMs,
   });
   elapsedMs = 2_000;
-  expect(single.isLeaderOverdue).toBe(false);
+  expect(soleVoterMonitor.isLeaderOverdue).toBe(false);
   elapsedMs = 6_000;
-  expect(single.isLeaderOverdue).toBe(true);
+  expect(soleVoterMonitor.isLeaderOverdue).toBe(true);
 });

@@ -28,7 +28,7 @@ export interface QuorumMonitorOptions {
    * Called when the member becomes cut off. `silentVoters` lists the voters that it does not hear from, and `reason` is a log
    * message.
    */
-  readonly onCutOff: (silent: readonly number[], reason: string) => void;
+  readonly onCutOff: (silentVoters: readonly number[], reason: string) => void;
   readonly nowMs?: () => number;
 }
 
@@ -40,11 +40,11 @@ export class QuorumMonitor {
   readonly #lastHeardMs = new Map<number, number>();
   /** Silence is measured from this time. It is in the future during the grace period after startup. */
   #silenceStartMs: number;
-  #startedMs: number;
+  #startedAtMs: number;
   #configurationIndex = 0;
   #hasLeader = false;
   /** When this member last knew a leader. */
-  #lastLeaderMs = Number.NEGATIVE_INFINITY;
+  #leaderLastKnownAtMs = Number.NEGATIVE_INFINITY;
   #lastPollMs: number;
   #isCutOff = false;
   #timer: NodeJS.Timeout | null = null;
@@ -56,8 +56,8 @@ export class QuorumMonitor {
     this.#electionTimeoutMs = electionTimeoutUs / 1_000;
     this.#gracePeriodMs = proposalTimeoutUs / 1_000;
     this.#lastPollMs = this.#nowMs();
-    this.#startedMs = this.#lastPollMs;
-    this.#silenceStartMs = this.#startedMs + this.#gracePeriodMs;
+    this.#startedAtMs = this.#lastPollMs;
+    this.#silenceStartMs = this.#startedAtMs + this.#gracePeriodMs;
   }
 
   get isCutOff(): boolean {
@@ -72,14 +72,14 @@ export class QuorumMonitor {
   get isLeaderOverdue(): boolean {
     if (this.#options.status().leader !== 0) return false;
     const nowMs = this.#nowMs();
-    const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#startedMs);
+    const leaderlessMs = nowMs - Math.max(this.#leaderLastKnownAtMs, this.#startedAtMs);
     // A sole voter always elects itself eventually, so give it the whole grace period.
     if (this.#votingSets.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
       if (leaderlessMs <= this.#gracePeriodMs) return false;
     }
     // While a majority responds, an election may still succeed.
-    const elections = this.#hasHeardMajoritySince(nowMs - this.#electionTimeoutMs) ? 2 : 1;
-    return leaderlessMs > elections * TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
+    const allowedElections = this.#hasHeardMajoritySince(nowMs - this.#electionTimeoutMs) ? 2 : 1;
+    return leaderlessMs > allowedElections * TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
   }
 
   /**
@@ -88,8 +88,8 @@ export class QuorumMonitor {
    */
   start(hasPeers: boolean): void {
     this.#lastPollMs = this.#nowMs();
-    this.#startedMs = this.#lastPollMs;
-    this.#silenceStartMs = this.#startedMs + this.#gracePeriodMs;
+    this.#startedAtMs = this.#lastPollMs;
+    this.#silenceStartMs = this.#startedAtMs + this.#gracePeriodMs;
     if (!hasPeers) return;
     this.#timer = setInterval(() => this.poll(), this.#electionTimeoutMs / POLLS_PER_TIMEOUT).unref();
   }
@@ -127,16 +127,16 @@ export class QuorumMonitor {
     // Restart it for a new leader too, because a majority has just elected that leader, or still follows it.
     if (leader !== 0 && !this.#hasLeader) this.#silenceStartMs = nowMs;
     this.#hasLeader = leader !== 0;
-    if (this.#hasLeader) this.#lastLeaderMs = nowMs;
-    const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#silenceStartMs);
+    if (this.#hasLeader) this.#leaderLastKnownAtMs = nowMs;
+    const leaderlessMs = nowMs - Math.max(this.#leaderLastKnownAtMs, this.#silenceStartMs);
     const wasCutOff = this.#isCutOff;
     this.#isCutOff =
       !this.#isMajorityPresumedAlive(nowMs - this.#electionTimeoutMs) ||
       leaderlessMs > TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
     if (this.#isCutOff && !wasCutOff) {
       const voters = [...new Set(this.#votingSets.flat())];
-      const silent = voters.filter((id) => !this.#hasHeardSince(id, nowMs - this.#electionTimeoutMs));
-      this.#options.onCutOff(silent, describeCutOff(voters.length, silent.length));
+      const silentVoters = voters.filter((id) => !this.#hasHeardSince(id, nowMs - this.#electionTimeoutMs));
+      this.#options.onCutOff(silentVoters, describeCutOff(voters.length, silentVoters.length));
     }
   }
 

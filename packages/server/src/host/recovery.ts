@@ -32,7 +32,7 @@ export class Recovery {
   }
 
   /** The replica options for a pending recovery. `goesOnAs` is the new cluster id. */
-  get options(): { readonly goesOnAs?: number } {
+  get replicaOptions(): { readonly goesOnAs?: number } {
     return this.#name === null ? {} : { goesOnAs: randomInt(1, MAX_CLUSTER_ID) };
   }
 

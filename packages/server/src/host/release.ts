@@ -19,10 +19,10 @@ export async function runCloseSteps(
   const failures: Error[] = [];
   let timeoutMs = isDiskStalled ? STALLED_STEP_TIMEOUT_MS : STEP_TIMEOUT_MS;
   for (const step of steps) {
-    const overdue = Promise.withResolvers<'overdue'>();
-    const timer = setTimeout(overdue.resolve, timeoutMs, 'overdue');
+    const timeout = Promise.withResolvers<'overdue'>();
+    const timer = setTimeout(timeout.resolve, timeoutMs, 'overdue');
     try {
-      if ((await Promise.race([step(), overdue.promise])) !== 'overdue') continue;
+      if ((await Promise.race([step(), timeout.promise])) !== 'overdue') continue;
       failures.push(closeTimeoutError(timeoutMs));
       timeoutMs = STALLED_STEP_TIMEOUT_MS;
     } catch (error) {

@@ -10,13 +10,16 @@ test.each([
   ['notApplied', [noLeader, noLeader]],
   ['unknown', [unknownOutcome, noLeader]],
 ])('an abort during the backoff has the outcome %s', async (outcome, errors) => {
-  const stop = new AbortController();
+  const controller = new AbortController();
   const remainingErrors = [...errors];
   const attempt = (): Promise<never> => {
-    if (remainingErrors.length === 1) stop.abort();
+    if (remainingErrors.length === 1) controller.abort();
     return Promise.reject(remainingErrors.shift());
   };
-  await expect(retryUntilSettled(attempt, { signal: stop.signal })).rejects.toMatchObject({ code: 'Aborted', outcome });
+  await expect(retryUntilSettled(attempt, { signal: controller.signal })).rejects.toMatchObject({
+    code: 'Aborted',
+    outcome,
+  });
 });
 
 test('aborting an unsent retry reports an unknown outcome, since an earlier attempt may have applied', async () => {

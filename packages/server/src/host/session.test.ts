@@ -8,9 +8,9 @@ setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 it('a long session keeps no results in memory', async () => {
-  const sequence = new SessionSequencer({ id: 'session', settled: 0 }, true);
+  const sequencer = new SessionSequencer({ id: 'session', settled: 0 }, true);
   const results: WeakRef<object>[] = [];
-  for (let i = 0; i < 10; i++) results.push(new WeakRef(await sequence.run(async () => ({ i }))));
+  for (let i = 0; i < 10; i++) results.push(new WeakRef(await sequencer.run(async () => ({ i }))));
   await nextTurn();
   collectGarbage();
   // The last result may still be referenced.

@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
-import { checkArgument, createValidator, FLAG, fields, type Validator, WAIT_OPTIONS } from '../base/arguments.ts';
+import { BOOLEAN, checkArgument, createValidator, fields, type Validator, WAIT_OPTIONS } from '../base/arguments.ts';
 import { abortError, OperationError, timeoutError } from '../base/errors.ts';
 import { type CallOptions, clampTimerMs } from './calls.ts';
 
@@ -40,10 +40,10 @@ type Attempt<Value> = (
 const DEFAULT_TIMEOUT_MS = 30_000;
 const RETRY_DELAY_MS = 20;
 /** A new holder skips this many sequence numbers, which fences off late operations of the previous holder. */
-const HANDOVER_STRIDE = 2 ** 20;
+const FENCING_GAP = 2 ** 20;
 
 const validateCallOptions = fields<CallOptions>(WAIT_OPTIONS);
-const validateSessionOptions = fields<SessionOptions>({ ...WAIT_OPTIONS, retry: FLAG });
+const validateSessionOptions = fields<SessionOptions>({ ...WAIT_OPTIONS, retry: BOOLEAN });
 const isToken = (value: unknown, idPattern: RegExp): boolean => {
   const { id: tokenId, settled } = (value ?? {}) as Partial<SessionToken>;
   return (
@@ -88,7 +88,7 @@ export class SessionSequencer {
       throw new OperationError('SessionEnded', 'notApplied', message);
     }
     const deadlineMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    const earlierDone = waitForEarlier(this.#previousOperations, options);
+    const earlierDone = waitForEarlierOperations(this.#previousOperations, options);
     const result = earlierDone.then(() =>
       this.#runNext(attempt, { ...options, timeoutMs: deadlineMs - performance.now() }),
     );
@@ -101,7 +101,7 @@ export class SessionSequencer {
    * Ends the session after its pending operations, by running `finalOperation` with an unused sequence number. Later
    * calls return the same promise, unless it has failed.
    */
-  end(finalOperation: (next: number) => Promise<unknown>): Promise<void> {
+  end(finalOperation: (nextSequence: number) => Promise<unknown>): Promise<void> {
     this.#isEnded = true;
     this.#endPromise ??= this.#previousOperations
       .then(() => (this.#isFenced ? undefined : finalOperation(this.#sequence + 1)))
@@ -132,7 +132,7 @@ export class SessionSequencer {
       this.#isFenced = !acceptsAnyDuplicate && error instanceof OperationError && error.code === 'SessionMisused';
       throw error;
     });
-    this.#settledSequence = this.#isResumed ? sequence + HANDOVER_STRIDE : sequence;
+    this.#settledSequence = this.#isResumed ? sequence + FENCING_GAP : sequence;
     this.#sequence = this.#settledSequence;
     this.#isResumed = false;
     return value;
@@ -143,7 +143,7 @@ export class SessionSequencer {
  * Resolves once all earlier operations have an outcome. Throws `Aborted` or `Timeout`; the outcome is then
  * `notApplied`, or `unknown` for a retry.
  */
-function waitForEarlier(
+function waitForEarlierOperations(
   earlierOperations: Promise<unknown>,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS, retry = false }: SessionOptions,
 ): Promise<void> {

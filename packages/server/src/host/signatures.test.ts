@@ -11,19 +11,19 @@ const countingVerify = (): boolean => {
   return isValid;
 };
 
-const keys = { sign: () => SIGNATURE, verify: countingVerify };
+const signer = { sign: () => SIGNATURE, verify: countingVerify };
 
 beforeEach(() => {
   [verifyCount, isValid] = [0, true];
 });
 
 it('a valid signature is verified only once, although view changes resend it', () => {
-  const { verify } = withSignatureCache(1, keys);
+  const { verify } = withSignatureCache(1, signer);
   expect([verify(1, VOTE, SIGNATURE), verify(1, VOTE, SIGNATURE), verifyCount]).toEqual([true, true, 1]);
 });
 
 it('a cached signature does not match another member, message or signature', () => {
-  const { verify } = withSignatureCache(1, keys);
+  const { verify } = withSignatureCache(1, signer);
   verify(1, VOTE, SIGNATURE);
   isValid = false;
   expect(verify(2, VOTE, SIGNATURE)).toBe(false);
@@ -36,7 +36,7 @@ it('a cached signature does not match another member, message or signature', () 
 });
 
 it('an invalid signature is verified each time, and old valid ones are evicted', () => {
-  const { verify } = withSignatureCache(1, keys, 1);
+  const { verify } = withSignatureCache(1, signer, 1);
   isValid = false;
   for (let i = 0; i < 2; i++) expect(verify(1, VOTE, SIGNATURE)).toBe(false);
   isValid = true;
@@ -45,7 +45,7 @@ it('an invalid signature is verified each time, and old valid ones are evicted',
 });
 
 it('a member skips verifying its own signatures, but does not accept them from other members', () => {
-  const { sign, verify } = withSignatureCache(1, keys);
+  const { sign, verify } = withSignatureCache(1, signer);
   isValid = false;
   const signature = sign(VOTE);
   expect([verify(1, VOTE, signature), verifyCount]).toEqual([true, 0]);

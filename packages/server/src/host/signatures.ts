@@ -54,18 +54,18 @@ export function createSigner(
  * of a view change would exceed the timeout, and trigger the next view change. Signatures of member `self` need no
  * verification.
  */
-export function withSignatureCache(self: number, keys: Signing, max = MAX_CACHED_SIGNATURES): Signing {
+export function withSignatureCache(self: number, signer: Signing, maxEntries = MAX_CACHED_SIGNATURES): Signing {
   const validSignatures = new Set<string>();
   const addToCache = (key: string): void => {
     validSignatures.add(key);
     for (const oldest of validSignatures) {
-      if (validSignatures.size <= max) break;
+      if (validSignatures.size <= maxEntries) break;
       validSignatures.delete(oldest);
     }
   };
   return {
     sign: (bytes) => {
-      const signature = keys.sign(bytes);
+      const signature = signer.sign(bytes);
       addToCache(cacheKey(self, bytes, signature));
       return signature;
     },
@@ -74,7 +74,7 @@ export function withSignatureCache(self: number, keys: Signing, max = MAX_CACHED
       if (signature.length !== SIGNATURE_BYTES) return false;
       const key = cacheKey(member, bytes, signature);
       if (validSignatures.has(key)) return true;
-      if (!keys.verify(member, bytes, signature)) return false;
+      if (!signer.verify(member, bytes, signature)) return false;
       addToCache(key);
       return true;
     },

@@ -15,7 +15,7 @@ export class StatusWaiters {
   readonly #waiters = new Set<Waiter>();
 
   /** Resolves when the condition holds. Throws `Timeout`, `Aborted`, or `Unknown` if the member stops meanwhile. */
-  async until(condition: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
+  async waitUntil(condition: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
     if (condition(status)) return;
     const combinedSignal = AbortSignal.any([
       ...(signal === undefined ? [] : [signal]),

@@ -7,10 +7,10 @@ import type { Configuration, DriverStatus } from '@polder/core';
 import type { Logger } from 'pino';
 import { DriverEvents } from '../metrics/driver-events.ts';
 import type { Exposition } from '../metrics/exposition.ts';
-import { DISK_SECONDS, Histogram } from '../metrics/histogram.ts';
+import { DISK_BUCKETS, Histogram } from '../metrics/histogram.ts';
 import { PeerProbe, type ProbedPeer } from '../metrics/peer-probe.ts';
 import { writeProcessMetrics } from '../metrics/process-metrics.ts';
-import { Progress } from '../metrics/progress.ts';
+import { LogProgress } from '../metrics/progress.ts';
 import { RequestMetrics } from '../metrics/requests.ts';
 import type { PeerTraffic, TransportCounters } from '../transport/counters.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
@@ -34,7 +34,7 @@ export const SLOW_REQUEST_MS = 500;
 
 export class MemberTelemetry {
   /** Tracks log progress. It is passed to the driver as its observer. */
-  readonly progress: Progress;
+  readonly progress: LogProgress;
   readonly requests: RequestMetrics;
   readonly events: DriverEvents;
   /** Provides the instrumented file system that the disk uses. */
@@ -48,7 +48,7 @@ export class MemberTelemetry {
     this.#options = options;
     const { member, name, logger, status, peers, slowRequestMs = SLOW_REQUEST_MS } = options;
     const configuration = (): Configuration => status().configuration;
-    this.progress = new Progress({ member, nowUs: monotonicUs, configuration });
+    this.progress = new LogProgress({ member, nowUs: monotonicUs, configuration });
     this.events = new DriverEvents(logger);
     this.disk = new DiskMeter(monotonicUs);
     this.requests = new RequestMetrics({
@@ -65,7 +65,7 @@ export class MemberTelemetry {
 
   /** Enables the commit histogram, for a store on disk. */
   watchStore(): void {
-    this.#commitSeconds = new Histogram(DISK_SECONDS);
+    this.#commitSeconds = new Histogram(DISK_BUCKETS);
   }
 
   onStoreCommitted(seconds: number): void {

@@ -5,13 +5,13 @@ import type { Exposition } from './exposition.ts';
 
 interface Transfer {
   readonly index: number;
-  readonly startedMs: number;
+  readonly startedAtMs: number;
   bytes: number;
   /** Whether the last chunk was sent. */
   isComplete: boolean;
 }
 
-type EventOf<Type> = Extract<DriverEvent, { type: Type }>;
+type EventOfType<Type> = Extract<DriverEvent, { type: Type }>;
 
 /** Logs and counts what a driver reports: disk stalls, corruption, repairs and snapshot transfers. */
 export class DriverEvents {
@@ -69,7 +69,7 @@ export class DriverEvents {
     }
   }
 
-  #onDamageFound({ code, message, repairs }: EventOf<'damageFound'>): void {
+  #onDamageFound({ code, message, repairs }: EventOfType<'damageFound'>): void {
     this.#counts.corruptions++;
     // If no repair follows, the member stops and logs the error itself. Only the message of `CorruptStore` is logged,
     // because the advice in the other errors' messages does not apply during a repair.
@@ -80,7 +80,10 @@ export class DriverEvents {
       );
   }
 
-  #onChunkSent({ to, index, bytes, isLast }: EventOf<'chunkSent'>, getMemberName: (member: number) => string): void {
+  #onChunkSent(
+    { to, index, bytes, isLast }: EventOfType<'chunkSent'>,
+    getMemberName: (member: number) => string,
+  ): void {
     let transfer = this.#outgoingTransfers.get(to);
     if (transfer === undefined || index > transfer.index) {
       transfer = newTransfer(index);
@@ -103,7 +106,7 @@ export class DriverEvents {
     );
   }
 
-  #onChunkReceived({ index, bytes }: EventOf<'chunkReceived'>): void {
+  #onChunkReceived({ index, bytes }: EventOfType<'chunkReceived'>): void {
     if (this.#incomingTransfer?.index !== index) {
       this.#incomingTransfer = newTransfer(index);
       this.#logger.info({ index }, 'receiving a snapshot');
@@ -129,9 +132,9 @@ export class DriverEvents {
 }
 
 function newTransfer(index: number): Transfer {
-  return { index, startedMs: performance.now(), bytes: 0, isComplete: false };
+  return { index, startedAtMs: performance.now(), bytes: 0, isComplete: false };
 }
 
-function summarize({ index, bytes, startedMs }: Transfer): { index: number; bytes: number; ms: number } {
-  return { index, bytes, ms: Math.round(performance.now() - startedMs) };
+function summarize({ index, bytes, startedAtMs }: Transfer): { index: number; bytes: number; ms: number } {
+  return { index, bytes, ms: Math.round(performance.now() - startedAtMs) };
 }

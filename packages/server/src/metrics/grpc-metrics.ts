@@ -1,8 +1,8 @@
 import type { Exposition, Labels } from './exposition.ts';
-import { CALL_SECONDS, Histogram } from './histogram.ts';
+import { GRPC_CALL_BUCKETS, Histogram } from './histogram.ts';
 
 /** Names of the gRPC codes, as etcd's metrics use them. */
-const CODES = [
+const CODE_NAMES = [
   'OK',
   'Canceled',
   'Unknown',
@@ -25,7 +25,7 @@ const CODES = [
 type MethodType = 'unary' | 'duplex';
 
 /** Methods with one request and many responses. The server runs them as duplex streams. */
-const SERVER_STREAMS: readonly string[] = [
+const SERVER_STREAMING_METHODS: readonly string[] = [
   '/etcdserverpb.KV/RangeStream',
   '/etcdserverpb.Maintenance/Snapshot',
   '/v3electionpb.Election/Observe',
@@ -34,8 +34,8 @@ const SERVER_STREAMS: readonly string[] = [
 /** Counters of one method. */
 export class MethodMetrics {
   readonly type: MethodType;
-  readonly durations = new Histogram(CALL_SECONDS);
-  readonly endedByCode = new Float64Array(CODES.length);
+  readonly durations = new Histogram(GRPC_CALL_BUCKETS);
+  readonly callCountsByCode = new Float64Array(CODE_NAMES.length);
   startedCalls = 0;
   receivedMessages = 0;
   sentMessages = 0;
@@ -57,8 +57,8 @@ export class MethodMetrics {
   }
 
   onEnded(code: number, seconds: number): void {
-    const index = code < CODES.length ? code : 2;
-    this.endedByCode[index] = (this.endedByCode[index] as number) + 1;
+    const index = code < CODE_NAMES.length ? code : 2;
+    this.callCountsByCode[index] = (this.callCountsByCode[index] as number) + 1;
     this.durations.observe(seconds);
   }
 }
@@ -124,7 +124,7 @@ export class GrpcMetrics {
 
 function methodLabels(path: string, { type }: MethodMetrics): Labels {
   const [, service = '', method = ''] = path.split('/');
-  const streamType = SERVER_STREAMS.includes(path) ? 'server_stream' : 'bidi_stream';
+  const streamType = SERVER_STREAMING_METHODS.includes(path) ? 'server_stream' : 'bidi_stream';
   return {
     grpc_type: type === 'unary' ? 'unary' : streamType,
     grpc_service: service,
@@ -137,7 +137,7 @@ function methodLabels(path: string, { type }: MethodMetrics): Labels {
  * have occurred.
  */
 function seriesByCode(labels: Labels, method: MethodMetrics): (readonly [Labels, number])[] {
-  return CODES.map((code, i) => [{ ...labels, grpc_code: code }, method.endedByCode[i] as number] as const).filter(
-    ([, count], i) => i === 0 || count > 0,
-  );
+  return CODE_NAMES.map(
+    (code, i) => [{ ...labels, grpc_code: code }, method.callCountsByCode[i] as number] as const,
+  ).filter(([, count], i) => i === 0 || count > 0);
 }

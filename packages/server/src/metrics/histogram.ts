@@ -35,13 +35,13 @@ export class Histogram {
 }
 
 /** etcd's bounds for disk operations in seconds: 1 ms, doubled 13 times (server/storage/wal/metrics.go). */
-export const DISK_SECONDS = exponentialBuckets(0.001, 14);
+export const DISK_BUCKETS = exponentialBuckets(0.001, 14);
 /** etcd's bounds for round trips between peers: 0.1 ms, doubled 15 times (rafthttp/metrics.go). */
-export const ROUND_TRIP_SECONDS = exponentialBuckets(0.0001, 16);
+export const ROUND_TRIP_BUCKETS = exponentialBuckets(0.0001, 16);
 /** Default bounds of Go's Prometheus client, which etcd's gRPC server uses. */
-export const CALL_SECONDS: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+export const GRPC_CALL_BUCKETS: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 /** Bounds for Polder's own metrics, fine enough to tell whether a request needed one fdatasync or two. */
-export const REQUEST_SECONDS = exponentialBuckets(0.000125, 17);
+export const REQUEST_BUCKETS = exponentialBuckets(0.000125, 17);
 
 function exponentialBuckets(first: number, count: number): readonly number[] {
   return Array.from({ length: count }, (_, i) => Number((first * 2 ** i).toPrecision(12)));

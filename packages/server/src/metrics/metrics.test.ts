@@ -18,7 +18,7 @@ import { type Metric, parsePrometheus, total } from '../testing/prometheus-text.
 
 type StatusPage = Readonly<Record<string, number | string | null>>;
 
-const PUTS = 40;
+const PUT_COUNT = 40;
 const STORE_METRICS = [
   'etcd_disk_backend_commit_duration_seconds',
   'etcd_mvcc_db_total_size_in_bytes',
@@ -47,7 +47,7 @@ let keyCount = 0;
 async function runLoad({ leader: member }: Cluster) {
   const client = await Client.connect(member);
   const first = await scrape(member);
-  for (let i = 0; i < PUTS; i++) await client.put(`key ${keyCount++}`, { value: utf8('x'.repeat(2_000)) });
+  for (let i = 0; i < PUT_COUNT; i++) await client.put(`key ${keyCount++}`, { value: utf8('x'.repeat(2_000)) });
   for (let i = 0; i < 20; i++) await client.get('key 1');
   await fetch(`${member.clientUrl}/health`);
   // The store is flushed periodically, after the puts were acknowledged.
@@ -97,18 +97,18 @@ describe('a member’s metrics', () => {
       getMetric('grpc_server_handled_total', metrics)
         .samples.filter(({ labels }) => labels['grpc_method'] === 'Put' && labels['grpc_code'] === 'OK')
         .reduce((sum, { value }) => sum + value, 0);
-    expect(countPuts(after) - countPuts(before)).toBe(PUTS);
+    expect(countPuts(after) - countPuts(before)).toBe(PUT_COUNT);
     expect(sumSamples('grpc_server_started_total', putLabels)).toBe(countPuts(after));
     expect(sumSamples('grpc_server_msg_received_total', putLabels)).toBe(countPuts(after));
     expect(
       sumSamples('etcd_mvcc_put_total') - total(getMetric('etcd_mvcc_put_total', before), 'etcd_mvcc_put_total'),
-    ).toBe(PUTS);
+    ).toBe(PUT_COUNT);
     // Each put waited for the previous one, so each had its own sync.
     const fsyncMetric = 'etcd_disk_wal_fsync_duration_seconds';
     expect(
       total(getMetric(fsyncMetric), fsyncMetric) - total(getMetric(fsyncMetric, before), fsyncMetric),
-    ).toBeGreaterThanOrEqual(PUTS);
-    expect(sumSamples('etcd_network_client_grpc_received_bytes_total')).toBeGreaterThan(PUTS * 2_000);
+    ).toBeGreaterThanOrEqual(PUT_COUNT);
+    expect(sumSamples('etcd_network_client_grpc_received_bytes_total')).toBeGreaterThan(PUT_COUNT * 2_000);
     expect(sumSamples('polder_store_file_used_bytes')).toBeLessThanOrEqual(sumSamples('polder_store_file_bytes') ?? 0);
     expect(sumSamples('etcd_server_proposals_pending')).toBe(0);
     for (const { name, value } of getMetric('etcd_network_peer_round_trip_time_seconds').samples) {
@@ -143,7 +143,7 @@ describe('a member’s metrics', () => {
     expect(sumSamples('etcd_debugging_mvcc_keys_total')).toBe(status['keys']);
     expect(sumSamples('etcd_debugging_mvcc_current_revision')).toBe(status['revision']);
     expect(sumSamples('etcd_server_quota_backend_bytes')).toBe(2 * 1024 ** 3);
-    expect(sumSamples('polder_data_bytes')).toBeGreaterThan(PUTS * 2_000);
+    expect(sumSamples('polder_data_bytes')).toBeGreaterThan(PUT_COUNT * 2_000);
     // etcd's alerts compare these with the quota and with each other.
     expect(sumSamples('etcd_mvcc_db_total_size_in_bytes')).toBe(sumSamples('polder_data_bytes'));
     expect(sumSamples('etcd_mvcc_db_total_size_in_use_in_bytes')).toBe(sumSamples('polder_data_bytes'));

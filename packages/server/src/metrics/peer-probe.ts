@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { Histogram, ROUND_TRIP_SECONDS } from './histogram.ts';
+import { Histogram, ROUND_TRIP_BUCKETS } from './histogram.ts';
 
 /** Probe interval, the same as etcd's. */
 const INTERVAL_MS = 4_000;
@@ -38,7 +38,7 @@ export class PeerProbe {
     if (this.#isStopped) return;
     const histograms = new Map<number, Histogram>();
     for (const peer of this.#peers()) {
-      const histogram = this.#roundTripHistograms.get(peer.id) ?? new Histogram(ROUND_TRIP_SECONDS);
+      const histogram = this.#roundTripHistograms.get(peer.id) ?? new Histogram(ROUND_TRIP_BUCKETS);
       histograms.set(peer.id, histogram);
       this.#measure(peer, histogram);
     }

@@ -1,4 +1,4 @@
-import type { Progress } from './progress.ts';
+import type { LogProgress } from './progress.ts';
 
 /** Phases of a proposal. A member that forwards a proposal to the leader does not see `replicated`. */
 export const PHASES = ['received', 'proposed', 'durable', 'replicated', 'committed', 'applied', 'answered'] as const;
@@ -16,15 +16,15 @@ export interface ProposalTimes {
   /** Log index of the proposal, or 0 if this member does not know it. */
   readonly index: number;
   readonly appliedUs: number;
-  readonly answeredUs: number;
+  readonly respondedUs: number;
 }
 
 /**
  * Returns the times of a proposal's phases in order. `durable` and `replicated` may come in either order, because a
  * leader writes to its disk and to the network in parallel (Raft dissertation §10.2.1).
  */
-export function computePhaseTimes(proposal: ProposalTimes, progress: Progress): PhaseTime[] {
-  const { id, index, receivedUs, appliedUs, answeredUs } = proposal;
+export function computePhaseTimes(proposal: ProposalTimes, progress: LogProgress): PhaseTime[] {
+  const { id, index, receivedUs, appliedUs, respondedUs } = proposal;
   const times: Record<Phase, number | null> = {
     received: receivedUs,
     proposed: progress.proposed.timeOf(id),
@@ -32,13 +32,13 @@ export function computePhaseTimes(proposal: ProposalTimes, progress: Progress): 
     replicated: index === 0 ? null : progress.replicated.timeOf(index),
     committed: index === 0 ? null : progress.committed.timeOf(index),
     applied: index === 0 ? null : appliedUs,
-    answered: answeredUs,
+    answered: respondedUs,
   };
   const phaseTimes: PhaseTime[] = [];
   for (const phase of PHASES) {
     const timeUs = times[phase];
     // `LogProgress` merges the timestamps of nearby updates, so a time may fall outside the request. Clamp it.
-    if (timeUs !== null) phaseTimes.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), answeredUs) });
+    if (timeUs !== null) phaseTimes.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), respondedUs) });
   }
   return phaseTimes.sort((a, b) => a.timeUs - b.timeUs);
 }

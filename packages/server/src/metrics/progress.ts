@@ -14,7 +14,7 @@ export interface ProgressOptions {
  * Records when this member's log reached each position, for each phase of a proposal. Each phase has a `Watermark`,
  * which maps a position to the time at which it was reached.
  */
-export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
+export class LogProgress implements DriverObserver<RaftMessage | PaxosMessage> {
   /** Keyed by the driver's proposal id. The other phases use the log index. */
   readonly proposed = new Watermark();
   readonly durable = new Watermark();

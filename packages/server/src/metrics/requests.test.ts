@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Progress } from './progress.ts';
+import { LogProgress } from './progress.ts';
 import { RequestMetrics } from './requests.ts';
 import type { SlowRequest } from './slow-log.ts';
 
-type Line = SlowRequest & { readonly suppressed?: number };
+type LogLine = SlowRequest & { readonly suppressed?: number };
 
 const CONFIGURATION = {
   members: [1, 2, 3].map((id) => ({
@@ -22,15 +22,15 @@ const CONFIGURATION = {
 function createMember(slowRequestMs = 500) {
   const clock = { us: 1_000_000 };
   const nowUs = (): number => clock.us;
-  const lines: Line[] = [];
-  const progress = new Progress({ member: 1, nowUs, configuration: () => CONFIGURATION });
+  const lines: LogLine[] = [];
+  const progress = new LogProgress({ member: 1, nowUs, configuration: () => CONFIGURATION });
   const requests = new RequestMetrics({
     member: 'm1',
     progress,
     nowUs,
     wallMs: () => 0,
     status: () => ({ term: 7, role: 'leader' }),
-    logger: { warn: (line: unknown) => void lines.push(line as Line) } as never,
+    logger: { warn: (line: unknown) => void lines.push(line as LogLine) } as never,
     slowRequestMs,
   });
   const advanceMs = (ms: number): void => void (clock.us += ms * 1_000);
@@ -79,12 +79,12 @@ describe('the log of slow requests', () => {
     requests.asked(1, 'proposal');
     advanceMs(499);
     requests.done(1, 1);
-    const unlimited = createMember(Number.POSITIVE_INFINITY);
-    unlimited.requests.asked(1, 'proposal');
-    unlimited.advanceMs(60_000);
-    unlimited.requests.done(1, 1);
+    const withoutThreshold = createMember(Number.POSITIVE_INFINITY);
+    withoutThreshold.requests.asked(1, 'proposal');
+    withoutThreshold.advanceMs(60_000);
+    withoutThreshold.requests.done(1, 1);
     await flushMicrotasks();
-    expect(lines.concat(unlimited.lines)).toEqual([]);
+    expect(lines.concat(withoutThreshold.lines)).toEqual([]);
   });
 
   it('logs requests that got no response, with the member’s progress', async () => {
@@ -93,7 +93,7 @@ describe('the log of slow requests', () => {
     progress.onProposed(1);
     progress.onAppended(9);
     advanceMs(5_000);
-    requests.failedWith(1, 'Timeout');
+    requests.onFailed(1, 'Timeout');
     await flushMicrotasks();
     expect(lines[0]).toMatchObject({ outcome: 'Timeout', totalMs: 5_000, durableIndex: 0, committedIndex: 0 });
     requests.done(1, 9);

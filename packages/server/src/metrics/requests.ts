@@ -1,25 +1,25 @@
 import type { Logger } from 'pino';
 import { PendingMap } from '../base/pending-map.ts';
 
-import { Histogram, REQUEST_SECONDS } from './histogram.ts';
+import { Histogram, REQUEST_BUCKETS } from './histogram.ts';
 import { computePhaseDurations, computePhaseTimes } from './phases.ts';
-import type { Progress } from './progress.ts';
+import type { LogProgress } from './progress.ts';
 import { SlowLog } from './slow-log.ts';
 import { endProposalSpan, type ProposalSpan, startProposalSpan } from './tracing.ts';
 
 /** Notified when a call starts and when it ends. */
 export interface CallObserver<Value> {
   /** Called when the call starts. */
-  asked(id: number): void;
-  done(id: number, value: Value): void;
-  failed(id: number, code: string): void;
+  onStarted(id: number): void;
+  onCompleted(id: number, value: Value): void;
+  onFailed(id: number, code: string): void;
 }
 
 export type RequestKind = 'proposal' | 'read';
 
-export interface RequestsOptions {
+export interface RequestMetricsOptions {
   readonly member: string;
-  readonly progress: Progress;
+  readonly progress: LogProgress;
   readonly nowUs: () => number;
   readonly wallMs: () => number;
   readonly status: () => { readonly term: number; readonly role: string };
@@ -43,19 +43,19 @@ interface Outcome {
 export class RequestMetrics {
   /** Request durations, by kind. */
   readonly seconds: Readonly<Record<RequestKind, Histogram>> = {
-    proposal: new Histogram(REQUEST_SECONDS),
-    read: new Histogram(REQUEST_SECONDS),
+    proposal: new Histogram(REQUEST_BUCKETS),
+    read: new Histogram(REQUEST_BUCKETS),
   };
   /** Number of failed requests, by kind. */
   readonly failed: Record<RequestKind, number> = { proposal: 0, read: 0 };
   /** Number of requests in flight, by kind. */
   readonly waiting: Record<RequestKind, number> = { proposal: 0, read: 0 };
-  readonly #options: RequestsOptions;
+  readonly #options: RequestMetricsOptions;
   readonly #slowThresholdUs: number;
   readonly #slowLog: SlowLog;
   readonly #pending = new PendingMap<number, PendingRequest>();
 
-  constructor(options: RequestsOptions) {
+  constructor(options: RequestMetricsOptions) {
     this.#options = options;
     this.#slowThresholdUs = options.slowRequestMs * 1_000;
     this.#slowLog = new SlowLog(options.logger, options.nowUs);
@@ -64,9 +64,9 @@ export class RequestMetrics {
   /** Returns an observer for a `PendingCalls` object. */
   watch(kind: RequestKind): CallObserver<{ readonly index: number }> {
     return {
-      asked: (id) => this.asked(id, kind),
-      done: (id, { index }) => this.done(id, index),
-      failed: (id, code) => this.failedWith(id, code),
+      onStarted: (id) => this.asked(id, kind),
+      onCompleted: (id, { index }) => this.done(id, index),
+      onFailed: (id, code) => this.onFailed(id, code),
     };
   }
 
@@ -85,7 +85,7 @@ export class RequestMetrics {
     this.#end(id, { index, reason: null });
   }
 
-  failedWith(id: number, reason: string): void {
+  onFailed(id: number, reason: string): void {
     this.#end(id, { index: 0, reason });
   }
 
@@ -107,17 +107,17 @@ export class RequestMetrics {
   #report(id: number, pending: PendingRequest, { index, reason }: Outcome, endedUs: number): void {
     const { progress, nowUs, status, member } = this.#options;
     const { kind, receivedUs, span } = pending;
-    const answeredUs = nowUs();
+    const respondedUs = nowUs();
     const { term, role } = status();
     const isProposal = kind === 'proposal';
-    const times = { id, index: isProposal ? index : 0, receivedUs, appliedUs: endedUs, answeredUs };
+    const times = { id, index: isProposal ? index : 0, receivedUs, appliedUs: endedUs, respondedUs };
     const phaseTimes = computePhaseTimes(times, progress);
     if (span !== null) endProposalSpan(span, { member, index, term, isLeader: role === 'leader', reason, phaseTimes });
-    if (answeredUs - receivedUs < this.#slowThresholdUs) return;
+    if (respondedUs - receivedUs < this.#slowThresholdUs) return;
     this.#slowLog.write({
       kind,
       outcome: reason ?? 'done',
-      totalMs: (answeredUs - receivedUs) / 1_000,
+      totalMs: (respondedUs - receivedUs) / 1_000,
       ...(isProposal ? { partsMs: computePhaseDurations(phaseTimes) } : {}),
       ...(index > 0 ? { index } : {}),
       term,

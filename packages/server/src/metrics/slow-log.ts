@@ -22,8 +22,8 @@ export interface SlowRequest {
 export class SlowLog {
   readonly #logger: Pick<Logger, 'warn'>;
   readonly #nowUs: () => number;
-  #secondStartedUs = Number.NEGATIVE_INFINITY;
-  #linesThisSecond = 0;
+  #windowStartUs = Number.NEGATIVE_INFINITY;
+  #linesInWindow = 0;
   #suppressedLines = 0;
 
   constructor(logger: Pick<Logger, 'warn'>, nowUs: () => number) {
@@ -33,15 +33,15 @@ export class SlowLog {
 
   write(request: SlowRequest): void {
     const nowUs = this.#nowUs();
-    if (nowUs - this.#secondStartedUs >= 1_000_000) {
-      this.#secondStartedUs = nowUs;
-      this.#linesThisSecond = 0;
+    if (nowUs - this.#windowStartUs >= 1_000_000) {
+      this.#windowStartUs = nowUs;
+      this.#linesInWindow = 0;
     }
-    if (this.#linesThisSecond >= LINES_PER_SECOND) {
+    if (this.#linesInWindow >= LINES_PER_SECOND) {
       this.#suppressedLines++;
       return;
     }
-    this.#linesThisSecond++;
+    this.#linesInWindow++;
     const suppressed = this.#suppressedLines;
     this.#suppressedLines = 0;
     this.#logger.warn(suppressed === 0 ? request : { ...request, suppressed }, 'slow request');

@@ -16,8 +16,8 @@ import { type Member, startMember } from '../embed/member/member.ts';
 import { Client } from '../testing/client.ts';
 import { startProposalSpan } from './tracing.ts';
 
-const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736';
-const PARENT = '00f067aa0ba902b7';
+const TRACE_ID = '4bf92f3577b34da6a3ce929d0e0e4736';
+const PARENT_SPAN_ID = '00f067aa0ba902b7';
 
 let cluster: Cluster;
 
@@ -112,9 +112,9 @@ describe('with OpenTelemetry’s SDK', () => {
   });
 
   it('a put continues the trace from the call’s traceparent header', async () => {
-    const { span } = await tracePut('leader', { traceparent: `00-${TRACE}-${PARENT}-01` });
-    expect(span.spanContext().traceId).toBe(TRACE);
-    expect(span.parentSpanContext?.spanId).toBe(PARENT);
+    const { span } = await tracePut('leader', { traceparent: `00-${TRACE_ID}-${PARENT_SPAN_ID}-01` });
+    expect(span.spanContext().traceId).toBe(TRACE_ID);
+    expect(span.parentSpanContext?.spanId).toBe(PARENT_SPAN_ID);
   });
 
   it('a put starts a new trace if the traceparent header is invalid', async () => {

@@ -15,11 +15,11 @@ import type {
 import type { PhaseTime } from './phases.ts';
 
 const SCOPE = '@polder/server';
-const API = Symbol.for('opentelemetry.js.api.1');
-const ERROR: SpanStatusCode.ERROR = 2;
+const OTEL_API_KEY = Symbol.for('opentelemetry.js.api.1');
+const SPAN_STATUS_ERROR: SpanStatusCode.ERROR = 2;
 
 interface GlobalApi {
-  readonly trace?: MaybeProxy;
+  readonly trace?: ProxyTracerProvider;
   readonly context?: ContextManager;
   readonly propagation?: TextMapPropagator<IncomingHttpHeaders>;
 }
@@ -27,7 +27,7 @@ interface GlobalApi {
 /**
  * The API registers a proxy provider that delegates to the SDK's provider. The API's types omit `getDelegateTracer`.
  */
-interface MaybeProxy extends TracerProvider {
+interface ProxyTracerProvider extends TracerProvider {
   getDelegateTracer?(name: string): Tracer | undefined;
 }
 
@@ -37,7 +37,7 @@ const HEADER_GETTER = {
 };
 
 function globalApi(): GlobalApi {
-  return (globalThis as { readonly [API]?: GlobalApi })[API] ?? {};
+  return (globalThis as { readonly [OTEL_API_KEY]?: GlobalApi })[OTEL_API_KEY] ?? {};
 }
 
 /** Returns the SDK's tracer, or null if no SDK is registered. */
@@ -70,7 +70,7 @@ export function startProposalSpan(wallMs: () => number): ProposalSpan | null {
   return span.isRecording() ? { span, startMs } : null;
 }
 
-export interface ProposalEnd {
+export interface ProposalSummary {
   readonly member: string;
   readonly index: number;
   readonly term: number;
@@ -85,8 +85,8 @@ export interface ProposalEnd {
  * Ends the span and adds an event for each phase. Times are measured with the monotonic clock and converted to the wall
  * clock.
  */
-export function endProposalSpan({ span, startMs }: ProposalSpan, end: ProposalEnd): void {
-  const { member, index, term, isLeader, reason, phaseTimes } = end;
+export function endProposalSpan({ span, startMs }: ProposalSpan, summary: ProposalSummary): void {
+  const { member, index, term, isLeader, reason, phaseTimes } = summary;
   const receivedUs = phaseTimes[0]?.timeUs ?? 0;
   const toWallMs = (timeUs: number): number => startMs + (timeUs - receivedUs) / 1_000;
   span.setAttributes({ 'polder.member': member, 'polder.leads': isLeader, 'polder.term': term });
@@ -94,7 +94,7 @@ export function endProposalSpan({ span, startMs }: ProposalSpan, end: ProposalEn
   for (const { phase, timeUs } of phaseTimes) span.addEvent(phase, undefined, toWallMs(timeUs));
   if (reason !== null) {
     span.setAttribute('error.type', reason);
-    span.setStatus({ code: ERROR });
+    span.setStatus({ code: SPAN_STATUS_ERROR });
   }
   span.end(toWallMs(phaseTimes.at(-1)?.timeUs ?? receivedUs));
 }

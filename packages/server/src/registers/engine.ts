@@ -19,9 +19,9 @@ import { RealWorld } from '../host/world/real-world.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
 import { MeasuredDisk } from './measured-disk.ts';
-import { initialData, type RegistersSettings } from './settings.ts';
+import { type RegistersSettings, toInitialData } from './settings.ts';
 
-const DIRECTORY = 'registers';
+const REGISTERS_DIRECTORY = 'registers';
 /**
  * Anti-entropy intervals, long enough that an idle store costs little. Writes that hinted handoff missed are fetched
  * within a second, and a full comparison runs once a minute.
@@ -42,7 +42,7 @@ export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment
 
 export class RegistersEngine {
   readonly #world: RealWorld;
-  readonly #host: RegistersHost;
+  readonly #registersHost: RegistersHost;
   readonly #disk: FileDisk | MemoryDisk;
   readonly #measuredDisk: MeasuredDisk;
   #onOpened: ((error: Error | null) => void) | null = null;
@@ -58,9 +58,9 @@ export class RegistersEngine {
     if (disk instanceof FileDisk) disk.onLost(fail);
     this.#measuredDisk = new MeasuredDisk(disk);
     this.#world = new RealWorld({ network, disk: this.#measuredDisk, onFailure: fail });
-    this.#host = new RegistersHost({
+    this.#registersHost = new RegistersHost({
       buckets,
-      initial: initialData(initial),
+      initial: toInitialData(initial),
       member: self.id,
       members: first,
       directory: disk.identity.directory,
@@ -71,9 +71,9 @@ export class RegistersEngine {
       onStopped: fail,
     });
     this.#world.attach({
-      onFrame: (from, frame) => this.#host.onFrame(from, frame),
-      onDisk: (token, result) => this.#host.onDisk(token, result),
-      onWake: () => this.#host.onWake(),
+      onFrame: (from, frame) => this.#registersHost.onFrame(from, frame),
+      onDisk: (token, result) => this.#registersHost.onDisk(token, result),
+      onWake: () => this.#registersHost.onWake(),
       onUnreachable: () => {},
       turn: () => this.#tick(),
     });
@@ -85,12 +85,14 @@ export class RegistersEngine {
     const { fileSystem } = options;
     const owner = { cluster, member: self.name, ...(fileSystem === undefined ? {} : { fileSystem }) };
     const disk =
-      dataDirectory === undefined ? new MemoryDisk() : await FileDisk.open(join(dataDirectory, DIRECTORY), owner);
+      dataDirectory === undefined
+        ? new MemoryDisk()
+        : await FileDisk.open(join(dataDirectory, REGISTERS_DIRECTORY), owner);
     const engine = await RegistersEngine.#create(disk, memberHost, options);
     const opened = new Promise<Error | null>((resolve) => {
       engine.#onOpened = resolve;
     });
-    engine.#world.run(() => engine.#host.start());
+    engine.#world.dispatch(() => engine.#registersHost.start());
     const error = await opened;
     engine.#onOpened = null;
     if (error === null) {
@@ -121,29 +123,29 @@ export class RegistersEngine {
 
   /** Starts a request. `onAnswer` is called once with the same id, unless the engine fails first. */
   request(id: number, request: RegisterRequest): void {
-    this.#host.request(id, request);
-    this.#world.schedule();
+    this.#registersHost.request(id, request);
+    this.#world.scheduleTick();
   }
 
   /** Switches the registers to a new membership epoch. */
   changeMembership(membership: Membership): void {
-    this.#host.move(membership);
-    this.#world.schedule();
+    this.#registersHost.move(membership);
+    this.#world.scheduleTick();
   }
 
   cancel(id: number): void {
-    this.#host.cancel(id);
-    this.#world.schedule();
+    this.#registersHost.cancel(id);
+    this.#world.scheduleTick();
   }
 
   /** Cancels requests, and reports their outcomes before returning. */
   cancelNow(ids: Iterable<number>): void {
-    for (const id of ids) this.#host.cancel(id);
+    for (const id of ids) this.#registersHost.cancel(id);
     this.#tick();
   }
 
   status(): HostStatus {
-    return this.#host.status();
+    return this.#registersHost.status();
   }
 
   /** Size of the registers' files. */
@@ -157,7 +159,7 @@ export class RegistersEngine {
   }
 
   #tick(): void {
-    this.#host.turn();
-    if (this.#onOpened !== null && this.#host.status().phase === 'running') this.#onOpened(null);
+    this.#registersHost.turn();
+    if (this.#onOpened !== null && this.#registersHost.status().phase === 'running') this.#onOpened(null);
   }
 }

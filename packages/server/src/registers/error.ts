@@ -25,7 +25,7 @@ export class RegisterError extends OperationError {
     const outcomeText = outcome === 'notApplied' ? 'Nothing was changed.' : 'The request may or may not take effect.';
     const retryHint =
       tag === null ? '' : ` To retry the write without applying it twice, send it as a strong write with tag ${tag}.`;
-    super(code, outcome, `${describe(code, message)} ${outcomeText}${retryHint}`);
+    super(code, outcome, `${describeError(code, message)} ${outcomeText}${retryHint}`);
     this.reached = reached;
     this.tag = tag;
   }
@@ -35,7 +35,7 @@ export function invalidRequest(message: string): RegisterError {
   return new RegisterError('InvalidRequest', 'notApplied', { message });
 }
 
-function describe(code: RegisterErrorCode, detail: string | undefined): string {
+function describeError(code: RegisterErrorCode, detail: string | undefined): string {
   if (detail === undefined) return adviceFor(code);
   return code === 'InvalidRequest' ? `Invalid request: ${detail}.` : detail;
 }

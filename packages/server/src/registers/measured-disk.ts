@@ -2,18 +2,18 @@
 import type { Disk, DiskOperation, DiskResult } from '@polder/core';
 
 /** The common interface of `FileDisk` and `MemoryDisk`. */
-export interface CompletingDisk extends Disk {
+export interface DiskWithCallback extends Disk {
   onComplete(deliver: (token: number, result: DiskResult) => void): void;
 }
 
-export class MeasuredDisk implements CompletingDisk {
-  readonly #disk: CompletingDisk;
+export class MeasuredDisk implements DiskWithCallback {
+  readonly #disk: DiskWithCallback;
   readonly #sizes = new Map<string, number>();
   #sizeBytes = 0;
   /** Pending `size` operations by token. Their results give the sizes of files that existed before startup. */
   readonly #pendingSizes = new Map<number, string>();
 
-  constructor(disk: CompletingDisk) {
+  constructor(disk: DiskWithCallback) {
     this.#disk = disk;
   }
 

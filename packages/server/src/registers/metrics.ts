@@ -2,7 +2,7 @@
 import { performance } from 'node:perf_hooks';
 import { type HostStatus, LEVELS, type Level, type RegisterRequest } from '@polder/core/registers';
 import type { Exposition } from '../metrics/exposition.ts';
-import { Histogram, REQUEST_SECONDS } from '../metrics/histogram.ts';
+import { Histogram, REQUEST_BUCKETS } from '../metrics/histogram.ts';
 
 type Outcome = 'ok' | 'degraded' | 'notApplied' | 'unknown';
 
@@ -21,7 +21,7 @@ export interface RequestMeter {
 }
 
 export class RegisterMetrics {
-  readonly #durationsByLevel = new Map(LEVELS.map((level) => [level, new Histogram(REQUEST_SECONDS)] as const));
+  readonly #durationsByLevel = new Map(LEVELS.map((level) => [level, new Histogram(REQUEST_BUCKETS)] as const));
   readonly #requestCounts = new Map<
     string,
     { level: Level; operation: RegisterRequest['type']; outcome: Outcome; count: number }

@@ -11,7 +11,15 @@ import {
   type SiblingRequestOptions,
   type Tag,
 } from '@polder/core/registers';
-import { ANYTHING, COUNT, createValidator, fields, TEXT, type Validator, WAIT_OPTIONS } from '../base/arguments.ts';
+import {
+  ANYTHING,
+  COUNT,
+  createValidator,
+  fields,
+  type Validator,
+  WAIT_OPTIONS,
+  WELL_FORMED_STRING,
+} from '../base/arguments.ts';
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { invalidRequest, RegisterError } from './error.ts';
@@ -55,11 +63,11 @@ export type RegisterWriteOptions = RequestOptions &
 export type RegisterRangeOptions = RegisterReadOptions & { readonly limit?: number };
 
 /** The result of a write or deletion, including how it was served. */
-export interface RegisterWritten extends ServiceReport {
+export interface RegisterWriteResult extends ServiceReport {
   readonly tag: string;
 }
 
-export interface RegisterRead extends ServiceReport {
+export interface RegisterReadResult extends ServiceReport {
   /** The value, or null if the key does not exist. */
   readonly value: Uint8Array | null;
   /** Tag of the version or of the tombstone, or null if nothing is known about the key. */
@@ -94,18 +102,18 @@ const DEFAULT_LIMIT = 1_000;
 const EMPTY_CONTEXT = new Uint8Array(0);
 
 const BYTES = createValidator(isUint8Array, 'a Uint8Array from an earlier response');
-const VALUE: Validator = (value, name) => (isUint8Array(value) ? null : TEXT(value, name));
+const VALUE: Validator = (value, name) => (isUint8Array(value) ? null : WELL_FORMED_STRING(value, name));
 /** `parseRequestOptions` validates the levels. */
 const REQUEST_FIELDS = { ...WAIT_OPTIONS, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
 const READ_OPTIONS = fields<RegisterReadOptions>(REQUEST_FIELDS);
 const RANGE_OPTIONS = fields<RegisterRangeOptions>({ ...REQUEST_FIELDS, limit: COUNT });
-const WRITE_OPTIONS = fields<RegisterWriteOptions>({ ...REQUEST_FIELDS, tag: TEXT });
+const WRITE_OPTIONS = fields<RegisterWriteOptions>({ ...REQUEST_FIELDS, tag: WELL_FORMED_STRING });
 const SIBLING_WRITE_OPTIONS = fields<SiblingWriteOptions>({ ...REQUEST_FIELDS, context: BYTES });
 
 export class RegistersClient {
   readonly #service: RegistersService | null;
   readonly #addressesOf: (id: number) => MemberAddresses | null;
-  readonly #self: number;
+  readonly #selfId: number;
   readonly #authorize: (request: RegisterRequest) => void;
 
   /**
@@ -120,29 +128,33 @@ export class RegistersClient {
   ) {
     this.#service = service;
     this.#addressesOf = addressesOf;
-    this.#self = self;
+    this.#selfId = self;
     this.#authorize = authorize;
   }
 
   /** Returns a client for the same registers that checks each request with `authorize`. */
-  guarded(authorize: (request: RegisterRequest) => void): RegistersClient {
-    return new RegistersClient(this.#service, this.#addressesOf, this.#self, authorize);
+  withAuthorization(authorize: (request: RegisterRequest) => void): RegistersClient {
+    return new RegistersClient(this.#service, this.#addressesOf, this.#selfId, authorize);
   }
 
   /** Writes a value. Throws `RegisterError`. If the outcome is unknown, the error contains the tag for a retry. */
-  async write(key: string, value: string | Uint8Array, options: RegisterWriteOptions = {}): Promise<RegisterWritten> {
+  async write(
+    key: string,
+    value: string | Uint8Array,
+    options: RegisterWriteOptions = {},
+  ): Promise<RegisterWriteResult> {
     checkArgument(VALUE, value, 'value');
     return this.#write(key, typeof value === 'string' ? utf8(value) : value, options);
   }
 
   /** Deletes a key. Its tombstone is kept until every member has seen it. Throws `RegisterError`. */
-  delete(key: string, options: RegisterWriteOptions = {}): Promise<RegisterWritten> {
+  delete(key: string, options: RegisterWriteOptions = {}): Promise<RegisterWriteResult> {
     return this.#write(key, null, options);
   }
 
   /** Reads the value of a key. Throws `RegisterError`. */
-  async read(key: string, options: RegisterReadOptions = {}): Promise<RegisterRead> {
-    checkArgument(TEXT, key, 'key');
+  async read(key: string, options: RegisterReadOptions = {}): Promise<RegisterReadResult> {
+    checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
     const response = await this.#send({ type: 'read', key, ...parseRequestOptions(options) }, options.signal);
     assert(response.type === 'read', 'a read request gets a read response');
@@ -152,7 +164,7 @@ export class RegistersClient {
 
   /** Reads all concurrent values of a key in a `siblings` bucket. Throws `RegisterError`. */
   async siblings(key: string, options: SiblingReadOptions = {}): Promise<RegisterSiblings> {
-    checkArgument(TEXT, key, 'key');
+    checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
     const requestOptions = parseSiblingOptions(options, options.level);
     const response = await this.#send({ type: 'readSiblings', key, ...requestOptions }, options.signal);
@@ -168,19 +180,19 @@ export class RegistersClient {
     key: string,
     value: string | Uint8Array,
     options: SiblingWriteOptions = {},
-  ): Promise<RegisterWritten> {
+  ): Promise<RegisterWriteResult> {
     checkArgument(VALUE, value, 'value');
     return this.#writeSibling(key, typeof value === 'string' ? utf8(value) : value, options);
   }
 
   /** Deletes the values covered by `context`. Throws `RegisterError`. */
-  deleteSiblings(key: string, options: SiblingWriteOptions): Promise<RegisterWritten> {
+  deleteSiblings(key: string, options: SiblingWriteOptions): Promise<RegisterWriteResult> {
     return this.#writeSibling(key, null, options);
   }
 
   /** Returns the keys with this prefix in ascending order. Throws `RegisterError`. */
   async range(prefix: string, options: RegisterRangeOptions = {}): Promise<RegisterRange> {
-    checkArgument(TEXT, prefix, 'prefix');
+    checkArgument(WELL_FORMED_STRING, prefix, 'prefix');
     checkArgument(RANGE_OPTIONS, options, 'options');
     const { limit = DEFAULT_LIMIT } = options;
     const response = await this.#send(
@@ -195,7 +207,7 @@ export class RegistersClient {
   /** The current state of this member's registers. Throws `NotServed`. */
   status(): RegistersStatus {
     if (this.#service?.isMember !== true) throw new RegisterError('NotServed', 'notApplied');
-    return buildRegistersStatus(this.#service, this.#addressesOf, this.#self);
+    return buildRegistersStatus(this.#service, this.#addressesOf, this.#selfId);
   }
 
   /** Returns why the registers have failed, or null if they work or this member has none. */
@@ -203,8 +215,8 @@ export class RegistersClient {
     return this.#service?.failure?.message ?? null;
   }
 
-  async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWritten> {
-    checkArgument(TEXT, key, 'key');
+  async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWriteResult> {
+    checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(WRITE_OPTIONS, options, 'options');
     const tag: Tag | null = options.tag === undefined ? null : parseTag(options.tag);
     const request = { type: 'write', key, value, tag, ...parseRequestOptions(options) } as const;
@@ -214,8 +226,12 @@ export class RegistersClient {
     return { ...rest, tag: formatTag(response.tag) };
   }
 
-  async #writeSibling(key: string, value: Uint8Array | null, options: SiblingWriteOptions): Promise<RegisterWritten> {
-    checkArgument(TEXT, key, 'key');
+  async #writeSibling(
+    key: string,
+    value: Uint8Array | null,
+    options: SiblingWriteOptions,
+  ): Promise<RegisterWriteResult> {
+    checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(SIBLING_WRITE_OPTIONS, options, 'options');
     const { context = EMPTY_CONTEXT, signal } = options;
     const requestOptions = parseSiblingOptions(options, options.level);
@@ -231,9 +247,9 @@ export class RegistersClient {
     request: RegisterRequest,
     signal: AbortSignal | undefined,
     retriedTag?: string,
-  ): ReturnType<RegistersService['ask']> {
+  ): ReturnType<RegistersService['execute']> {
     this.#authorize(request);
-    return deepClone(await this.#requireService(retriedTag).ask(deepClone(request), signal));
+    return deepClone(await this.#requireService(retriedTag).execute(deepClone(request), signal));
   }
 
   /**
@@ -244,6 +260,11 @@ export class RegistersClient {
     if (this.#service !== null) return this.#service;
     if (retriedTag === undefined) throw new RegisterError('NotServed', 'notApplied');
     throw new RegisterError('NotServed', 'unknown', { tag: retriedTag });
+  }
+
+  /** @deprecated Use `withAuthorization`. */
+  guarded(authorize: (request: RegisterRequest) => void): RegistersClient {
+    return this.withAuthorization(authorize);
   }
 }
 

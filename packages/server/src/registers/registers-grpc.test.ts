@@ -80,18 +80,18 @@ afterAll(async () => {
 });
 
 test('writes, reads, lists and deletes at a given level, and reports the members that took part', async () => {
-  const terms = { level: 'STRONG' };
-  const writeResponse = await call(0, 'Write', { key: 'name', value: Buffer.from('taken'), terms });
+  const options = { level: 'STRONG' };
+  const writeResponse = await call(0, 'Write', { key: 'name', value: Buffer.from('taken'), terms: options });
   expect(writeResponse.served.level).toBe('STRONG');
   expect(writeResponse.served.reached.length).toBeGreaterThanOrEqual(2);
-  const read = await call(1, 'Read', { key: 'name', terms });
+  const read = await call(1, 'Read', { key: 'name', terms: options });
   expect(read.value?.toString()).toBe('taken');
   expect(read.tag).toBe(writeResponse.tag);
   await call(0, 'Write', { key: 'names', value: Buffer.from([0xff]) });
   const range = await call(0, 'Range', { prefix: 'name', limit: 1 });
   expect(range).toMatchObject({ entries: [{ key: 'name' }], more: true, served: { level: 'EVENTUAL' } });
-  await call(0, 'Delete', { key: 'name', terms });
-  expect((await call(1, 'Read', { key: 'name', terms })).value).toBeUndefined();
+  await call(0, 'Delete', { key: 'name', terms: options });
+  expect((await call(1, 'Read', { key: 'name', terms: options })).value).toBeUndefined();
 });
 
 test('a session token is valid on every member', async () => {
@@ -124,21 +124,25 @@ test('a read says if its key exists in the key-value store instead; Status repor
 });
 
 test('a failed call reports its outcome in its status details', async () => {
-  const rejected = await expectFailure(call(0, 'Read', { key: 'k', terms: { level: 'STRONG', degrade_to: 'STRONG' } }));
-  expect(rejected).toMatchObject({ status: 3, failure: { code: 'InvalidRequest', outcome: 1 } });
+  const invalidOptionsError = await expectFailure(
+    call(0, 'Read', { key: 'k', terms: { level: 'STRONG', degrade_to: 'STRONG' } }),
+  );
+  expect(invalidOptionsError).toMatchObject({ status: 3, failure: { code: 'InvalidRequest', outcome: 1 } });
   const unknownLevel = await expectFailure(call(0, 'Read', { key: 'k', terms: { level: 9 } }));
   expect(unknownLevel).toMatchObject({ status: 3, failure: { code: 'InvalidRequest' } });
 
   await setLinks(members[0], 'block');
-  const terms = { level: 'STRONG', timeout_ms: 200 };
+  const options = { level: 'STRONG', timeout_ms: 200 };
   const value = Buffer.from('v');
-  const isolated = await expectFailure(call(0, 'Write', { key: 'k', value, terms }));
-  expect(isolated).toMatchObject({ status: 14, failure: { code: 'NoMajority', outcome: 1 } });
-  expect(isolated.failure?.tag).toBeUndefined();
+  const partitionError = await expectFailure(call(0, 'Write', { key: 'k', value, terms: options }));
+  expect(partitionError).toMatchObject({ status: 14, failure: { code: 'NoMajority', outcome: 1 } });
+  expect(partitionError.failure?.tag).toBeUndefined();
   const readWithShortDeadline = () => call(0, 'Read', { key: 'k', terms: { level: 'STRONG' } }, 400);
-  const expired = await expectFailure(retryOn(readWithShortDeadline, ({ code }) => code === status.DEADLINE_EXCEEDED));
-  expect(expired).toMatchObject({ status: 14, failure: { code: 'NoMajority' } });
-  const writeDegradable = () => call(0, 'Write', { key: 'k', value, terms: { ...terms, degrade_to: 'EVENTUAL' } });
+  const deadlineError = await expectFailure(
+    retryOn(readWithShortDeadline, ({ code }) => code === status.DEADLINE_EXCEEDED),
+  );
+  expect(deadlineError).toMatchObject({ status: 14, failure: { code: 'NoMajority' } });
+  const writeDegradable = () => call(0, 'Write', { key: 'k', value, terms: { ...options, degrade_to: 'EVENTUAL' } });
   const degraded = await retryOn(writeDegradable, ({ code }) => code === status.UNAVAILABLE);
   expect(degraded.served).toMatchObject({ level: 'EVENTUAL', reached: ['1'] });
   await setLinks(members[0], 'clear');

@@ -39,15 +39,15 @@ async function scrapeMetrics(member: Member): Promise<(name: string, labels?: Re
 }
 
 /** Wraps the real file system so that `beforeWrite` runs before each write or sync of the registers' files. */
-function hookedFileSystem(before: () => Promise<void>): FileSystem {
+function hookedFileSystem(beforeWrite: () => Promise<void>): FileSystem {
   return {
     ...realFileSystem,
     open: async (path, mode) => {
       const file = await realFileSystem.open(path, mode);
       if (!path.includes(`${sep}registers${sep}`)) return file;
       return {
-        write: (...args) => before().then(() => file.write(...args)),
-        datasync: () => before().then(() => file.datasync()),
+        write: (...args) => beforeWrite().then(() => file.write(...args)),
+        datasync: () => beforeWrite().then(() => file.datasync()),
         read: (...read) => file.read(...read),
         sync: () => file.sync(),
         stat: () => file.stat(),

@@ -3,7 +3,7 @@
  * only the registers stop; the member continues.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { memberOf, type Network } from '@polder/core';
+import { findConfiguredMember, type Network } from '@polder/core';
 import {
   getRetryTag,
   type HostStatus,
@@ -16,11 +16,11 @@ import { asError } from '../base/errors.ts';
 import type { Exposition } from '../metrics/exposition.ts';
 import { type EngineOptions, type MemberHost, RegistersEngine } from './engine.ts';
 import { RegisterError, type RegisterErrorCode } from './error.ts';
-import { type FollowedCluster, MembershipFollower } from './membership-follower.ts';
+import { type ClusterView, MembershipSynchronizer } from './membership-synchronizer.ts';
 import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
 
-const POLL_MS = 20;
+const POLL_INTERVAL_MS = 20;
 /** Maximum number of requests that wait for a new member's registers. Further requests fail immediately. */
 const MAX_HELD_REQUESTS = 1_024;
 
@@ -32,7 +32,7 @@ interface PendingRequest {
   readonly reject: (error: RegisterError) => void;
 }
 
-export type RegistersHostingMember = MemberHost & FollowedCluster;
+export type RegistersHostingMember = MemberHost & ClusterView;
 
 export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswer' | 'onFailure' | 'first'> {
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
@@ -49,7 +49,7 @@ export function findInitialMembers(member: RegistersHostingMember): readonly num
   const { options } = member;
   const { configuration } = member.status();
   const isInitialMember = (id: number): boolean =>
-    id < configuration.nextMember && (memberOf(configuration, id)?.directory ?? 0) === 0;
+    id < configuration.nextMember && (findConfiguredMember(configuration, id)?.directory ?? 0) === 0;
   const knownIds = [...configuration.members, ...options.members].map(({ id }) => id);
   const initialMembers = [...new Set(knownIds)].filter(isInitialMember);
   return initialMembers.includes(options.self.id) ? initialMembers : null;
@@ -59,7 +59,7 @@ export class RegistersService {
   readonly metrics = new RegisterMetrics();
   readonly #memberHost: RegistersHostingMember;
   readonly #options: Omit<ServiceOptions, 'first'>;
-  readonly #follower: MembershipFollower;
+  readonly #synchronizer: MembershipSynchronizer;
   readonly #network: Network;
   readonly #pendingRequests = new Map<number, PendingRequest>();
   #lastId = 0;
@@ -75,11 +75,11 @@ export class RegistersService {
     this.#memberHost = memberHost;
     this.#options = options;
     this.#network = memberHost.openChannel(CHANNELS.registers, (...args) => this.#engine?.receive(...args));
-    this.#follower = new MembershipFollower(memberHost, memberHost.options.self.id, {
+    this.#synchronizer = new MembershipSynchronizer(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       changeMembership: (membership) => this.#engine?.changeMembership(membership),
       open: (initialMembers) => void this.#open(initialMembers),
-      close: () => void this.#leave(),
+      close: () => void this.#closeUntilAdded(),
     });
   }
 
@@ -95,7 +95,7 @@ export class RegistersService {
       await (await service.#openingEngine)?.stop();
     });
     if (first !== null) void service.#open(memberHost.machine.registers?.first ?? first);
-    service.#follower.check();
+    service.#synchronizer.check();
     await service.#openingEngine;
     return service;
   }
@@ -121,7 +121,7 @@ export class RegistersService {
    * Closes the registers of a member that is waiting to be added to a cluster. The data stays on disk, and is used
    * again once the member joins.
    */
-  async #leave(): Promise<void> {
+  async #closeUntilAdded(): Promise<void> {
     const opening = this.#openingEngine;
     this.#engine?.cancelNow(this.#pendingRequests.keys());
     this.#engine = null;
@@ -135,21 +135,18 @@ export class RegistersService {
   }
 
   /** Returns why the cluster must not shrink to these members yet, or null if it may. */
-  whyRemovalMustWait(members: readonly number[]): string | null {
-    return this.#follower.findRemovalBlocker(members);
+  findRemovalBlocker(members: readonly number[]): string | null {
+    return this.#synchronizer.findRemovalBlocker(members);
   }
 
   /**
    * Executes a request, or throws `RegisterError`. The engine enforces the timeout. Cancellation through `signal` is
    * best effort.
    */
-  async ask(request: RegisterRequest, signal: AbortSignal | undefined): Promise<SuccessOutcome> {
+  async execute(request: RegisterRequest, signal: AbortSignal | undefined): Promise<SuccessOutcome> {
     const meter = this.metrics.begin(request);
     try {
-      const result = await this.#submit(
-        this.#isPreparing(request) ? await this.#hold(request, signal) : request,
-        signal,
-      );
+      const result = await this.#submit(this.#mustHold(request) ? await this.#hold(request, signal) : request, signal);
       meter.answered(result.level);
       return result;
     } catch (error) {
@@ -159,9 +156,9 @@ export class RegistersService {
   }
 
   /** Whether this newly added member has yet to open its registers, or to fetch the data that the request needs. */
-  #isPreparing(request: RegisterRequest): boolean {
+  #mustHold(request: RegisterRequest): boolean {
     if (this.#isStopped || this.#failure !== null) return false;
-    return this.#engine === null || (!isWrite(request) && this.#lacksData);
+    return this.#engine === null || (!isWrite(request) && this.#isFetchingData);
   }
 
   /** Holds a request until it can be served, or times out. Returns it with the remaining timeout. */
@@ -170,8 +167,8 @@ export class RegistersService {
     const deadlineMs = performance.now() + request.timeoutUs / 1_000;
     const remainingMs = (): number => deadlineMs - performance.now();
     this.#heldRequestCount++;
-    while (this.#isPreparing(request) && signal?.aborted !== true && remainingMs() > 0)
-      await sleep(Math.min(POLL_MS, remainingMs()));
+    while (this.#mustHold(request) && signal?.aborted !== true && remainingMs() > 0)
+      await sleep(Math.min(POLL_INTERVAL_MS, remainingMs()));
     this.#heldRequestCount--;
     return { ...request, timeoutUs: Math.max(1, Math.floor(remainingMs() * 1_000)) };
   }
@@ -195,7 +192,7 @@ export class RegistersService {
     if (this.#isStopped) return this.#rejectionError(request, 'Stopped');
     if (this.#failure !== null) return this.#rejectionError(request, 'Failed');
     if (signal?.aborted === true) return this.#rejectionError(request, 'Cancelled');
-    if (!isWrite(request) && this.#lacksData) return this.#rejectionError(request, 'NotServed');
+    if (!isWrite(request) && this.#isFetchingData) return this.#rejectionError(request, 'NotServed');
     // Deletions are always accepted, because they free space later.
     const needsSpace = isWrite(request) && request.value !== null;
     return needsSpace && this.#options.isFull() ? this.#rejectionError(request, 'NoSpace') : null;
@@ -205,7 +202,7 @@ export class RegistersService {
    * Whether this newly added member is still fetching its registers. Until it has finished, reads would wrongly report
    * keys as missing.
    */
-  get #lacksData(): boolean {
+  get #isFetchingData(): boolean {
     const status = this.#hasData ? null : this.status();
     if (status === null) return false;
     this.#hasData = status.joined || status.membership.first.includes(this.#memberHost.options.self.id);
@@ -268,7 +265,7 @@ export class RegistersService {
 
   #stop(): void {
     this.#isStopped = true;
-    this.#follower.stop();
+    this.#synchronizer.stop();
     this.#engine?.cancelNow(this.#pendingRequests.keys());
   }
 }

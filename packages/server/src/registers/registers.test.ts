@@ -45,8 +45,8 @@ describe('registers', () => {
     const range = await two.registers.range('at/s', { level: 'strong' });
     expect(range).toMatchObject({ level: 'strong', entries: [{ key: 'at/strong' }], more: false });
 
-    const session = await one.registers.write('question', 'why', { level: 'causal', token: new Uint8Array(0) });
-    const tokenOption = session.token === null ? {} : { token: session.token };
+    const causalWrite = await one.registers.write('question', 'why', { level: 'causal', token: new Uint8Array(0) });
+    const tokenOption = causalWrite.token === null ? {} : { token: causalWrite.token };
     const causalRead = await two.registers.read('question', { level: 'causal', ...tokenOption });
     expect(causalRead.value && text(causalRead.value)).toBe('why');
 
@@ -60,8 +60,8 @@ describe('registers', () => {
     await one.registers.write('x', 'old', { level: 'strong' });
     await setLinks(one, 'block');
 
-    const rejected = one.registers.write('x', 's', { level: 'strong', timeoutMs: 300 });
-    await expect(rejected).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
+    const strongWrite = one.registers.write('x', 's', { level: 'strong', timeoutMs: 300 });
+    await expect(strongWrite).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
     const read = one.registers.read('x', { level: 'strong', timeoutMs: 300 });
     await expect(read).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
     const degradable = { level: 'strong', degradeTo: 'eventual', timeoutMs: 300 } as const;

@@ -28,10 +28,10 @@ export function checkRegistersSettings(settings: RegistersSettings): void {
   }
   const prefixes = buckets.map(({ prefix }) => prefix);
   if (new Set(prefixes).size !== prefixes.length) throw invalidSettingsError('two buckets have the same prefix');
-  checkInitial(initial);
+  checkInitialValues(initial);
 }
 
-function checkInitial(initial: NonNullable<RegistersSettings['initial']>): void {
+function checkInitialValues(initial: NonNullable<RegistersSettings['initial']>): void {
   if (!isObject(initial) || !Object.values(initial).every(isValue)) {
     throw invalidSettingsError('initial must be an object of strings, such as { "motd": "hello" }');
   }
@@ -44,7 +44,7 @@ function checkInitial(initial: NonNullable<RegistersSettings['initial']>): void 
   }
 }
 
-export function initialData(initial: NonNullable<RegistersSettings['initial']>): InitialData {
+export function toInitialData(initial: NonNullable<RegistersSettings['initial']>): InitialData {
   return new Map(Object.entries(initial).map(([key, value]) => [key, toBytes(value)]));
 }
 

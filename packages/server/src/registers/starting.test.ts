@@ -62,13 +62,13 @@ it('a member that is being added holds requests until it has the registers', asy
   const [a] = await Promise.all([start('a'), start('b'), start('c')]);
   await a.registers.write('k', 'v', STRONG);
   const { registers } = await start('d', { members: [{ name: 'd', id: 4 }], join: true });
-  const reading = registers.read('k', { timeoutMs: 60_000 });
-  const writing = registers.write('other', 'v', STRONG);
+  const pendingRead = registers.read('k', { timeoutMs: 60_000 });
+  const pendingWrite = registers.write('other', 'v', STRONG);
   await expect(registers.read('k', { timeoutMs: 50 })).rejects.toMatchObject({ code: 'NotServed' });
   await expect(registers.read('k', { signal: AbortSignal.timeout(1) })).rejects.toMatchObject({ code: 'Cancelled' });
   await a.membership.add({ name: 'd' }, { timeoutMs: 60_000 });
-  expect(text((await reading).value ?? new Uint8Array(0))).toBe('v');
-  expect(await writing).toMatchObject({ level: 'strong' });
+  expect(text((await pendingRead).value ?? new Uint8Array(0))).toBe('v');
+  expect(await pendingWrite).toMatchObject({ level: 'strong' });
 });
 
 it('partition() isolates a group from all other members, and heal() undoes partitions and cuts', async () => {

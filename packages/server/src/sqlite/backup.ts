@@ -18,7 +18,7 @@ export async function writeBackup(
 ): Promise<void> {
   const target = resolve(file);
   const deadlineMs = performance.now() + timeoutMs;
-  assertTargetIsFree(target);
+  assertTargetIsUnused(target);
   await machine.replica.verify(() => {
     if (signal?.aborted === true) throw abortError(signal, false);
     if (performance.now() > deadlineMs) throw asReadError(timeoutError());
@@ -33,7 +33,7 @@ export async function writeBackup(
     );
     await syncFile(tempPath);
     // Another backup may have created the target file meanwhile.
-    assertTargetIsFree(target);
+    assertTargetIsUnused(target);
     renameSync(tempPath, target);
     await syncDirectory(dirname(target));
   } finally {
@@ -46,7 +46,7 @@ export async function writeBackup(
  * Throws `NotEmpty` if the target exists, or if a WAL or journal exists next to it. SQLite would replay a leftover WAL
  * or journal into the backup.
  */
-function assertTargetIsFree(target: string): void {
+function assertTargetIsUnused(target: string): void {
   for (const path of [target, `${target}-wal`, `${target}-journal`]) {
     if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0) continue;
     const message = `The output file ${path} already exists. Remove it, or choose another name.`;

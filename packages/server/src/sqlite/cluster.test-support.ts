@@ -15,12 +15,14 @@ export class SqliteCluster {
   readonly network = new LocalNetwork();
   readonly #directory: string;
   readonly #environment: MemberEnvironment;
-  readonly #running: ReplicatedSqlite[] = [];
+  readonly #runningMembers: ReplicatedSqlite[] = [];
 
   constructor(environment: MemberEnvironment = {}, directory = temporaryDirectory()) {
     this.#environment = environment;
     this.#directory = directory;
-    onTestFinished(async () => void (await Promise.all(this.#running.map((db) => db.close({ handOver: false })))));
+    onTestFinished(
+      async () => void (await Promise.all(this.#runningMembers.map((db) => db.close({ handOver: false })))),
+    );
   }
 
   directoryOf(name: string): string {
@@ -31,7 +33,7 @@ export class SqliteCluster {
     const members = NAMES.map((each, index) => ({ name: each, id: index + 1 }));
     const options = { name, members, network: this.network, dataDirectory: this.directoryOf(name), ...overrides };
     const db = await replicatedSqlite(options as SqliteOptions, this.#environment);
-    this.#running.push(db);
+    this.#runningMembers.push(db);
     return db;
   }
 

@@ -23,47 +23,47 @@ type Task = 'checkpoint' | 'shadow' | 'scrub' | 'verification' | 'upgrade' | 're
 
 export class Maintenance {
   readonly #member: SqliteMember;
-  readonly #writes: WriteRouter;
+  readonly #writeRouter: WriteRouter;
   readonly #subprocess: Subprocess;
   readonly #timer = setInterval(() => this.tick(), TICK_MS).unref();
-  readonly #running = new Map<Task, Promise<void>>();
+  readonly #runningTasks = new Map<Task, Promise<void>>();
   readonly #retryAtMs = new Map<Task, number>();
   #scrubbedSlices = 0;
 
   /** `subprocess` also runs the queries, so a checkpoint always runs between queries, and no query can block it. */
-  constructor(member: SqliteMember, writes: WriteRouter, subprocess: Subprocess) {
+  constructor(member: SqliteMember, writeRouter: WriteRouter, subprocess: Subprocess) {
     this.#member = member;
-    this.#writes = writes;
+    this.#writeRouter = writeRouter;
     this.#subprocess = subprocess;
   }
 
   tick(): void {
-    this.#writes.tick();
+    this.#writeRouter.tick();
     const { machine } = this.#member;
     if (machine === null) return;
     if (machine.legacy !== null && machine.unconvertedDatabase === null) {
-      this.#start('retirement', () => retireLegacyDatabase(this.#member, machine));
+      this.#startTask('retirement', () => retireLegacyDatabase(this.#member, machine));
     }
-    this.#start('upgrade', () => this.#upgrade(machine));
-    this.#start('scrub', async () => this.#scrub(machine));
-    this.#start('checkpoint', () => this.#checkpoint(machine));
-    this.#start('shadow', () => this.#updateShadow(machine));
+    this.#startTask('upgrade', () => this.#upgrade(machine));
+    this.#startTask('scrub', async () => this.#scrub(machine));
+    this.#startTask('checkpoint', () => this.#checkpoint(machine));
+    this.#startTask('shadow', () => this.#updateShadow(machine));
   }
 
-  #start(task: Task, run: () => Promise<void>): void {
-    if (this.#running.has(task) || performance.now() < (this.#retryAtMs.get(task) ?? 0)) return;
-    const { machine, closed, logger } = this.#member;
+  #startTask(task: Task, run: () => Promise<void>): void {
+    if (this.#runningTasks.has(task) || performance.now() < (this.#retryAtMs.get(task) ?? 0)) return;
+    const { machine, closeSignal, logger } = this.#member;
     const onError = (error: unknown): void => {
       // The host reports corruption itself.
-      if (closed.aborted || machine?.isUsable !== true) return;
+      if (closeSignal.aborted || machine?.isUsable !== true) return;
       logger.warn({ err: error, task }, 'background work on the database failed and will be retried');
       this.#retryAtMs.set(task, performance.now() + RETRY_MS);
     };
-    this.#running.set(
+    this.#runningTasks.set(
       task,
       run()
         .catch(onError)
-        .finally(() => this.#running.delete(task)),
+        .finally(() => this.#runningTasks.delete(task)),
     );
   }
 
@@ -72,9 +72,9 @@ export class Maintenance {
    * scrub.
    */
   onReadError(error: unknown): void {
-    const { machine, closed } = this.#member;
+    const { machine, closeSignal } = this.#member;
     if (machine === null || !isCorruption(error)) return;
-    this.#start('verification', () => machine.replica.verify(() => closed.throwIfAborted()));
+    this.#startTask('verification', () => machine.replica.verify(() => closeSignal.throwIfAborted()));
   }
 
   /**
@@ -110,7 +110,7 @@ export class Maintenance {
    * can quickly take over as the writer.
    */
   async #updateShadow({ shadow }: SqliteMachine): Promise<void> {
-    if (shadow.isFarBehind) await this.#writes.lock.holdLocally(async () => void (await shadow.catchUp()));
+    if (shadow.isFarBehind) await this.#writeRouter.lock.runIfIdle(async () => void (await shadow.catchUp()));
   }
 
   async #upgrade(machine: SqliteMachine): Promise<void> {
@@ -128,7 +128,7 @@ export class Maintenance {
       host.submit(encodeVersionUpgrade(PAGES_VERSION));
     } else if (machine.unconvertedDatabase?.hasDiverged === true) await host.transferLeadership();
     else if (machine.unconvertedDatabase !== null) {
-      await Rewriter.use(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>
+      await Rewriter.withRewriter(member, this.#writeRouter.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>
         rewriter.perform(CONVERSION),
       );
     }
@@ -138,6 +138,6 @@ export class Maintenance {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     await this.#subprocess.close();
-    await Promise.all(this.#running.values());
+    await Promise.all(this.#runningTasks.values());
   }
 }

@@ -9,7 +9,7 @@ import { PAGES_VERSION } from './machine/commands.ts';
 import type { SqliteMachine } from './machine/machine.ts';
 import { CALL_TIMEOUT_MS } from './write/calls.ts';
 
-export type Hosted = HostedOnDisk<Uint8Array, boolean, null>;
+export type HostedSqlite = HostedOnDisk<Uint8Array, boolean, null>;
 
 const POLL_MS = 10;
 const RETRY_MS = 100;
@@ -17,14 +17,14 @@ const RETRY_MS = 100;
 const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'Unknown', 'CorruptStore']);
 
 export class SqliteMember {
-  readonly host: Hosted['host'];
-  readonly replicated: Hosted['member'];
+  readonly host: HostedSqlite['host'];
+  readonly publicApi: HostedSqlite['member'];
   readonly wake: () => void;
   readonly #closeController = new AbortController();
 
-  constructor({ host, member, wake }: Hosted) {
+  constructor({ host, member, wake }: HostedSqlite) {
     this.host = host;
-    this.replicated = member;
+    this.publicApi = member;
     this.wake = wake;
   }
 
@@ -32,7 +32,7 @@ export class SqliteMember {
     return this.host.options.self.id;
   }
 
-  get logger(): Hosted['host']['options']['logger'] {
+  get logger(): HostedSqlite['host']['options']['logger'] {
     return this.host.options.logger;
   }
 
@@ -41,7 +41,7 @@ export class SqliteMember {
   }
 
   /** Aborts when the member closes or stops. */
-  get closed(): AbortSignal {
+  get closeSignal(): AbortSignal {
     return this.#closeController.signal;
   }
 
@@ -54,7 +54,7 @@ export class SqliteMember {
    * from the leader replaces it with a new instance.
    */
   get machine(): SqliteMachine | null {
-    if (this.closed.aborted || this.host.status().isRepairing) return null;
+    if (this.closeSignal.aborted || this.host.status().isRepairing) return null;
     const machine = this.host.machine.machine as SqliteMachine;
     return machine.isUsable ? machine : null;
   }
@@ -69,7 +69,7 @@ export class SqliteMember {
   /** Makes all applied batches visible to SQLite's connections. Throws `NoLeader` during a repair. */
   publish(): SqliteMachine {
     const { machine } = this;
-    if (machine === null) throw this.closed.aborted ? stoppingError() : repairingError();
+    if (machine === null) throw this.closeSignal.aborted ? stoppingError() : repairingError();
     this.host.machine.commit();
     return machine;
   }
@@ -83,7 +83,7 @@ export class SqliteMember {
     for (let attemptOptions = options; ; attemptOptions = { ...options, timeoutMs: deadlineMs - performance.now() }) {
       try {
         // The host runs the callback in its own tick, where an exception would stop the member.
-        const { value: outcome } = await this.host.whenCurrent(
+        const { value: outcome } = await this.host.readLinearizably(
           () => captureResult(() => use(this.publish())),
           attemptOptions,
         );
@@ -91,7 +91,7 @@ export class SqliteMember {
         return outcome.value;
       } catch (error) {
         const isTransient = error instanceof PolderError && TRANSIENT_CODES.has(error.code);
-        if (!isTransient || this.closed.aborted || performance.now() + 2 * RETRY_MS > deadlineMs) throw error;
+        if (!isTransient || this.closeSignal.aborted || performance.now() + 2 * RETRY_MS > deadlineMs) throw error;
       }
       await sleep(RETRY_MS);
     }

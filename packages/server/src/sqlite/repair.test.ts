@@ -9,7 +9,7 @@ import { type ReplicatedSqlite, replicatedSqlite } from './index.ts';
 import { SqliteMachine } from './machine/machine.ts';
 
 const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbersCte(5)} insert into others select i from n`;
-const NOTES = 'select note from accounts';
+const SELECT_NOTES = 'select note from accounts';
 
 /**
  * Corrupts the file from another process, because closing the file in this process would drop the member's POSIX locks.
@@ -30,10 +30,10 @@ async function startWithData() {
   const cluster = new SqliteCluster();
   const all = await cluster.startAll();
   await all[0].migrate(SCHEMA);
-  for (const db of all) await queryColumn(db, NOTES);
+  for (const db of all) await queryColumn(db, SELECT_NOTES);
   const isQuarantined = (db: ReplicatedSqlite): boolean =>
     existsSync(join(cluster.directoryOf(db.name), 'damaged-store'));
-  return { cluster, all, isSetAside: isQuarantined };
+  return { cluster, all, isQuarantined };
 }
 
 describe('a member whose data was damaged while it was stopped fetches the database again', () => {
@@ -44,16 +44,16 @@ describe('a member whose data was damaged while it was stopped fetches the datab
     ['if the file is gone', (path) => rmSync(path)],
     ['if its state file is damaged', (path) => truncateSync(join(path, '../state'), 20)],
   ])('%s', async (_, damage) => {
-    const { cluster, all, isSetAside: isQuarantined } = await startWithData();
+    const { cluster, all, isQuarantined } = await startWithData();
     const { file, name } = all[2];
     await all[2].snapshot();
     await all[2].close();
     damage(file);
     const restarted = await cluster.start(name);
-    expect(await queryColumn(restarted, NOTES)).toEqual(['balance=1000']);
+    expect(await queryColumn(restarted, SELECT_NOTES)).toEqual(['balance=1000']);
     expect(isQuarantined(restarted)).toBe(true);
     await restarted.execute('delete from accounts');
-    expect(await queryColumn(all[1], NOTES)).toEqual([]);
+    expect(await queryColumn(all[1], SELECT_NOTES)).toEqual([]);
   });
 });
 
@@ -61,11 +61,11 @@ it.each([
   ['leader', 0],
   ['follower', 1],
 ] as const)('a running %s detects a flipped bit in a page that is never written, and is repaired', async (_, index) => {
-  const { all, isSetAside: isQuarantined } = await startWithData();
+  const { all, isQuarantined } = await startWithData();
   flipBit(`${all[index].file}-wal`);
   await expect.poll(() => isQuarantined(all[index])).toBe(true);
   await all[index].execute('insert into others values (6)');
-  for (const db of all) expect(await queryColumn(db, NOTES)).toEqual(['balance=1000']);
+  for (const db of all) expect(await queryColumn(db, SELECT_NOTES)).toEqual(['balance=1000']);
 });
 
 it('an error in the migrations table fails the call, but does not stop the member', async () => {
@@ -76,7 +76,7 @@ it('an error in the migrations table fails the call, but does not stop the membe
     .mockThrowOnce(new Error('database disk image is malformed'));
   onTestFinished(() => find.mockRestore());
   await expect(db.migrate(SCHEMA)).rejects.toThrow(/malformed/);
-  expect(await queryColumn(db, NOTES)).toEqual(['balance=1000']);
+  expect(await queryColumn(db, SELECT_NOTES)).toEqual(['balance=1000']);
 });
 
 it('damage in the private working copy (shadow) is not replicated by a transaction or a migration', async () => {
@@ -89,12 +89,12 @@ it('damage in the private working copy (shadow) is not replicated by a transacti
   expect(await queryColumn(all[1], 'select copy from copies')).toEqual(['balance=1000']);
   await all[0].migrate('drop table copies; vacuum');
   // Restore the modification time, because bit rot does not change it.
-  const stamp = join(temporaryDirectory(), 'stamp');
-  spawnSync('touch', ['-r', shadow, stamp]);
+  const timestampFile = join(temporaryDirectory(), 'stamp');
+  spawnSync('touch', ['-r', shadow, timestampFile]);
   flipBit(shadow);
-  spawnSync('touch', ['-r', stamp, shadow]);
+  spawnSync('touch', ['-r', timestampFile, shadow]);
   await all[0].execute("insert into accounts values ('second')");
-  for (const db of all) expect(await queryColumn(db, NOTES)).toEqual(['balance=1000', 'second']);
+  for (const db of all) expect(await queryColumn(db, SELECT_NOTES)).toEqual(['balance=1000', 'second']);
 });
 
 it('a backup of a damaged database fails and writes no file', async () => {

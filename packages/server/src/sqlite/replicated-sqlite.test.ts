@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { numbersCte, queryColumn, SHORT_LOG, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
 import type { Sql } from './index.ts';
 
-const SEATS = `create table seats (id integer primary key, customer text); ${numbersCte(50)} insert into seats (id) select i from n`;
+const CREATE_SEATS = `create table seats (id integer primary key, customer text); ${numbersCte(50)} insert into seats (id) select i from n`;
 const ENDLESS_QUERY = `${numbersCte('9e18')} select count(*) from n`;
 
 function book(sql: Sql, customer: string): number {
@@ -18,7 +18,7 @@ describe('a cluster', () => {
   it('serializes the transactions of all members, which end up with identical files', async () => {
     const all = await new SqliteCluster().startAll();
     const bookTransactions = all.map((db) => db.transaction('book', book));
-    await Promise.all(all.map((db) => db.migrate(SEATS)));
+    await Promise.all(all.map((db) => db.migrate(CREATE_SEATS)));
     const seatIds = await Promise.all(
       Array.from({ length: 50 }, async (_, index) => bookTransactions[index % 3]?.(`customer ${index}`)),
     );
@@ -37,14 +37,14 @@ describe('a cluster', () => {
     const cluster = new SqliteCluster();
     const [leader, ...others] = await cluster.startAll();
     await leader.migrate('create table done (call integer)');
-    const caller = async (first: number): Promise<void> => {
+    const runClient = async (first: number): Promise<void> => {
       for (let call = first; call < 300; call += 10) {
         const insertion = others[call % 2]?.execute('insert into done values (?)', [call]);
         if (call === 150) cluster.network.cut(leader.name);
         await insertion;
       }
     };
-    await Promise.all(Array.from({ length: 10 }, (_, first) => caller(first)));
+    await Promise.all(Array.from({ length: 10 }, (_, first) => runClient(first)));
     expect((await others[0].execute('select count(*), count(distinct call) from done')).rows).toEqual([[300, 300]]);
   });
 
@@ -82,12 +82,12 @@ describe('during a deployment', () => {
   it("each member's calls run its own version of a function, whichever member is the leader", async () => {
     const [leader, upgraded, other] = await new SqliteCluster().startAll();
     await leader.migrate('create table paid (cents)');
-    const inCents = (sql: Sql, cents: number) => void sql.prepare('insert into paid values (?)').run(cents);
-    const inEuros = (sql: Sql, euros: number) => void sql.prepare('insert into paid values (? * 100)').run(euros);
+    const payInCents = (sql: Sql, cents: number) => void sql.prepare('insert into paid values (?)').run(cents);
+    const payInEuros = (sql: Sql, euros: number) => void sql.prepare('insert into paid values (? * 100)').run(euros);
     const calls = [
-      leader.transaction('pay', inCents),
-      upgraded.transaction('pay', inEuros),
-      other.transaction('pay', inCents),
+      leader.transaction('pay', payInCents),
+      upgraded.transaction('pay', payInEuros),
+      other.transaction('pay', payInCents),
     ];
     await Promise.all(
       calls.map(async (pay, index) => {
@@ -99,12 +99,12 @@ describe('during a deployment', () => {
 
   it('a call succeeds even if the leader lacks the transaction, or has a different `version` of it', async () => {
     const [leader, follower] = await new SqliteCluster().startAll();
-    const returning = (value: string) => () => value;
-    leader.transaction('versioned', returning('old'), { version: '1' });
-    expect(await follower.transaction('versioned', returning('new'), { version: '2' })()).toBe('new');
-    leader.transaction('bound', returning('old').bind(null));
-    expect(await follower.transaction('bound', returning('new').bind(null))()).toBe('new');
-    expect(await follower.transaction('unknown', returning('here'))()).toBe('here');
+    const constantFn = (value: string) => () => value;
+    leader.transaction('versioned', constantFn('old'), { version: '1' });
+    expect(await follower.transaction('versioned', constantFn('new'), { version: '2' })()).toBe('new');
+    leader.transaction('bound', constantFn('old').bind(null));
+    expect(await follower.transaction('bound', constantFn('new').bind(null))()).toBe('new');
+    expect(await follower.transaction('unknown', constantFn('here'))()).toBe('here');
   });
 });
 
@@ -121,14 +121,14 @@ describe('reads', () => {
   it('a read is not affected if the caller later changes its array of values', async () => {
     const db = await startSingleMember();
     const values = [1];
-    const both = Promise.all([db.execute('select ?', values), db.query('select ? as n', values)]);
+    const results = Promise.all([db.execute('select ?', values), db.query('select ? as n', values)]);
     values[0] = 2;
-    expect(await both).toMatchObject([{ rows: [[1]] }, [{ n: 1 }]]);
+    expect(await results).toMatchObject([{ rows: [[1]] }, [{ n: 1 }]]);
   });
 
   it('reads stay current after an earlier read has abandoned or returned an iterator', async () => {
     const db = await startSingleMember();
-    await db.migrate(SEATS);
+    await db.migrate(CREATE_SEATS);
     const rows = await db.read((sql) => {
       sql.prepare('select * from seats').iterate()[Symbol.iterator]().next();
       return sql.prepare('select id from seats').iterate();
@@ -175,7 +175,7 @@ describe('queries', () => {
 
 it('another program can read the file and checkpoint it, but not write it', async () => {
   const db = await startSingleMember();
-  await db.migrate(SEATS);
+  await db.migrate(CREATE_SEATS);
   const runExternally = (text: string): string => {
     const program = `const db = new (require('node:sqlite').DatabaseSync)(process.argv[1]);
       try { console.log(JSON.stringify(db.prepare(process.argv[2]).all())) } catch (error) { console.log(error.message) } db.close()`;
@@ -192,7 +192,7 @@ it('another program can read the file and checkpoint it, but not write it', asyn
 
 it('snapshot() makes the database durable on demand', async () => {
   const db = await startSingleMember();
-  await db.migrate(SEATS);
+  await db.migrate(CREATE_SEATS);
   await db.execute('delete from seats');
   const { appliedIndex } = db.status();
   expect(db.health().snapshotIndex).toBeLessThan(appliedIndex);

@@ -1,16 +1,16 @@
 /** Starts a member of a replicated SQLite database in the caller's process. */
 
 import {
+  BOOLEAN,
   checkArgument,
   createValidator,
-  FLAG,
   FUNCTION,
   fields,
   listOf,
-  TEXT,
   WAIT_OPTIONS,
+  WELL_FORMED_STRING,
 } from '../base/arguments.ts';
-import { hostOnDisk, type OnDiskOptions } from '../embed/state-machine/disk/replicated-on-disk.ts';
+import { type OnDiskOptions, startOnDiskHost } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { Health } from '../embed/state-machine/health.ts';
 import type { ReplicaStatus } from '../embed/state-machine/replicated.ts';
 import { runQuery } from '../embed/state-machine/replicated-machine.ts';
@@ -22,15 +22,15 @@ import { writeBackup } from './backup.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import { type MachineListener, SqliteMachine } from './machine/machine.ts';
 import { Maintenance } from './maintenance.ts';
-import { type Hosted, SqliteMember } from './member.ts';
+import { type HostedSqlite, SqliteMember } from './member.ts';
 import { readMigrations } from './migrations/folder.ts';
 import { migrate, VACUUM } from './migrations/migrate.ts';
 import { type MigrateOptions, type Migration, planMigrations } from './migrations/migration.ts';
 import { Rewriter, type RewriterOptions } from './migrations/rewrite.ts';
 import { STATE_NAME } from './restore.ts';
 import { executeStatement } from './sql/execute.ts';
-import { checkStatement, isReportingPragma } from './sql/rules.ts';
-import { checkLastingEffect, checkStandalone } from './sql/standalone.ts';
+import { checkStatement, isReadOnlyPragma } from './sql/rules.ts';
+import { checkStandalone, rejectIfTemporary } from './sql/standalone.ts';
 import { isSelect, leadingWords } from './sql/tokens.ts';
 import type { BoundStatement, Row, SQLInputValue, Sql, StatementOptions, StatementResult } from './sql/types.ts';
 import { Subprocess } from './subprocess/subprocess.ts';
@@ -72,18 +72,20 @@ export interface SqliteReadOptions extends CallOptions {
 const QUERY_TIMEOUT_MS = 60_000;
 const BACKUP_TIMEOUT_MS = 3_600_000;
 const SUBPROCESS_IDLE_MS = 30_000;
-const BYTES = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
-const VALUES = createValidator(Array.isArray, 'an array of values');
+const IDENTITY_CODEC = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
+const VALUE_ARRAY = createValidator(Array.isArray, 'an array of values');
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
-const READ_OPTIONS = fields<SqliteReadOptions>({ ...WAIT_OPTIONS, local: FLAG });
+const READ_OPTIONS = fields<SqliteReadOptions>({ ...WAIT_OPTIONS, local: BOOLEAN });
 const STATEMENT_OPTIONS = fields<SqliteReadOptions & StatementOptions>({
   ...WAIT_OPTIONS,
-  local: FLAG,
-  readBigInts: FLAG,
+  local: BOOLEAN,
+  readBigInts: BOOLEAN,
 });
-const TRANSACTION_OPTIONS = fields<TransactionOptions>({ version: TEXT });
-const MIGRATE_OPTIONS = fields<MigrateOptions>({ ...WAIT_OPTIONS, baseline: TEXT, onProgress: FUNCTION });
-const BOUND_STATEMENTS = listOf(fields<BoundStatement>({ text: TEXT, values: VALUES, readBigInts: FLAG }, 'text'));
+const TRANSACTION_OPTIONS = fields<TransactionOptions>({ version: WELL_FORMED_STRING });
+const MIGRATE_OPTIONS = fields<MigrateOptions>({ ...WAIT_OPTIONS, baseline: WELL_FORMED_STRING, onProgress: FUNCTION });
+const BOUND_STATEMENTS = listOf(
+  fields<BoundStatement>({ text: WELL_FORMED_STRING, values: VALUE_ARRAY, readBigInts: BOOLEAN }, 'text'),
+);
 const MIGRATIONS = createValidator(
   (value) => typeof value === 'string' || [value].flat().every(isMigration),
   'SQL, a migration { name, sql } or { name, run }, or an array of such objects',
@@ -92,25 +94,25 @@ const MIGRATIONS = createValidator(
 /** A member of a replicated database. Created by `replicatedSqlite`. */
 export class ReplicatedSqlite extends HostedMember {
   readonly #member: SqliteMember;
-  readonly #writes: WriteRouter;
+  readonly #writeRouter: WriteRouter;
   readonly #maintenance: Maintenance;
   readonly #querySubprocess = new Subprocess(SUBPROCESS_IDLE_MS);
   /** Running migrations and backups, whose child processes must exit before the directory is released. */
   readonly #longOperations = new Set<Promise<unknown>>();
 
-  constructor(hosted: Hosted, listener: MachineListener) {
+  constructor(hosted: HostedSqlite, listener: MachineListener) {
     super(hosted.host);
     const member = new SqliteMember(hosted);
-    const writes = new WriteRouter(member);
-    const maintenance = new Maintenance(member, writes, this.#querySubprocess);
+    const writeRouter = new WriteRouter(member);
+    const maintenance = new Maintenance(member, writeRouter, this.#querySubprocess);
     this.#member = member;
-    this.#writes = writes;
+    this.#writeRouter = writeRouter;
     this.#maintenance = maintenance;
-    listener.onBatch = (batch) => writes.onBatch(batch);
+    listener.onBatch = (batch) => writeRouter.onBatch(batch);
     listener.onDamage = member.wake;
     hosted.host.onClose(async () => {
       member.close();
-      writes.calls.end();
+      writeRouter.pendingCalls.close();
       await Promise.allSettled([maintenance.close(), ...this.#longOperations]);
     });
   }
@@ -123,22 +125,22 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   status(): ReplicaStatus {
-    return this.#member.replicated.status();
+    return this.#member.publicApi.status();
   }
 
   /** Makes this member's database durable now and compacts its log, so that the next start is fast. */
   snapshot(options: CallOptions = {}): Promise<void> {
-    return this.#member.replicated.snapshot(options);
+    return this.#member.publicApi.snapshot(options);
   }
 
   /** Returns this member's metrics in Prometheus' text format. */
   metrics(): string {
-    return this.#member.replicated.metrics();
+    return this.#member.publicApi.metrics();
   }
 
   /** Returns the most important metrics as an object. */
   health(): Health {
-    return this.#member.replicated.health();
+    return this.#member.publicApi.health();
   }
 
   /**
@@ -153,10 +155,10 @@ export class ReplicatedSqlite extends HostedMember {
     run: (sql: Sql, ...args: Args) => Result,
     options: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
-    checkArgument(TEXT, name, 'name');
+    checkArgument(WELL_FORMED_STRING, name, 'name');
     checkArgument(FUNCTION, run, 'run');
     checkArgument(TRANSACTION_OPTIONS, options, 'options');
-    const definition = this.#writes.define(
+    const definition = this.#writeRouter.define(
       name,
       options.version ?? defaultVersion(run),
       run as unknown as TransactionFunction,
@@ -165,7 +167,7 @@ export class ReplicatedSqlite extends HostedMember {
       (callOptions: CallOptions) =>
       async (...args: Args): Promise<Awaited<Result>> => {
         checkArgument(CALL_OPTIONS, callOptions, 'options');
-        return (await this.#writes.calls.call(definition, args, callOptions)) as Awaited<Result>;
+        return (await this.#writeRouter.pendingCalls.call(definition, args, callOptions)) as Awaited<Result>;
       };
     return Object.assign(within({}), { within });
   }
@@ -179,16 +181,16 @@ export class ReplicatedSqlite extends HostedMember {
     values: readonly SQLInputValue[] = [],
     options: SqliteReadOptions & StatementOptions = {},
   ): Promise<StatementResult> {
-    checkArgument(TEXT, text, 'text');
-    checkArgument(VALUES, values, 'values');
+    checkArgument(WELL_FORMED_STRING, text, 'text');
+    checkArgument(VALUE_ARRAY, values, 'values');
     checkArgument(STATEMENT_OPTIONS, options, 'options');
     const { readBigInts = false, local = false, ...callOptions } = options;
     const statement = { text, values: copyValues(values), readBigInts };
-    if (isSelect(text) || isReportingPragma(text)) {
+    if (isSelect(text) || isReadOnlyPragma(text)) {
       checkStandalone(text);
       return this.read((sql) => executeStatement(sql, statement), { ...callOptions, local });
     }
-    checkLastingEffect(text);
+    rejectIfTemporary(text);
     if (leadingWords(text, 2).join() !== 'vacuum')
       return (await this.batch([statement], callOptions))[0] as StatementResult;
     await this.vacuum(callOptions);
@@ -200,7 +202,11 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(BOUND_STATEMENTS, statements, 'statements');
     checkArgument(CALL_OPTIONS, options, 'options');
     checkStandalone(statements[0]?.text ?? '');
-    return (await this.#writes.calls.call(STATEMENTS_TRANSACTION_ID, [statements], options)) as StatementResult[];
+    return (await this.#writeRouter.pendingCalls.call(
+      STATEMENTS_TRANSACTION_ID,
+      [statements],
+      options,
+    )) as StatementResult[];
   }
 
   /**
@@ -208,7 +214,7 @@ export class ReplicatedSqlite extends HostedMember {
    * content, ignoring line endings. Throws `MigrationFailed` or `MigrationRefused`, and after ten minutes `Timeout`.
    */
   async migrate(migrations: string | Migration | readonly Migration[], options: MigrateOptions = {}): Promise<void> {
-    checkArgument(typeof migrations === 'string' ? TEXT : MIGRATIONS, migrations, 'migrations');
+    checkArgument(typeof migrations === 'string' ? WELL_FORMED_STRING : MIGRATIONS, migrations, 'migrations');
     checkArgument(MIGRATE_OPTIONS, options, 'options');
     const planned = planMigrations(migrations, options.baseline);
     await this.#rewrite(options, (rewriter) => migrate(this.#member, rewriter, planned));
@@ -227,7 +233,7 @@ export class ReplicatedSqlite extends HostedMember {
 
   #rewrite(options: RewriterOptions, use: (rewriter: Rewriter) => Promise<void>): Promise<void> {
     assertOutsideTransaction();
-    return this.#track(Rewriter.use(this.#member, this.#writes.lock, options, use));
+    return this.#track(Rewriter.withRewriter(this.#member, this.#writeRouter.lock, options, use));
   }
 
   #track(operation: Promise<void>): Promise<void> {
@@ -264,14 +270,14 @@ export class ReplicatedSqlite extends HostedMember {
     values: readonly SQLInputValue[] = [],
     options: SqliteReadOptions & StatementOptions = {},
   ): Promise<Row[]> {
-    checkArgument(TEXT, text, 'text');
-    checkArgument(VALUES, values, 'values');
+    checkArgument(WELL_FORMED_STRING, text, 'text');
+    checkArgument(VALUE_ARRAY, values, 'values');
     checkArgument(STATEMENT_OPTIONS, options, 'options');
     checkStatement(text, 'read');
     checkStandalone(text);
     const { readBigInts = false, signal, timeoutMs = QUERY_TIMEOUT_MS } = options;
     const statement = { text, values: copyValues(values), readBigInts };
-    return this.#inSubprocess({ ...options, timeoutMs }, ({ path }, remainingMs) =>
+    return this.#readFileWithRetry({ ...options, timeoutMs }, ({ path }, remainingMs) =>
       this.#querySubprocess.run({ type: 'query', path, ...statement }, { signal, timeoutMs: remainingMs }),
     );
   }
@@ -281,11 +287,14 @@ export class ReplicatedSqlite extends HostedMember {
    * `NotEmpty` if the file exists. `restoreSqlite` starts a new cluster from the copy.
    */
   async backup(file: string, options: SqliteReadOptions = {}): Promise<void> {
-    checkArgument(TEXT, file, 'file');
+    checkArgument(WELL_FORMED_STRING, file, 'file');
     checkArgument(READ_OPTIONS, options, 'options');
     const { timeoutMs = BACKUP_TIMEOUT_MS } = options;
-    const signal = AbortSignal.any([this.#member.closed, ...(options.signal === undefined ? [] : [options.signal])]);
-    await this.#inSubprocess({ ...options, timeoutMs }, (machine, remainingMs) =>
+    const signal = AbortSignal.any([
+      this.#member.closeSignal,
+      ...(options.signal === undefined ? [] : [options.signal]),
+    ]);
+    await this.#readFileWithRetry({ ...options, timeoutMs }, (machine, remainingMs) =>
       this.#track(writeBackup(machine, file, { signal, timeoutMs: remainingMs })),
     );
   }
@@ -294,7 +303,7 @@ export class ReplicatedSqlite extends HostedMember {
    * Runs `read` against the database file. Retries if the file was removed meanwhile, by a snapshot from the leader or
    * by the conversion of a legacy database.
    */
-  async #inSubprocess<Value>(
+  async #readFileWithRetry<Value>(
     options: SqliteReadOptions & { timeoutMs: number },
     read: (machine: SqliteMachine, remainingMs: number) => Promise<Value>,
   ): Promise<Value> {
@@ -309,8 +318,8 @@ export class ReplicatedSqlite extends HostedMember {
         return await read(machine, deadlineMs - performance.now());
       } catch (error) {
         this.#maintenance.onReadError(error);
-        const isMoved = this.#member.machine !== null && this.#member.machine.path !== path;
-        if (!isMoved || performance.now() >= deadlineMs) throw error;
+        const hasFileMoved = this.#member.machine !== null && this.#member.machine.path !== path;
+        if (!hasFileMoved || performance.now() >= deadlineMs) throw error;
       }
     }
   }
@@ -344,13 +353,13 @@ export async function replicatedSqlite(
 ): Promise<ReplicatedSqlite> {
   // The listener does nothing at first, because batches that are applied during startup belong to earlier incarnations.
   const listener: MachineListener = { onBatch: () => undefined, onDamage: () => undefined };
-  const fixedOptions = { stateName: STATE_NAME, version: PAGES_VERSION, codecs: { command: BYTES } };
+  const fixedOptions = { stateName: STATE_NAME, version: PAGES_VERSION, codecs: { command: IDENTITY_CODEC } };
   const machineOptions = {
     ...options,
     ...fixedOptions,
     stateMachine: () => new SqliteMachine(listener),
   } as MachineOptions;
-  const hosted = await hostOnDisk(machineOptions, environment, { isSelfChecking: true });
+  const hosted = await startOnDiskHost(machineOptions, environment, { isSelfChecking: true });
   const database = new ReplicatedSqlite(hosted, listener);
   await hosted.host.begin();
   return database;

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { NAMES, numbersCte, queryColumn, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
 import { restoreSqlite } from './index.ts';
 
-const NOTES = `create table notes (text text); ${numbersCte(2_000)} insert into notes select printf('%100d', i) from n`;
+const CREATE_NOTES = `create table notes (text text); ${numbersCte(2_000)} insert into notes select printf('%100d', i) from n`;
 
 /**
  * Runs the statements, and returns a copy of the database files as they would be if the program were killed afterwards.
@@ -22,7 +22,7 @@ function simulateCrashAfter(text: string): string {
 
 it('a backup is an ordinary database, and a restored cluster keeps its rowids, triggers and migrations', async () => {
   const db = await startSingleMember();
-  const schema = `${NOTES}; delete from notes where rowid < 2000; create table log (text);
+  const schema = `${CREATE_NOTES}; delete from notes where rowid < 2000; create table log (text);
     create trigger noted after insert on notes begin insert into log values (new.text); end`;
   await db.migrate(schema);
   const file = join(temporaryDirectory(), 'backup.sqlite');
@@ -49,9 +49,9 @@ it('a backup is an ordinary database, and a restored cluster keeps its rowids, t
 });
 
 it.each([
-  ['includes the commits in a WAL', `pragma journal_mode = wal; ${NOTES}`],
-  ['rolls back a hot journal', `${NOTES}; pragma cache_size = 2; begin; delete from notes where rowid % 2 = 0`],
-  ['accepts UTF-16', `pragma encoding = 'utf-16le'; ${NOTES}`],
+  ['includes the commits in a WAL', `pragma journal_mode = wal; ${CREATE_NOTES}`],
+  ['rolls back a hot journal', `${CREATE_NOTES}; pragma cache_size = 2; begin; delete from notes where rowid % 2 = 0`],
+  ['accepts UTF-16', `pragma encoding = 'utf-16le'; ${CREATE_NOTES}`],
 ])('a restore %s, and does not modify the source', async (_, text) => {
   const [file, dataDirectory] = [simulateCrashAfter(text), temporaryDirectory()];
   const contents = () => readdirSync(join(file, '..')).map((name) => readFileSync(join(file, '..', name), 'base64'));
@@ -70,7 +70,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   ['truncated inside its last page', (bytes) => bytes.subarray(0, -100)],
   ['partly zeroed', (bytes) => bytes.fill(0, 10 * 4096, 12 * 4096)],
 ])('a restore rejects a file that is %s, and leaves nothing behind', async (_, damage) => {
-  const [file, existingDirectory] = [simulateCrashAfter(NOTES), temporaryDirectory()];
+  const [file, existingDirectory] = [simulateCrashAfter(CREATE_NOTES), temporaryDirectory()];
   writeFileSync(file, damage(readFileSync(file)));
   for (const dataDirectory of [existingDirectory, join(existingDirectory, 'new')]) {
     await expect(restoreSqlite({ file, dataDirectory })).rejects.toMatchObject({ code: 'DamagedDatabase' });
@@ -80,7 +80,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
 
 it("a backup does not overwrite a concurrent backup, and fails next to another database's WAL", async () => {
   const [db, file] = [await startSingleMember(), join(temporaryDirectory(), 'backup.sqlite')];
-  await db.migrate(NOTES);
+  await db.migrate(CREATE_NOTES);
   const outcomes = await Promise.allSettled([db.backup(file), db.backup(file)]);
   expect(outcomes.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: { code: 'NotEmpty' } }]);
   writeFileSync(`${file}2-wal`, 'of another database');

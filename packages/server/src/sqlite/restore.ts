@@ -5,7 +5,7 @@ import { mkdir, open, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { PolderError, SessionTable } from '@polder/core';
-import { checkArgument, fields, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
+import { checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { createDataDirectory, encodeInitialRecord } from '../embed/state-machine/backup.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
@@ -24,7 +24,7 @@ export const STATE_NAME = 'sqlite';
  * The files to copy. A WAL may hold commits that the main file lacks, and a rollback journal may be needed to undo an
  * unfinished transaction.
  */
-const SUFFIXES = ['', '-wal', '-journal'];
+const FILE_SUFFIXES = ['', '-wal', '-journal'];
 /** Offset of the page size in the database header. The value 1 stands for 65,536. */
 const PAGE_SIZE_OFFSET = 16;
 const TIMEOUT_MS = 3_600_000;
@@ -40,8 +40,14 @@ export interface RestoreSqliteOptions extends CallOptions {
   readonly cluster?: string;
 }
 
-const OPTIONS = fields<RestoreSqliteOptions>(
-  { ...WAIT_OPTIONS, file: TEXT, dataDirectory: TEXT, name: TEXT, cluster: TEXT },
+const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
+  {
+    ...WAIT_OPTIONS,
+    file: WELL_FORMED_STRING,
+    dataDirectory: WELL_FORMED_STRING,
+    name: WELL_FORMED_STRING,
+    cluster: WELL_FORMED_STRING,
+  },
   'file',
   'dataDirectory',
 );
@@ -52,11 +58,11 @@ const OPTIONS = fields<RestoreSqliteOptions>(
  * `DamagedDatabase`, and the errors of the file system and of `FileDisk.open`.
  */
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
-  checkArgument(OPTIONS, options, 'options');
+  checkArgument(OPTIONS_VALIDATOR, options, 'options');
   const { dataDirectory, name = 'm1', cluster = 'polder' } = options;
   const file = await realpath(options.file);
   await checkSize(file);
-  const suffixes = SUFFIXES.filter((suffix) => existsSync(`${file}${suffix}`));
+  const suffixes = FILE_SUFFIXES.filter((suffix) => existsSync(`${file}${suffix}`));
   const owner = { cluster, member: name, state: machineKind(STATE_NAME) };
   await createDataDirectory(
     dataDirectory,
@@ -69,7 +75,7 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
       for (const suffix of suffixes) {
         await pipeline(createReadStream(`${file}${suffix}`), createWriteStream(`${path}${suffix}`, { mode: 0o600 }));
       }
-      await adopt(path, options);
+      await prepareAsReplica(path, options);
       const replica = await Replica.open(path);
       replica.close();
       await syncFile(path);
@@ -101,7 +107,10 @@ async function checkSize(file: string): Promise<void> {
   }
 }
 
-async function adopt(path: string, { file, signal, timeoutMs = TIMEOUT_MS }: RestoreSqliteOptions): Promise<void> {
+async function prepareAsReplica(
+  path: string,
+  { file, signal, timeoutMs = TIMEOUT_MS }: RestoreSqliteOptions,
+): Promise<void> {
   const subprocess = new Subprocess();
   try {
     const problems = await subprocess.run({ type: 'adopt', path }, { signal, timeoutMs });

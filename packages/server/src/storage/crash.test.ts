@@ -69,7 +69,7 @@ async function start(
   members: MemberAddresses[],
   name: string,
   point = NO_CRASH_POINT,
-  passes = 0,
+  hitsToSkip = 0,
 ): Promise<ChildProcess> {
   const dataDirectory = join(directory, name);
   const config = {
@@ -81,7 +81,7 @@ async function start(
     timing: FAST_TIMING,
     dataDirectory,
   };
-  const args = [FIXTURE, JSON.stringify(config), point, String(passes)];
+  const args = [FIXTURE, JSON.stringify(config), point, String(hitsToSkip)];
   const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
   processes.push(child);
   await new Promise<void>((resolve) => {
@@ -130,7 +130,7 @@ class Client {
   }
 
   /** Returns the keys whose values are as expected. */
-  async keys(serializable: boolean): Promise<string[]> {
+  async readIntactKeys(serializable: boolean): Promise<string[]> {
     const all = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]), serializable };
     const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), ...all }).finish();
     const response = await this.#call('/etcdserverpb.KV/Range', request, () => true);
@@ -175,18 +175,18 @@ async function putUntil(client: Client, prefix: string, shouldStop: (putCount: n
 }
 
 describe('R29: crash recovery', () => {
-  it.each(SINGLE_MEMBER_CRASH_POINTS)('a crash at "%s" loses no acknowledged write', async (point, passes) => {
+  it.each(SINGLE_MEMBER_CRASH_POINTS)('a crash at "%s" loses no acknowledged write', async (point, hitsToSkip) => {
     const members = await loopbackMembers(1);
     const client = new Client(members);
     const acknowledged: string[] = [];
     // On a busy machine the process may die before its first response. In that case, retry with a later crash.
-    for (let extraPasses = 0; extraPasses < 10 && acknowledged.length === 0; extraPasses++) {
-      const child = await start(members, 'm1', point, passes + extraPasses);
+    for (let extraHits = 0; extraHits < 10 && acknowledged.length === 0; extraHits++) {
+      const child = await start(members, 'm1', point, hitsToSkip + extraHits);
       acknowledged.push(...(await putUntil(client, 'key', (putCount) => !isAlive(child) || putCount === 2_000)));
       expect(await waitForExit(child), 'the process was killed at the crash point').toBe('SIGKILL');
     }
     await start(members, 'm1');
-    expect(await client.keys(false)).toEqual(expect.arrayContaining(acknowledged));
+    expect(await client.readIntactKeys(false)).toEqual(expect.arrayContaining(acknowledged));
     expect(acknowledged.length).toBeGreaterThan(0);
     await client.close();
   });
@@ -195,28 +195,28 @@ describe('R29: crash recovery', () => {
     const members = await loopbackMembers(3);
     const [first, second, third] = members;
     if (first === undefined || second === undefined || third === undefined) throw new Error('expected three members');
-    const started = await Promise.all(members.map(({ name }) => start(members, name)));
+    const children = await Promise.all(members.map(({ name }) => start(members, name)));
     const client = new Client([first, second]);
     const laggingClient = new Client([third]);
-    let lagging = started[2] as ChildProcess;
+    let laggingProcess = children[2] as ChildProcess;
     // A new cluster tolerates no failure until all three members have participated. A successful read through a member
     // proves that it has participated.
     for (const member of members) {
       const memberClient = new Client([member]);
-      await memberClient.keys(false);
+      await memberClient.readIntactKeys(false);
       await memberClient.close();
     }
-    for (const [point, passes] of INSTALL_CRASH_POINTS) {
-      await kill(lagging);
+    for (const [point, hitsToSkip] of INSTALL_CRASH_POINTS) {
+      await kill(laggingProcess);
       const acknowledged = await putUntil(client, point, (putCount) => putCount === 60);
-      lagging = await start(members, 'm3', point, passes);
-      expect(await waitForExit(lagging), `killed at ${point}`).toBe('SIGKILL');
-      lagging = await start(members, 'm3');
-      await expect.poll(() => laggingClient.keys(true)).toEqual(expect.arrayContaining(acknowledged));
+      laggingProcess = await start(members, 'm3', point, hitsToSkip);
+      expect(await waitForExit(laggingProcess), `killed at ${point}`).toBe('SIGKILL');
+      laggingProcess = await start(members, 'm3');
+      await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(acknowledged));
       // The leader keeps older log entries until it takes a snapshot while the member is caught up, so write enough to
       // trigger one.
       acknowledged.push(...(await putUntil(client, `${point}, after`, (putCount) => putCount === 45)));
-      await expect.poll(() => laggingClient.keys(true)).toEqual(expect.arrayContaining(acknowledged));
+      await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(acknowledged));
     }
     await expect.poll(async () => (await readdir(join(directory, 'm3'))).filter(isStore)).toHaveLength(1);
     await Promise.all([client.close(), laggingClient.close()]);

@@ -12,7 +12,7 @@ const NEVER_ABORTED = new AbortController().signal;
 const store = await TestStore.open(path);
 await fillStore(store, 0, 1);
 
-async function write(): Promise<never> {
+async function writeForever(): Promise<never> {
   for (let seed = 1; ; seed++) {
     await fillStore(store, seed, 1);
     writeSync(1, `${store.store.durable.index}\n`);
@@ -20,7 +20,7 @@ async function write(): Promise<never> {
 }
 
 if (mode === 'write') {
-  void write();
+  void writeForever();
   for (;;) await store.engine.defragment(NEVER_ABORTED);
 }
 

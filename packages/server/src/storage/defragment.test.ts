@@ -9,7 +9,7 @@ import { expect, test } from 'vitest';
 import { fillStore, TestStore } from './test-store.test-support.ts';
 
 const NEVER_ABORTED = new AbortController().signal;
-const FILES = ['store-0-0', 'store-0-0-lock'];
+const STORE_FILES = ['store-0-0', 'store-0-0-lock'];
 const PROGRAM = join(import.meta.dirname, 'defragment.test-support.ts');
 
 async function openFilledStore(): Promise<{ path: string; store: TestStore }> {
@@ -43,7 +43,7 @@ test('each defragmentation shrinks the file, and an open snapshot keeps its data
     snapshot.close();
   }
   await store.close();
-  expect(readdirSync(dirname(path)).sort()).toEqual(FILES);
+  expect(readdirSync(dirname(path)).sort()).toEqual(STORE_FILES);
 });
 
 test('defragmenting keeps every change that is committed meanwhile (T12)', async () => {
@@ -89,10 +89,10 @@ test('defragmenting leaves no temporary copy after an abort, a close or a crash 
   const interrupted = store.engine.defragment(NEVER_ABORTED).catch((error: unknown) => error);
   await store.close();
   expect(await interrupted).toMatchObject({ code: 'StateReplaced' });
-  expect(readdirSync(dirname(path)).sort()).toEqual(FILES);
+  expect(readdirSync(dirname(path)).sort()).toEqual(STORE_FILES);
   writeFileSync(`${path}.defrag`, 'half of a copy');
   const reopened = await TestStore.open(path);
-  expect([reopened.digest(), readdirSync(dirname(path)).sort()]).toEqual([digest, FILES]);
+  expect([reopened.digest(), readdirSync(dirname(path)).sort()]).toEqual([digest, STORE_FILES]);
   await reopened.close();
 });
 
@@ -122,5 +122,5 @@ test('defragmenting fails with NoSpace if the copy does not fit, and changes not
     PROGRAM,
   ];
   const { stdout, stderr } = spawnSync('unshare', [...unshareArgs, ...command], { encoding: 'utf8', timeout: 100_000 });
-  expect(stdout, stderr).toBe(`NoSpace ${FILES.join()}\n`);
+  expect(stdout, stderr).toBe(`NoSpace ${STORE_FILES.join()}\n`);
 });

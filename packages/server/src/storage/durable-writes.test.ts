@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { utf8 } from '@polder/core';
 import { encodeKvRequest, KvStateMachine } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { exposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
+import { listExposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AuthCache } from '../api/auth/auth-cache.ts';
 import { startMember } from '../embed/member/member.ts';
@@ -21,7 +21,7 @@ import { restoreMember } from './restore/restore-member.ts';
 
 const OWNER = { cluster: 'polder', member: 'm1', state: 'store' } as const;
 /** Files that are recreated at every start. */
-const TRANSIENT = /lock|-shm$/;
+const TRANSIENT_FILES = /lock|-shm$/;
 
 const backups = { store: '', counter: '', sqlite: '' };
 let counter: Replicated<number, number, number>;
@@ -83,14 +83,14 @@ const LMDB_CONTENT = /store-\d+-\d+: its content/;
 describe.each(Object.entries(WRITES))('%s', (_, write) => {
   test('the files survive a power loss', async () => {
     const directory = temporaryDirectory();
-    const unsynced = await unsyncedAfter(directory, () => write(directory), TRANSIENT);
+    const unsynced = await unsyncedAfter(directory, () => write(directory), TRANSIENT_FILES);
     expect(unsynced.filter((each) => !LMDB_CONTENT.test(each))).toEqual([]);
   });
 
   test('the files are not accessible to other users', async () => {
     const directory = temporaryDirectory();
     await write(directory);
-    expect(exposedFiles(directory)).toEqual([]);
+    expect(listExposedFiles(directory)).toEqual([]);
   });
 });
 
@@ -105,7 +105,7 @@ test('opening a store syncs what an earlier process may have left unsynced', asy
   const options = { path: join(directory, 'store'), owner: 'm1', trees: ['tree'], deliver: () => undefined };
   const openAndClose = async () => (await LmdbEngine.open(options)).close();
   await openAndClose();
-  expect(await unsyncedAfter(directory, openAndClose, TRANSIENT)).toEqual([]);
+  expect(await unsyncedAfter(directory, openAndClose, TRANSIENT_FILES)).toEqual([]);
 });
 
 test('unsyncedAfter reports a file that is written and renamed without any fsync', async () => {

@@ -13,9 +13,7 @@ beforeEach(() => {
   disk = temporaryDirectory();
 });
 
-it('a member with a full disk rejects puts, serves reads and deletes, and loses no data (T8)', async ({
-  skip,
-}) => {
+it('a member with a full disk rejects puts, serves reads and deletes, and loses no data (T8)', async ({ skip }) => {
   const unshareArgs = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
   const mount = `mount -t tmpfs -o size=96m tmpfs ${disk}`;
   try {
@@ -31,7 +29,7 @@ it('a member with a full disk rejects puts, serves reads and deletes, and loses 
       .split('\n')
       .map((line) => JSON.parse(line)),
   ).toEqual([
-    ['filling it', ['NoSpace', 'done']],
+    ['filling the disk', ['NoSpace', 'done']],
     ['room for the log', true],
     ['a deletion', true],
     ['a deletion', true],
@@ -40,9 +38,9 @@ it('a member with a full disk rejects puts, serves reads and deletes, and loses 
     ['a put', 'NoSpace'],
     ['no room at all: a read', 100_000],
     ['no room at all: another store', 'ENOSPC'],
-    ['room again: what waited', 'done'],
+    ['room again: blocked deletes', 'done'],
     ['missing', []],
-    ['stopped', 'by its user'],
+    ['stopped', 'without an error'],
     ['missing after a restart', []],
   ]);
 });

@@ -3,8 +3,8 @@
  * points to, and its value is the number of keys in that level. If the key or the value is corrupt, the count no longer
  * matches the level.
  */
-import { corruptStore } from '@polder/core/kv';
-import { afterLevel, LINK_BYTES } from './long-keys.ts';
+import { corruptStoreError } from '@polder/core/kv';
+import { keyAfterLevel, LINK_BYTES } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount } from './store-state.ts';
 
@@ -27,12 +27,12 @@ export function verifyLink(view: ReadView, tableName: string, level: Uint8Array,
   if (verifiedLinks.has(cacheKey)) return;
   const table = view.file.table(tableName);
   let [entries, keys] = [0, 0];
-  for (const key of table.getKeys({ start: level, end: afterLevel(level), ...view.options })) {
+  for (const key of table.getKeys({ start: level, end: keyAfterLevel(level), ...view.options })) {
     const count = key.length - level.length < LINK_BYTES ? null : table.get(key, view.options);
     entries++;
     keys += count === null ? 1 : decodeCount(count ?? new Uint8Array(0));
   }
-  if (keys !== expected) throw corruptStore(view.path, 'the link of a long key has a wrong count');
+  if (keys !== expected) throw corruptStoreError(view.path, 'the link of a long key has a wrong count');
   if (entries >= LARGE_LEVEL_ENTRIES && verifiedLinks.size < MAX_CACHED_LINKS)
     verifiedLinksByView.set(view, verifiedLinks.add(cacheKey));
 }

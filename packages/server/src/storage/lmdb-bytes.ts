@@ -4,22 +4,22 @@
  */
 
 /** Up to this length a loop is faster than creating a view of the source. */
-const LOOP_BYTES = 32;
+const MAX_LOOP_COPY_BYTES = 32;
 /** Slabs are small, because a single live key keeps its whole slab in memory. */
 const SLAB_BYTES = 4 * 1024;
-const LARGE_BYTES = SLAB_BYTES / 8;
+const MAX_SLAB_ITEM_BYTES = SLAB_BYTES / 8;
 
 let slab = new Uint8Array(SLAB_BYTES);
 let slabOffset = 0;
 
 function copyBytes(source: Uint8Array, start: number, length: number): Uint8Array {
-  if (length > LARGE_BYTES) return new Uint8Array(source.subarray(start, start + length));
+  if (length > MAX_SLAB_ITEM_BYTES) return new Uint8Array(source.subarray(start, start + length));
   if (slabOffset + length > SLAB_BYTES) {
     slab = new Uint8Array(SLAB_BYTES);
     slabOffset = 0;
   }
   const target = slab;
-  if (length > LOOP_BYTES) target.set(source.subarray(start, start + length), slabOffset);
+  if (length > MAX_LOOP_COPY_BYTES) target.set(source.subarray(start, start + length), slabOffset);
   else for (let i = 0; i < length; i++) target[slabOffset + i] = source[start + i] as number;
   slabOffset += length;
   return target.subarray(slabOffset - length, slabOffset);

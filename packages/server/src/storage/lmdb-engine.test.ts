@@ -8,7 +8,7 @@ import { open } from 'lmdb';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';
 
-const BYTES: ValueCodec<Uint8Array> = {
+const BYTES_CODEC: ValueCodec<Uint8Array> = {
   encode: (value, memory) => {
     if (memory === undefined) return value;
     memory.clear();
@@ -29,35 +29,35 @@ beforeEach(() => {
 class TestEngine {
   readonly engine: LmdbEngine;
   readonly store: OverlayStore<Uint8Array>;
-  #outcome: Promise<DiskResult> | null = null;
+  #pendingResult: Promise<DiskResult> | null = null;
   #deliver: (result: DiskResult) => void;
 
-  private constructor(engine: LmdbEngine, deliveries: { to: (result: DiskResult) => void }) {
+  private constructor(engine: LmdbEngine, resultSink: { onResult: (result: DiskResult) => void }) {
     this.engine = engine;
-    this.store = new OverlayStore(engine.tree('tree'), BYTES);
+    this.store = new OverlayStore(engine.tree('tree'), BYTES_CODEC);
     this.#deliver = () => undefined;
-    deliveries.to = (result) => this.#deliver(result);
+    resultSink.onResult = (result) => this.#deliver(result);
   }
 
   static async open(path = join(directory, 'store-0-0'), owner = 'me'): Promise<TestEngine> {
-    const deliveries: { to: (result: DiskResult) => void } = { to: () => undefined };
-    const deliver = (_: number, result: DiskResult): void => deliveries.to(result);
-    return new TestEngine(await LmdbEngine.open({ path, owner, trees: ['tree'], deliver }), deliveries);
+    const resultSink: { onResult: (result: DiskResult) => void } = { onResult: () => undefined };
+    const deliver = (_: number, result: DiskResult): void => resultSink.onResult(result);
+    return new TestEngine(await LmdbEngine.open({ path, owner, trees: ['tree'], deliver }), resultSink);
   }
 
-  begin(record: Uint8Array = utf8('record')): void {
-    this.#outcome = new Promise((resolve) => {
+  beginCommit(record: Uint8Array = utf8('record')): void {
+    this.#pendingResult = new Promise((resolve) => {
       this.#deliver = resolve;
     });
     this.engine.commit(1, { changes: new Map([['tree', this.store.freeze(this.engine.memory)]]), record });
   }
 
-  async end(): Promise<DiskResult | null> {
-    if (this.#outcome === null) return null;
-    const result = await this.#outcome;
-    this.#outcome = null;
+  async finishCommit(): Promise<DiskResult | null> {
+    if (this.#pendingResult === null) return null;
+    const result = await this.#pendingResult;
+    this.#pendingResult = null;
     this.engine.settle(result.type === 'done' ? 'done' : 'error');
-    if (result.type === 'done') this.store.settled(this.engine.tree('tree'));
+    if (result.type === 'done') this.store.onCommitted(this.engine.tree('tree'));
     else this.store.thaw();
     return result;
   }
@@ -75,11 +75,11 @@ class TestEngine {
 
   /** Starts a commit, or finishes the current one. */
   async toggleCommit(): Promise<void> {
-    if ((await this.end()) === null) this.begin();
+    if ((await this.finishCommit()) === null) this.beginCommit();
   }
 
   async close(): Promise<void> {
-    await this.end();
+    await this.finishCommit();
     this.store.close();
     await this.engine.close();
   }
@@ -109,8 +109,8 @@ describe('a store in LMDB', () => {
     const subject = await TestEngine.open();
     subject.store.put(utf8('one'), utf8('1'));
     subject.store.put(LONG_KEY, utf8('long'));
-    subject.begin(utf8('first'));
-    await subject.end();
+    subject.beginCommit(utf8('first'));
+    await subject.finishCommit();
     subject.store.put(utf8('two'), utf8('2'));
     await subject.close();
     const reopened = await TestEngine.open();
@@ -125,12 +125,12 @@ describe('a store in LMDB', () => {
     const subject = await TestEngine.open();
     const keys = [1_900, 1_901, 3_800, 20_000].map((length) => LONG_KEY.subarray(0, length));
     for (const key of keys) subject.store.put(key, utf8('x'));
-    subject.begin();
-    await subject.end();
+    subject.beginCommit();
+    await subject.finishCommit();
     expect(await countEntries(subject)).toBeGreaterThan(4);
     for (const key of keys) expect(subject.store.delete(key)).toBe(true);
-    subject.begin();
-    await subject.end();
+    subject.beginCommit();
+    await subject.finishCommit();
     expect(await countEntries(subject)).toBe(0);
     await subject.close();
   });
@@ -139,10 +139,10 @@ describe('a store in LMDB', () => {
     const subject = await TestEngine.open();
     const before = subject.engine.tree('tree');
     subject.store.put(utf8('key'), utf8('1'));
-    subject.begin();
+    subject.beginCommit();
     await new Promise((resolve) => setImmediate(resolve));
     expect(before.get(utf8('key'))).toBeUndefined();
-    await subject.end();
+    await subject.finishCommit();
     expect(before.get(utf8('key'))).toBeUndefined();
     const after = subject.engine.tree('tree');
     expect(after.get(utf8('key'))).toEqual(utf8('1'));
@@ -213,7 +213,7 @@ describe('a store in LMDB', () => {
 });
 
 async function countEntries(subject: TestEngine): Promise<number> {
-  await subject.end();
+  await subject.finishCommit();
   const path = join(directory, 'store-0-0');
   const root = open({ path, noSubdir: true, readOnly: true, keyEncoding: 'binary', encoding: 'binary' });
   let count = 0;

@@ -8,7 +8,14 @@ import { dirname } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { crc32 } from 'node:zlib';
 import { assert, ByteWriter, type DiskResult, PolderError } from '@polder/core';
-import { corruptStore, EMPTY_TREE, type Engine, isCorruptStore, type NewTransaction, type Tree } from '@polder/core/kv';
+import {
+  corruptStoreError,
+  EMPTY_TREE,
+  type Engine,
+  isCorruptStore,
+  type NewTransaction,
+  type Tree,
+} from '@polder/core/kv';
 import { realFileSystem } from './disk/file-system.ts';
 import { syncDirectory } from './disk/sync-directory.ts';
 import {
@@ -19,12 +26,12 @@ import {
   translateCopyError,
   translateOpenError,
 } from './lmdb-errors.ts';
-import { LmdbFile, META, STATE_KEY, treeTableNames } from './lmdb-file.ts';
+import { LmdbFile, META_TABLE, STATE_KEY, treeTableNames } from './lmdb-file.ts';
 import { LmdbTree, type TreeSize } from './lmdb-tree.ts';
 import { PageCheck } from './page-check.ts';
 import { ReadView } from './read-view.ts';
-import { defragPath, removeCopy, StoreCopy } from './store-copy.ts';
-import { decodeState, encodeState, NO_STATE, type StoreState } from './store-state.ts';
+import { defragPath, removeDefragCopy, StoreCopy } from './store-copy.ts';
+import { decodeState, EMPTY_STATE, encodeState, type StoreState } from './store-state.ts';
 import { TreeWriter, type WriteEntry } from './tree-writer.ts';
 
 export interface LmdbEngineOptions {
@@ -32,7 +39,7 @@ export interface LmdbEngineOptions {
   readonly path: string;
   readonly trees: readonly string[];
   /** The subset of `trees` that is created lazily, by the first transaction that names them. Default: none. */
-  readonly lateTrees?: readonly string[];
+  readonly lazyTrees?: readonly string[];
   /** Owner of the data. A file with a different owner is rejected. */
   readonly owner: string;
   /** Called with the result of each `commit`. */
@@ -40,7 +47,7 @@ export interface LmdbEngineOptions {
   /** Called with the duration of each durable commit. */
   readonly onCommitted?: ((seconds: number) => void) | undefined;
   /** Size up to which a file's pages are all verified before it is opened. Default: 32 MiB. */
-  readonly smallFileBytes?: number;
+  readonly maxFullCheckBytes?: number;
 }
 
 /** The size of the file before and after a defragmentation. */
@@ -71,7 +78,7 @@ export class LmdbEngine implements Engine {
   /** Older read transactions that snapshots may still use. */
   #olderViews: ReadView[] = [];
   #state: StoreState;
-  #damage: PolderError | null = null;
+  #corruptionError: PolderError | null = null;
   #isCommitting = false;
   /** Resolves when the result of the last transaction has been delivered. */
   #lastCommit: Promise<void> = Promise.resolve();
@@ -82,7 +89,7 @@ export class LmdbEngine implements Engine {
   #lastSettlement = Promise.withResolvers<void>();
   /** Blocks transactions while a defragmentation replaces the file. It rejects if writing is no longer safe. */
   #commitBarrier: Promise<void> | null = null;
-  #copy: StoreCopy | null = null;
+  #defragCopy: StoreCopy | null = null;
   /** Background work other than transactions, for which `close` waits. It never rejects. */
   #backgroundWork: Promise<unknown> = Promise.resolve();
 
@@ -98,12 +105,12 @@ export class LmdbEngine implements Engine {
 
   /** Opens the file and creates it if needed. Throws `CorruptStore`, `ForeignStore`, `UnknownFormat`, `DiskFull` or `DiskError`. */
   static async open(options: LmdbEngineOptions): Promise<LmdbEngine> {
-    const { path, owner, trees, lateTrees = [] } = options;
+    const { path, owner, trees, lazyTrees = [] } = options;
     let file: LmdbFile | null = null;
     let engine: LmdbEngine | null = null;
     try {
-      await removeCopy(path);
-      const pageCheck = new PageCheck(path, options.smallFileBytes);
+      await removeDefragCopy(path);
+      const pageCheck = new PageCheck(path, options.maxFullCheckBytes);
       await pageCheck.beforeOpen();
       file = new LmdbFile(path, trees);
       // An earlier process may have died between writing and syncing, and data must be durable before it is used.
@@ -111,7 +118,7 @@ export class LmdbEngine implements Engine {
       await syncDirectory(dirname(path));
       const existingTrees = await file.claim(path, owner, trees);
       file.openTables(
-        trees.filter((tree) => !lateTrees.includes(tree) || existingTrees.includes(tree)).flatMap(treeTableNames),
+        trees.filter((tree) => !lazyTrees.includes(tree) || existingTrees.includes(tree)).flatMap(treeTableNames),
       );
       engine = new LmdbEngine(options, file, pageCheck);
       if (engine.damage !== null) throw engine.damage;
@@ -128,7 +135,7 @@ export class LmdbEngine implements Engine {
   }
 
   get damage(): PolderError | null {
-    return this.#damage;
+    return this.#corruptionError;
   }
 
   /** Size of all pages, whether in use or free. */
@@ -143,7 +150,7 @@ export class LmdbEngine implements Engine {
 
   tree(name: string): Tree {
     // The tables of a lazily created tree may be newer than the read transaction, which then cannot access them.
-    if (this.#options.lateTrees?.includes(name) === true && !this.#state.sizes.has(name)) return EMPTY_TREE;
+    if (this.#options.lazyTrees?.includes(name) === true && !this.#state.sizes.has(name)) return EMPTY_TREE;
     return new LmdbTree(name, this.#view, this.#treeSize(name));
   }
 
@@ -166,11 +173,11 @@ export class LmdbEngine implements Engine {
         'every changed tree is listed in the options',
       );
       this.#file.openTables(names.flatMap(treeTableNames));
-      await this.#file.writer.write(this.#operations(transaction));
+      await this.#file.writer.write(this.#queueOperations(transaction));
     } catch (error) {
       const failure = await translateCommitError(path, error, await wasNearlyFull);
       if (failure.code === 'ENOSPC') await this.#truncateUnused();
-      if (failure.code === 'CorruptStore') this.#damage ??= new PolderError(failure.code, failure.message);
+      if (failure.code === 'CorruptStore') this.#corruptionError ??= new PolderError(failure.code, failure.message);
       return deliver(token, failure);
     }
     onCommitted?.((performance.now() - startMs) / 1_000);
@@ -189,7 +196,7 @@ export class LmdbEngine implements Engine {
   settle(outcome: 'done' | 'error'): void {
     assert(this.#isCommitting, 'a transaction was begun');
     this.#isCommitting = false;
-    this.#copy?.onSettled();
+    this.#defragCopy?.onSettled();
     this.#lastSettlement.resolve();
     if (outcome === 'error') {
       // LMDB may still read the buffer of the failed transaction, so do not reuse it.
@@ -221,35 +228,35 @@ export class LmdbEngine implements Engine {
       signal.throwIfAborted();
       const beforeBytes = this.sizeBytes;
       await checkSpaceToCopy(path, this.usedBytes);
-      await removeCopy(path);
+      await removeDefragCopy(path);
       const copy = new StoreCopy(path, trees);
       // The copy must see every write of a transaction, so it starts between two transactions.
-      await this.#betweenCommits(async () => void (this.#copy = copy));
+      await this.#runBetweenCommits(async () => void (this.#defragCopy = copy));
       while (!copy.isFirstPassComplete(this.#tableNames)) await this.#copyRound(copy, signal);
-      await this.#betweenCommits(async () => {
+      await this.#runBetweenCommits(async () => {
         do await this.#copyRound(copy, signal);
         while (!copy.isFirstPassComplete(this.#tableNames));
         await this.#replaceFile(copy.file);
       });
       return { beforeBytes, afterBytes: this.sizeBytes };
     } catch (error) {
-      const copy = this.#copy;
-      this.#copy = null;
+      const copy = this.#defragCopy;
+      this.#defragCopy = null;
       await copy?.file.root.close();
-      await removeCopy(path);
+      await removeDefragCopy(path);
       if (this.#closeController.signal.aborted) throw stateReplacedError();
       const failure = await translateCopyError(path, error, signal);
-      if (isCorruptStore(failure)) this.#damage ??= failure;
+      if (isCorruptStore(failure)) this.#corruptionError ??= failure;
       throw failure;
     }
   }
 
   /** The tables that the current view can read. */
   get #tableNames(): string[] {
-    const { trees, lateTrees = [] } = this.#options;
+    const { trees, lazyTrees = [] } = this.#options;
     return [
-      META,
-      ...trees.filter((tree) => !lateTrees.includes(tree) || this.#state.sizes.has(tree)).flatMap(treeTableNames),
+      META_TABLE,
+      ...trees.filter((tree) => !lazyTrees.includes(tree) || this.#state.sizes.has(tree)).flatMap(treeTableNames),
     ];
   }
 
@@ -258,7 +265,7 @@ export class LmdbEngine implements Engine {
     return copy.copyRound(this.#view, this.#tableNames);
   }
 
-  async #betweenCommits(work: () => Promise<void>): Promise<void> {
+  async #runBetweenCommits(work: () => Promise<void>): Promise<void> {
     const gate = Promise.withResolvers<void>();
     await this.#commitBarrier;
     this.#commitBarrier = gate.promise;
@@ -279,9 +286,9 @@ export class LmdbEngine implements Engine {
     const { path } = this.#options;
     const mismatched = this.#tableNames.find((name) => file.countEntries(name) !== this.#file.countEntries(name));
     if (mismatched !== undefined)
-      throw corruptStore(path, `the table "${mismatched}" does not have the recorded number of entries`);
+      throw corruptStoreError(path, `the table "${mismatched}" does not have the recorded number of entries`);
     await rename(defragPath(path), path);
-    this.#copy = null;
+    this.#defragCopy = null;
     this.#retiredFiles.push(this.#file);
     this.#file = file;
     this.#view.moveTo(file);
@@ -314,7 +321,7 @@ export class LmdbEngine implements Engine {
     for (const view of [...this.#olderViews, this.#view]) view.end();
     await this.#backgroundWork;
     await this.#file.root.close();
-    await (this.#damage === null ? this.#pageCheck.onClosed(sizeBytes) : this.#pageCheck.onDamage());
+    await (this.#corruptionError === null ? this.#pageCheck.onClosed(sizeBytes) : this.#pageCheck.onDamage());
   }
 
   async #beginPageCheck(): Promise<void> {
@@ -323,18 +330,18 @@ export class LmdbEngine implements Engine {
     const verification = this.#pageCheck
       .verifyInBackground(file, this.#closeController.signal)
       .catch((error: unknown) => {
-        if (isCorruptStore(error)) this.#damage ??= error;
+        if (isCorruptStore(error)) this.#corruptionError ??= error;
       });
     this.#backgroundWork = Promise.allSettled([verification.then(() => view.release()).then(() => file.close())]);
   }
 
   /** Queues one operation per step. */
-  *#operations(transaction: NewTransaction): Generator<void> {
+  *#queueOperations(transaction: NewTransaction): Generator<void> {
     const write: WriteEntry = (name, key, bytes) => {
       const table = this.#file.table(name);
       // Ignore this result: the batch reports failures, and removing a missing key is a bug in the caller.
       void (bytes === null ? table.remove(key) : table.put(key, bytes));
-      this.#copy?.onWrite(name, key);
+      this.#defragCopy?.onWrite(name, key);
     };
     const sizes = new Map(this.#state.sizes);
     for (const [name, list] of transaction.changes) {
@@ -343,7 +350,7 @@ export class LmdbEngine implements Engine {
       yield* writer.writeLinks();
       sizes.set(name, writer.size);
     }
-    write(META, STATE_KEY, encodeState({ record: transaction.record, sizes }));
+    write(META_TABLE, STATE_KEY, encodeState({ record: transaction.record, sizes }));
   }
 
   #newView(): ReadView {
@@ -360,14 +367,14 @@ export class LmdbEngine implements Engine {
   #readState(): StoreState {
     const { path, trees } = this.#options;
     try {
-      const bytes = this.#file.table(META).get(STATE_KEY, this.#view.options);
-      const state = bytes === undefined ? NO_STATE : decodeState(bytes);
+      const bytes = this.#file.table(META_TABLE).get(STATE_KEY, this.#view.options);
+      const state = bytes === undefined ? EMPTY_STATE : decodeState(bytes);
       if (!this.#file.matchesState(state, trees))
-        this.#damage ??= corruptStore(path, 'its tables do not have the recorded number of keys');
+        this.#corruptionError ??= corruptStoreError(path, 'its tables do not have the recorded number of keys');
       return state;
     } catch (cause) {
-      this.#damage ??= corruptStore(path, 'its state record is malformed', cause);
-      return NO_STATE;
+      this.#corruptionError ??= corruptStoreError(path, 'its state record is malformed', cause);
+      return EMPTY_STATE;
     }
   }
 }

@@ -2,14 +2,14 @@
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type DiskResult, PolderError } from '@polder/core';
-import { corruptStore, isCorruptStore } from '@polder/core/kv';
+import { corruptStoreError, isCorruptStore } from '@polder/core/kv';
 import { abortError, OperationError } from '../base/errors.ts';
 
 /**
  * With less free space than this, a failed write counts as "disk full", because LMDB reports an incomplete write as an
  * I/O error.
  */
-const FULL_BELOW_BYTES = 16 * 1024 * 1024;
+const MIN_FREE_BYTES = 16 * 1024 * 1024;
 /**
  * Free space required to create a store. A new store needs about 30 KiB immediately, and the log may use some space
  * after the check.
@@ -86,7 +86,7 @@ export function translateReadError(path: string, error: unknown): unknown {
   const isDamage =
     error instanceof Error &&
     (MDB_CORRUPTION_CODES.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
-  return isDamage ? corruptStore(path, `LMDB reports "${error.message}"`, error) : error;
+  return isDamage ? corruptStoreError(path, `LMDB reports "${error.message}"`, error) : error;
 }
 
 /** Like `translateReadError`, but never mistakes a full disk for damage. */
@@ -102,7 +102,7 @@ export function stateReplacedError(): PolderError {
 
 /** Throws `NoSpace` unless the disk has room for `bytes` plus a reserve for the log. */
 export async function checkSpaceToCopy(path: string, bytes: number): Promise<void> {
-  if (await isNearlyFull(path, bytes + FULL_BELOW_BYTES)) throw noSpaceToCopyError(path);
+  if (await isNearlyFull(path, bytes + MIN_FREE_BYTES)) throw noSpaceToCopyError(path);
 }
 
 function noSpaceToCopyError(path: string, options?: ErrorOptions): PolderError {
@@ -155,10 +155,10 @@ function numericCode(error: Error): number {
   return 'code' in error && typeof error.code === 'number' ? error.code : 0;
 }
 
-export async function isNearlyFull(path: string, belowBytes = FULL_BELOW_BYTES): Promise<boolean> {
+export async function isNearlyFull(path: string, minFreeBytes = MIN_FREE_BYTES): Promise<boolean> {
   try {
     const { bavail, bsize } = await statfs(dirname(path));
-    return bavail * bsize < belowBytes;
+    return bavail * bsize < minFreeBytes;
   } catch {
     return false;
   }

@@ -1,6 +1,6 @@
 /** One open LMDB file with its tables. */
 import { defined, PolderError, utf8 } from '@polder/core';
-import { corruptStore } from '@polder/core/kv';
+import { corruptStoreError } from '@polder/core/kv';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { FILE_MODE } from './disk/file-system.ts';
 import { BYTE_ENCODERS } from './lmdb-bytes.ts';
@@ -17,11 +17,11 @@ import {
 
 export type Table = Database<Uint8Array, Uint8Array>;
 
-export const META = 'meta';
+export const META_TABLE = 'meta';
 export const STATE_KEY = utf8('state');
 const OWNER_KEY = utf8('owner');
 /** Initial size of the memory map. LMDB grows it when needed. */
-const MAP_BYTES = 1024 * 1024 * 1024;
+const INITIAL_MAP_BYTES = 1024 * 1024 * 1024;
 /** Each long read or backup holds a reader slot. Slow clients could exhaust the default of 126. */
 const MAX_READERS = 4_096;
 /** LMDB's own pages at the start of the file. */
@@ -60,31 +60,31 @@ export class LmdbFile {
       keyEncoding: 'binary',
       encoding: 'binary',
       maxDbs: 1 + 2 * trees.length,
-      mapSize: MAP_BYTES,
+      mapSize: INITIAL_MAP_BYTES,
       maxReaders: MAX_READERS,
       // Reports a commit only when it is durable.
       overlappingSync: false,
       ...QUEUE_OPTIONS,
     });
-    this.writer = new LmdbWriter(this.root, META);
+    this.writer = new LmdbWriter(this.root, META_TABLE);
   }
 
   /** Claims a new file for `owner`. Returns the trees that the file has. Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. */
   async claim(path: string, owner: string, trees: readonly string[]): Promise<string[]> {
-    const names = [META, ...trees.flatMap(treeTableNames)];
+    const names = [META_TABLE, ...trees.flatMap(treeTableNames)];
     const existingTables = [...this.root.getKeys({ start: new Uint8Array(1) })];
     const unknownTable = existingTables.find((name) => !isNameAmong(name, names));
     if (unknownTable !== undefined) {
       const isDamaged = names.some((name) => differInOneBit(unknownTable, encodeTableName(name)));
-      if (isDamaged) throw corruptStore(path, 'the name of a table is invalid');
+      if (isDamaged) throw corruptStoreError(path, 'the name of a table is invalid');
       throw new PolderError('ForeignStore', `${path} contains tables that are not Polder’s. ${FOREIGN_STORE_ADVICE}`);
     }
-    this.openTables([META]);
-    const meta = this.table(META);
+    this.openTables([META_TABLE]);
+    const meta = this.table(META_TABLE);
     // If a member died while creating its store, the file has at most one table.
     if (existingTables.length <= 1 && meta.get(OWNER_KEY) === undefined) await meta.put(OWNER_KEY, encodeOwner(owner));
     const storedOwner = meta.get(OWNER_KEY);
-    if (storedOwner === undefined) throw corruptStore(path, 'its owner record is missing');
+    if (storedOwner === undefined) throw corruptStoreError(path, 'its owner record is missing');
     checkOwner(path, owner, storedOwner);
     return trees.filter((tree) => existingTables.some((name) => isNameAmong(name, [tree])));
   }
@@ -114,7 +114,7 @@ export class LmdbFile {
    * find an existing key.
    */
   matchesState({ record, sizes }: StoreState, trees: readonly string[]): boolean {
-    if (this.countEntries(META) !== (record === null ? 1 : 2)) return false;
+    if (this.countEntries(META_TABLE) !== (record === null ? 1 : 2)) return false;
     if ([...sizes.keys()].some((tree) => !trees.includes(tree))) return false;
     return trees.every((tree) => {
       const { keys, longKeys } = sizes.get(tree) ?? { keys: 0, longKeys: 0 };

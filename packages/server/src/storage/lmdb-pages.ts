@@ -5,7 +5,7 @@
 import { fstatSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
 import { compareBytes, PolderError } from '@polder/core';
-import { corruptStore } from '@polder/core/kv';
+import { corruptStoreError } from '@polder/core/kv';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 
 const MAGIC = 0xbeefc0de;
@@ -35,9 +35,9 @@ const HAS_KNOWN_LAYOUT = endianness() === 'LE' && process.arch.includes('64');
 
 type TableKind = 'main' | 'data' | 'free';
 
-interface Walk {
+interface TableTraversal {
   readonly kind: TableKind;
-  entries: number;
+  entryCount: number;
 }
 
 /** The key range of a page, [low, high). A null bound is open. */
@@ -62,25 +62,25 @@ class PageVerifier {
   readonly #pageSize: number;
   readonly #meta: Buffer;
   readonly #lastPage: number;
-  readonly #txn: number;
+  readonly #txnId: number;
   /** One bit for each page that a table uses. */
   readonly #usedPages: Uint8Array;
   /** One reusable page buffer per tree level. */
   readonly #buffers: Buffer[] = [];
-  readonly #tables: Buffer[] = [];
+  readonly #tableHeaders: Buffer[] = [];
   readonly #freeLists: Buffer[] = [];
 
   constructor(path: string, fd: number) {
     this.#path = path;
     this.#fd = fd;
     this.#fileBytes = fstatSync(fd).size;
-    const first = this.#readPadded(0);
+    const first = this.#readMetaPage(0);
     this.#checkIsLmdb(first);
     this.#pageSize = first.readUInt32LE(META.free + TABLE.pad);
     this.#assertPageValid(PAGE_SIZES.includes(this.#pageSize) && this.#fileBytes >= META_PAGES * this.#pageSize, 0);
-    this.#meta = this.#newestMeta(first, this.#readPadded(this.#pageSize));
+    this.#meta = this.#newestMeta(first, this.#readMetaPage(this.#pageSize));
     this.#lastPage = readU64(this.#meta, META.lastPage);
-    this.#txn = readU64(this.#meta, META.txn);
+    this.#txnId = readU64(this.#meta, META.txn);
     this.#assertPageValid(
       this.#lastPage >= 1 && this.#lastPage * this.#pageSize <= this.#fileBytes + MAX_UNWRITTEN_BYTES,
       0,
@@ -91,7 +91,7 @@ class PageVerifier {
   *steps(scope: 'catalog' | 'all'): Generator<void> {
     yield* this.#verifyTable(this.#meta.subarray(META.main), 'main');
     if (scope === 'catalog') return;
-    for (const table of this.#tables) yield* this.#verifyTable(table, 'data');
+    for (const table of this.#tableHeaders) yield* this.#verifyTable(table, 'data');
     yield* this.#verifyTable(this.#meta.subarray(META.free), 'free');
     for (const list of this.#freeLists) yield this.#checkFreeList(list);
   }
@@ -103,7 +103,7 @@ class PageVerifier {
   #checkIsLmdb(first: Buffer): void {
     if (hasMagic(first) || first.subarray(0, META.magic).every((byte) => byte === 0)) return;
     if (first.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readU64(first, PAGE.number) === 0) return;
-    if (PAGE_SIZES.some((size) => hasMagic(this.#readPadded(size)))) return;
+    if (PAGE_SIZES.some((size) => hasMagic(this.#readMetaPage(size)))) return;
     throw new PolderError('ForeignStore', `${this.#path} is not one of Polder’s stores. ${FOREIGN_STORE_ADVICE}`);
   }
 
@@ -115,8 +115,9 @@ class PageVerifier {
     for (const [page, meta] of [first, second].entries()) {
       const isMeta =
         hasMagic(meta) && meta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readVersion(meta) === VERSION;
-      const hasSizes = meta.readUInt32LE(META.free) === this.#pageSize && readU64(meta, META.mapSize) <= MAX_MAP_BYTES;
-      this.#assertPageValid(isMeta && hasSizes, page);
+      const hasValidSizes =
+        meta.readUInt32LE(META.free) === this.#pageSize && readU64(meta, META.mapSize) <= MAX_MAP_BYTES;
+      this.#assertPageValid(isMeta && hasValidSizes, page);
     }
     // Transactions alternate between the two meta pages.
     const [even, odd] = [readU64(first, META.txn), readU64(second, META.txn)];
@@ -130,26 +131,29 @@ class PageVerifier {
     // The free list's flags field also holds the flags of the whole file.
     const flags = table.readUInt16LE(TABLE.flags) & (kind === 'free' ? TABLE_FLAGS : 0xffff);
     const isValid = flags === (kind === 'free' ? INTEGER_KEYS : 0) && depth <= MAX_DEPTH && isEmpty === (depth === 0);
-    if (!isValid) throw corruptStore(this.#path, 'the header of a table is invalid');
-    const walk = { kind, entries: 0 };
+    if (!isValid) throw corruptStoreError(this.#path, 'the header of a table is invalid');
+    const walk = { kind, entryCount: 0 };
     if (!isEmpty) yield* this.#verifyPage(readU64(table, TABLE.root), depth - 1, { low: null, high: null }, walk);
-    if (walk.entries === readU64(table, TABLE.entries)) return;
-    throw corruptStore(this.#path, `a table has ${walk.entries} entries instead of ${readU64(table, TABLE.entries)}`);
+    if (walk.entryCount === readU64(table, TABLE.entries)) return;
+    throw corruptStoreError(
+      this.#path,
+      `a table has ${walk.entryCount} entries instead of ${readU64(table, TABLE.entries)}`,
+    );
   }
 
-  *#verifyPage(number: number, height: number, bounds: Bounds, walk: Walk): Generator<void> {
-    this.#markPagesUsed(number, 1);
+  *#verifyPage(pageNumber: number, height: number, bounds: Bounds, walk: TableTraversal): Generator<void> {
+    this.#markPagesUsed(pageNumber, 1);
     const page = this.#buffers[height] ?? Buffer.alloc(this.#pageSize);
     this.#buffers[height] = page;
-    readSync(this.#fd, page, 0, page.length, number * this.#pageSize);
-    this.#checkHeader(page, number, height === 0 ? PAGE_TYPE.leaf : PAGE_TYPE.branch);
-    const nodes = this.#readNodeOffsets(page, number, height === 0);
+    readSync(this.#fd, page, 0, page.length, pageNumber * this.#pageSize);
+    this.#checkHeader(page, pageNumber, height === 0 ? PAGE_TYPE.leaf : PAGE_TYPE.branch);
+    const nodes = this.#readNodeOffsets(page, pageNumber, height === 0);
     // A branch's first key is implied by its parent.
-    this.#assertPageValid(isOrdered(page, height === 0 ? nodes : nodes.slice(1), bounds, walk.kind), number);
+    this.#assertPageValid(isOrdered(page, height === 0 ? nodes : nodes.slice(1), bounds, walk.kind), pageNumber);
     yield;
     for (const [i, node] of nodes.entries()) {
       if (height === 0) {
-        this.#checkEntry(page, number, node, walk);
+        this.#checkEntry(page, pageNumber, node, walk);
         continue;
       }
       const next = nodes[i + 1];
@@ -160,27 +164,30 @@ class PageVerifier {
   }
 
   /** Returns the offsets of a page's nodes, which must fill the page from `upper` to its end. */
-  #readNodeOffsets(page: Buffer, number: number, isLeaf: boolean): number[] {
+  #readNodeOffsets(page: Buffer, pageNumber: number, isLeaf: boolean): number[] {
     const [lower, upper] = [page.readUInt16LE(PAGE.lower), page.readUInt16LE(PAGE.upper)];
-    this.#assertPageValid(lower > 0 && lower % 2 === 0 && lower <= upper && PAGE.bytes + upper <= page.length, number);
+    this.#assertPageValid(
+      lower > 0 && lower % 2 === 0 && lower <= upper && PAGE.bytes + upper <= page.length,
+      pageNumber,
+    );
     const nodes: number[] = [];
     for (let offset = 0; offset < lower; offset += 2) nodes.push(PAGE.bytes + page.readUInt16LE(PAGE.bytes + offset));
     let end = PAGE.bytes + upper;
     for (const node of Uint32Array.from(nodes).sort()) {
-      this.#assertPageValid(node === end && node + NODE.bytes <= page.length, number);
+      this.#assertPageValid(node === end && node + NODE.bytes <= page.length, pageNumber);
       const keyBytes = page.readUInt16LE(node + NODE.keySize);
-      this.#assertPageValid(keyBytes <= MAX_KEY_BYTES, number);
+      this.#assertPageValid(keyBytes <= MAX_KEY_BYTES, pageNumber);
       const isOverflow = page.readUInt16LE(node + NODE.flags) === NODE_TYPE.overflow;
       const dataBytes = isOverflow ? OVERFLOW.bytes : page.readUInt32LE(node);
       const bytes = NODE.bytes + keyBytes + (isLeaf ? dataBytes : 0);
       end += bytes + (bytes % 2);
     }
-    this.#assertPageValid(end === page.length, number);
+    this.#assertPageValid(end === page.length, pageNumber);
     return nodes;
   }
 
-  #checkEntry(page: Buffer, number: number, node: number, walk: Walk): void {
-    walk.entries++;
+  #checkEntry(page: Buffer, pageNumber: number, node: number, walk: TableTraversal): void {
+    walk.entryCount++;
     const type = page.readUInt16LE(node + NODE.flags);
     if (type === NODE_TYPE.inline && walk.kind !== 'free') return;
     const size = page.readUInt32LE(node);
@@ -188,12 +195,12 @@ class PageVerifier {
     if (type === NODE_TYPE.inline) {
       this.#freeLists.push(Buffer.from(page.subarray(dataOffset, dataOffset + size)));
     } else if (type === NODE_TYPE.table) {
-      this.#assertPageValid(walk.kind === 'main' && size === TABLE.bytes, number);
-      this.#tables.push(Buffer.from(page.subarray(dataOffset, dataOffset + size)));
+      this.#assertPageValid(walk.kind === 'main' && size === TABLE.bytes, pageNumber);
+      this.#tableHeaders.push(Buffer.from(page.subarray(dataOffset, dataOffset + size)));
     } else {
       this.#assertPageValid(
-        type === NODE_TYPE.overflow && readU64(page, dataOffset + OVERFLOW.txn) <= this.#txn,
-        number,
+        type === NODE_TYPE.overflow && readU64(page, dataOffset + OVERFLOW.txn) <= this.#txnId,
+        pageNumber,
       );
       this.#checkOverflow(
         readU64(page, dataOffset + OVERFLOW.page),
@@ -204,13 +211,13 @@ class PageVerifier {
     }
   }
 
-  #checkOverflow(number: number, pages: number, size: number, kind: TableKind): void {
-    this.#assertPageValid(PAGE.bytes + size <= pages * this.#pageSize, number);
-    this.#markPagesUsed(number, pages);
+  #checkOverflow(pageNumber: number, pageCount: number, size: number, kind: TableKind): void {
+    this.#assertPageValid(PAGE.bytes + size <= pageCount * this.#pageSize, pageNumber);
+    this.#markPagesUsed(pageNumber, pageCount);
     const bytes = Buffer.allocUnsafe(PAGE.bytes + (kind === 'free' ? size : 0));
-    readSync(this.#fd, bytes, 0, bytes.length, number * this.#pageSize);
-    this.#checkHeader(bytes, number, PAGE_TYPE.overflow);
-    this.#assertPageValid(bytes.readUInt32LE(PAGE.pages) === pages, number);
+    readSync(this.#fd, bytes, 0, bytes.length, pageNumber * this.#pageSize);
+    this.#checkHeader(bytes, pageNumber, PAGE_TYPE.overflow);
+    this.#assertPageValid(bytes.readUInt32LE(PAGE.pages) === pageCount, pageNumber);
     if (kind === 'free') this.#freeLists.push(bytes.subarray(PAGE.bytes));
   }
 
@@ -218,9 +225,9 @@ class PageVerifier {
    * Checks a page header, including its transaction id. LMDB would modify a page from a future transaction in place,
    * and crash on its read-only map.
    */
-  #checkHeader(page: Buffer, number: number, type: number): void {
-    const isValid = readU64(page, PAGE.number) === number && page.readUInt16LE(PAGE.flags) === type;
-    this.#assertPageValid(isValid && readU64(page, PAGE.txn) <= this.#txn, number);
+  #checkHeader(page: Buffer, pageNumber: number, type: number): void {
+    const isValid = readU64(page, PAGE.number) === pageNumber && page.readUInt16LE(PAGE.flags) === type;
+    this.#assertPageValid(isValid && readU64(page, PAGE.txn) <= this.#txnId, pageNumber);
   }
 
   /**
@@ -228,22 +235,23 @@ class PageVerifier {
    * run of n pages.
    */
   #checkFreeList(list: Buffer): void {
-    const invalidListError = (): Error => corruptStore(this.#path, 'its list of free pages is invalid');
+    const invalidListError = (): Error => corruptStoreError(this.#path, 'its list of free pages is invalid');
     if (list.length < 8 || 8 * (readU64(list, 0) + 1) > list.length) throw invalidListError();
-    let pages = 1;
+    let runLength = 1;
     for (let i = 1, length = readU64(list, 0); i <= length; i++) {
       const entry = Number(list.readBigInt64LE(8 * i));
-      if (entry > 0 && (entry < META_PAGES || entry + pages - 1 > this.#lastPage)) throw invalidListError();
-      for (let page = entry; entry > 0 && page < entry + pages; page++)
+      if (entry > 0 && (entry < META_PAGES || entry + runLength - 1 > this.#lastPage)) throw invalidListError();
+      for (let page = entry; entry > 0 && page < entry + runLength; page++)
         if (this.#isUsed(page)) throw invalidListError();
-      pages = entry < 0 ? -entry : 1;
+      runLength = entry < 0 ? -entry : 1;
     }
   }
 
   #markPagesUsed(first: number, pages: number): void {
     const end = first + pages;
     this.#assertPageValid(first >= META_PAGES && end - 1 <= this.#lastPage, first);
-    if (end * this.#pageSize > this.#fileBytes) throw corruptStore(this.#path, `the file ends before page ${end - 1}`);
+    if (end * this.#pageSize > this.#fileBytes)
+      throw corruptStoreError(this.#path, `the file ends before page ${end - 1}`);
     for (let page = first; page < end; page++) {
       this.#assertPageValid(!this.#isUsed(page), page);
       this.#usedPages[page >>> 3] = (this.#usedPages[page >>> 3] as number) | (1 << (page & 7));
@@ -255,14 +263,14 @@ class PageVerifier {
   }
 
   /** Bytes beyond the end of the file read as zeros. */
-  #readPadded(position: number): Buffer {
+  #readMetaPage(position: number): Buffer {
     const bytes = Buffer.alloc(META.bytes);
     readSync(this.#fd, bytes, 0, bytes.length, position);
     return bytes;
   }
 
   #assertPageValid(isValid: boolean, page: number): void {
-    if (!isValid) throw corruptStore(this.#path, `page ${page} is invalid`);
+    if (!isValid) throw corruptStoreError(this.#path, `page ${page} is invalid`);
   }
 }
 

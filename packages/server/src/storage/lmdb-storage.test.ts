@@ -13,7 +13,7 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-function put(index: number): Entry {
+function putEntry(index: number): Entry {
   const request = { type: 'put' as const, key: utf8(`k${index % 7}`), value: utf8(`v${index}`) };
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
   return { term: 3, index, origin, command: encodeKvRequest(request) };
@@ -29,13 +29,13 @@ function serialize(machine: { save(writer: ByteWriter): void }): Uint8Array {
 class TestMachine {
   readonly storage: LmdbStorage;
   readonly machine: DurableKvStateMachine;
-  readonly #results: ((result: DiskResult) => void)[] = [];
+  readonly #resultWaiters: ((result: DiskResult) => void)[] = [];
 
   constructor() {
     this.storage = new LmdbStorage({
       directory,
       owner: 'me',
-      deliver: (_, result) => this.#results.shift()?.(result),
+      deliver: (_, result) => this.#resultWaiters.shift()?.(result),
     });
     this.machine = new DurableKvStateMachine({ storage: this.storage });
   }
@@ -47,14 +47,14 @@ class TestMachine {
   }
 
   async runOperation(begin: (machine: DurableKvStateMachine) => void): Promise<void> {
-    const outcome = this.#next();
+    const outcome = this.#nextResult();
     begin(this.machine);
     expect(await outcome).toEqual({ type: 'done' });
     this.machine.settle('done');
   }
 
-  #next(): Promise<DiskResult> {
-    return new Promise((resolve) => this.#results.push(resolve));
+  #nextResult(): Promise<DiskResult> {
+    return new Promise((resolve) => this.#resultWaiters.push(resolve));
   }
 }
 
@@ -72,18 +72,18 @@ describe('the key-value machine over LMDB', () => {
     const inMemoryMachine = new KvStateMachine();
     const subject = await TestMachine.open();
     for (let index = 1; index <= 20; index++)
-      for (const machine of [inMemoryMachine, subject.machine]) machine.apply(put(index));
+      for (const machine of [inMemoryMachine, subject.machine]) machine.apply(putEntry(index));
     const stateAtIndex20 = serialize(inMemoryMachine);
     await subject.runOperation((machine) => machine.checkpoint(2, 3));
     for (let index = 21; index <= 30; index++)
-      for (const machine of [inMemoryMachine, subject.machine]) machine.apply(put(index));
+      for (const machine of [inMemoryMachine, subject.machine]) machine.apply(putEntry(index));
     expect(serialize(subject.machine)).toEqual(serialize(inMemoryMachine));
     await subject.storage.close();
 
     const reopened = await TestMachine.open();
     expect(reopened.machine.durable).toEqual({ index: 20, term: 3 });
     expect(serialize(reopened.machine)).toEqual(stateAtIndex20);
-    for (let index = 21; index <= 30; index++) reopened.machine.apply(put(index));
+    for (let index = 21; index <= 30; index++) reopened.machine.apply(putEntry(index));
     expect(serialize(reopened.machine)).toEqual(serialize(inMemoryMachine));
     await reopened.storage.close();
   });
@@ -92,7 +92,7 @@ describe('the key-value machine over LMDB', () => {
     const inMemoryMachine = new KvStateMachine();
     let subject = await TestMachine.open();
     const apply = (command: Uint8Array): void => {
-      const next = { ...put(inMemoryMachine.appliedIndex() + 1), command };
+      const next = { ...putEntry(inMemoryMachine.appliedIndex() + 1), command };
       for (const machine of [inMemoryMachine, subject.machine]) machine.apply(next);
     };
     const putLarge = (byte: number): void =>
@@ -122,12 +122,12 @@ describe('the key-value machine over LMDB', () => {
     const subject = await TestMachine.open();
     const large = encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000) });
     for (const machine of [inMemoryMachine, subject.machine]) {
-      machine.apply(put(1));
-      machine.apply({ ...put(2), command: encodeVersionUpgrade(3) });
+      machine.apply(putEntry(1));
+      machine.apply({ ...putEntry(2), command: encodeVersionUpgrade(3) });
     }
     await subject.runOperation((machine) => machine.checkpoint(2, 3));
     const [earlierSnapshot, expectedSnapshot] = [subject.machine.openSnapshot(), inMemoryMachine.openSnapshot()];
-    for (const machine of [inMemoryMachine, subject.machine]) machine.apply({ ...put(3), command: large });
+    for (const machine of [inMemoryMachine, subject.machine]) machine.apply({ ...putEntry(3), command: large });
     await subject.runOperation((machine) => {
       machine.checkpoint(2, 3);
       expect(serialize(machine)).toEqual(serialize(inMemoryMachine));
@@ -139,9 +139,9 @@ describe('the key-value machine over LMDB', () => {
 
   it('adopts a peer’s snapshot as a new file, and removes the previous one (R29 T5)', async () => {
     const peer = new KvStateMachine();
-    for (let index = 1; index <= 20; index++) peer.apply(put(index));
+    for (let index = 1; index <= 20; index++) peer.apply(putEntry(index));
     const subject = await TestMachine.open();
-    subject.machine.apply(put(1));
+    subject.machine.apply(putEntry(1));
     const source = peer.openSnapshot();
     await subject.runOperation((machine) => machine.stage(3, 'store-20-3'));
     subject.machine.staging.write(source.read(100));
@@ -151,7 +151,7 @@ describe('the key-value machine over LMDB', () => {
     expect(subject.machine.appliedIndex()).toBe(1);
     subject.machine.adopt();
     expect(serialize(subject.machine)).toEqual(serialize(peer));
-    subject.machine.apply(put(21));
+    subject.machine.apply(putEntry(21));
     await subject.runOperation((machine) => machine.checkpoint(4, 3));
     await subject.storage.close();
     expect((await readdir(directory)).toSorted()).toEqual(['store-20-3', 'store-20-3-lock']);
@@ -162,7 +162,7 @@ describe('the key-value machine over LMDB', () => {
 
   it("deletes the files of a peer's snapshot whose installation was abandoned (T5 T8)", async () => {
     const peer = new KvStateMachine();
-    for (let index = 1; index <= 20; index++) peer.apply(put(index));
+    for (let index = 1; index <= 20; index++) peer.apply(putEntry(index));
     const subject = await TestMachine.open();
     await subject.runOperation((machine) => machine.stage(3, 'store-20-3'));
     subject.machine.staging.write(peer.openSnapshot().read(100));
@@ -174,12 +174,12 @@ describe('the key-value machine over LMDB', () => {
 
   it('fails reads of an open snapshot once a newer state has replaced the store (T5)', async () => {
     const subject = await TestMachine.open();
-    for (let index = 1; index <= 20; index++) subject.machine.apply(put(index));
+    for (let index = 1; index <= 20; index++) subject.machine.apply(putEntry(index));
     await subject.runOperation((machine) => machine.checkpoint(1, 3));
     const snapshot = subject.machine.openSnapshot();
     snapshot.read(40);
     const peer = new KvStateMachine();
-    for (let index = 1; index <= 30; index++) peer.apply(put(index));
+    for (let index = 1; index <= 30; index++) peer.apply(putEntry(index));
     await subject.runOperation((machine) => machine.stage(2, 'store-30-3'));
     subject.machine.staging.write(peer.openSnapshot().rest());
     await subject.runOperation((machine) => machine.finishStage(3, 3));

@@ -6,7 +6,7 @@ import { type Engine, KV_TREES, LARGE_VALUES_TREE, type Storage } from '@polder/
 import { syncDirectory } from './disk/sync-directory.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
 import { PageCheck } from './page-check.ts';
-import { removeCopy } from './store-copy.ts';
+import { removeDefragCopy } from './store-copy.ts';
 import { DAMAGED_STORE, isStoreName } from './store-name.ts';
 
 export interface LmdbStorageOptions {
@@ -45,7 +45,7 @@ export class LmdbStorage implements MemberStorage {
   }
 
   open(token: number, name: string): void {
-    this.#queue(token, () => this.#open(name));
+    this.#enqueue(token, () => this.#open(name));
   }
 
   create(token: number, name: string): void {
@@ -54,7 +54,7 @@ export class LmdbStorage implements MemberStorage {
       await this.#open(name);
     };
     // Report a full disk as ENOSPC, so that a running member waits for space. The error is fatal only during startup.
-    this.#queue(token, createStore, 'ENOSPC');
+    this.#enqueue(token, createStore, 'ENOSPC');
   }
 
   engine(name: string): Engine {
@@ -64,7 +64,7 @@ export class LmdbStorage implements MemberStorage {
   /** Closes a corrupt store, and quarantines its file if `shouldKeep` is set. Otherwise deletes the file. */
   setAside(token: number, name: string, shouldKeep: boolean): void {
     const { directory } = this.#options;
-    this.#queue(token, async () => {
+    this.#enqueue(token, async () => {
       await this.#close(name);
       if (shouldKeep) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(ignoreMissing);
       await this.#remove(name);
@@ -99,7 +99,7 @@ export class LmdbStorage implements MemberStorage {
     for (const name of [...this.#engines.keys()]) await this.#close(name);
   }
 
-  #queue(token: number, work: () => Promise<void>, diskFullCode = 'DiskFull'): void {
+  #enqueue(token: number, work: () => Promise<void>, diskFullCode = 'DiskFull'): void {
     this.#queueTail = this.#queueTail.then(async () => {
       let result: DiskResult = { type: 'done' };
       try {
@@ -119,7 +119,7 @@ export class LmdbStorage implements MemberStorage {
     const engine = await LmdbEngine.open({
       path,
       trees: KV_TREES,
-      lateTrees: [LARGE_VALUES_TREE],
+      lazyTrees: [LARGE_VALUES_TREE],
       owner,
       deliver,
       onCommitted,
@@ -139,7 +139,7 @@ export class LmdbStorage implements MemberStorage {
     const path = join(this.#options.directory, name);
     await rm(path, { force: true });
     await rm(`${path}-lock`, { force: true });
-    await removeCopy(path);
+    await removeDefragCopy(path);
     await new PageCheck(path).onRemoved();
   }
 }

@@ -1,16 +1,16 @@
 import { compareBytes } from '@polder/core';
-import { corruptStore, type Tree, type Visit } from '@polder/core/kv';
+import { corruptStoreError, type ScanVisitor, type Tree } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { translateReadError } from './lmdb-errors.ts';
 import { type Table, treeTableNames } from './lmdb-file.ts';
 import {
-  afterLevel,
   boundInChildLevel,
   hashChildLevel,
+  keyAfterLevel,
   LINK_BYTES,
   locateKey,
+  prefixWithLevel,
   TOP_LEVEL,
-  withLevel,
 } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 
@@ -42,13 +42,13 @@ const LAST_PIECE = new Uint8Array(LINK_BYTES + 1).fill(0xff);
  */
 export class LmdbTree implements Tree {
   readonly #name: string;
-  readonly #tables: readonly [string, string];
+  readonly #tableNames: readonly [string, string];
   readonly #view: ReadView;
   readonly #size: TreeSize;
 
   constructor(name: string, view: ReadView, size: TreeSize) {
     this.#name = name;
-    this.#tables = treeTableNames(name);
+    this.#tableNames = treeTableNames(name);
     this.#view = view.retain();
     this.#size = size;
   }
@@ -60,7 +60,7 @@ export class LmdbTree implements Tree {
   get(key: Uint8Array): Uint8Array | undefined {
     const { level, piece } = locateKey(key);
     try {
-      return this.#table(level).get(withLevel(level, piece), this.#view.options);
+      return this.#table(level).get(prefixWithLevel(level, piece), this.#view.options);
     } catch (error) {
       throw translateReadError(this.#view.path, error);
     }
@@ -68,17 +68,19 @@ export class LmdbTree implements Tree {
 
   has(key: Uint8Array): boolean {
     const { level, piece } = locateKey(key);
-    return this.#read(() => this.#table(level).doesExist(withLevel(level, piece), ANY_VALUE, this.#view.options));
+    return this.#translateErrors(() =>
+      this.#table(level).doesExist(prefixWithLevel(level, piece), ANY_VALUE, this.#view.options),
+    );
   }
 
-  scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
+  scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
-    this.#read(() => this.#walk(TOP_LEVEL, [], { from, to, direction: 'ascending' }, visit));
+    this.#translateErrors(() => this.#walk(TOP_LEVEL, [], { from, to, direction: 'ascending' }, visit));
   }
 
-  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
+  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
-    this.#read(() => this.#walk(TOP_LEVEL, [], { from, to, direction: 'descending' }, visit));
+    this.#translateErrors(() => this.#walk(TOP_LEVEL, [], { from, to, direction: 'descending' }, visit));
   }
 
   /**
@@ -88,7 +90,9 @@ export class LmdbTree implements Tree {
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (to !== null && compareBytes(from, to) >= 0) return 0;
     if (this.#size.longKeys === 0) {
-      return this.#read(() => this.#table(TOP_LEVEL).getKeysCount({ ...shortRange(from, to), ...this.#view.options }));
+      return this.#translateErrors(() =>
+        this.#table(TOP_LEVEL).getKeysCount({ ...toShortKeyRange(from, to), ...this.#view.options }),
+      );
     }
     let count = 0;
     this.scan(from, to, () => {
@@ -102,13 +106,15 @@ export class LmdbTree implements Tree {
    * Returns the key that is `count` positions after `from`, or null. LMDB skips a key in about 0.03 µs, unless there
    * are long keys.
    */
-  skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null {
+  skip(from: Uint8Array, to: Uint8Array | null, count: number): Uint8Array | null {
     let next: Uint8Array | null = null;
     if (this.#size.longKeys === 0) {
-      const range = { ...shortRange(from, to), ...this.#view.options };
-      return this.#read(() => [...this.#table(TOP_LEVEL).getKeys({ ...range, offset: keys, limit: 1 })][0] ?? null);
+      const range = { ...toShortKeyRange(from, to), ...this.#view.options };
+      return this.#translateErrors(
+        () => [...this.#table(TOP_LEVEL).getKeys({ ...range, offset: count, limit: 1 })][0] ?? null,
+      );
     }
-    let remaining = keys;
+    let remaining = count;
     this.scan(from, to, (key) => {
       if (remaining === 0) next = key;
       return remaining-- > 0;
@@ -125,10 +131,10 @@ export class LmdbTree implements Tree {
   }
 
   #table(level: Uint8Array): Table {
-    return this.#view.file.table(this.#tables[level === TOP_LEVEL ? 0 : 1]);
+    return this.#view.file.table(this.#tableNames[level === TOP_LEVEL ? 0 : 1]);
   }
 
-  #read<Result>(read: () => Result): Result {
+  #translateErrors<Result>(read: () => Result): Result {
     try {
       return read();
     } catch (error) {
@@ -144,7 +150,7 @@ export class LmdbTree implements Tree {
     level: Uint8Array,
     parentLinks: Uint8Array[],
     range: { readonly from: Uint8Array; readonly to: Uint8Array | null; readonly direction: Direction },
-    visit: Visit<Uint8Array>,
+    visit: ScanVisitor<Uint8Array>,
   ): boolean {
     const { from, to, direction } = range;
     const lmdbRange = levelRange(level, range);
@@ -155,19 +161,19 @@ export class LmdbTree implements Tree {
     })) {
       // A damaged key in a branch page leads a search to the wrong leaf.
       if (seekKey !== undefined && compareBytes(key, seekKey) * (direction === 'ascending' ? 1 : -1) < 0) {
-        throw corruptStore(this.#view.path, `keys are out of order in the tree "${this.#name}"`);
+        throw corruptStoreError(this.#view.path, `keys are out of order in the tree "${this.#name}"`);
       }
       seekKey = undefined;
       const piece = level === TOP_LEVEL ? key : key.subarray(level.length);
       if (piece.length < LINK_BYTES) {
-        const isPastEnd = direction === 'ascending' ? isBeyond(piece, to) : compareBytes(piece, from) < 0;
+        const isPastEnd = direction === 'ascending' ? isAtOrAfter(piece, to) : compareBytes(piece, from) < 0;
         if (isPastEnd) return true;
-        if (direction === 'descending' && isBeyond(piece, to)) continue;
+        if (direction === 'descending' && isAtOrAfter(piece, to)) continue;
         if (!visit(parentLinks.length === 0 ? piece : concatBytes([...parentLinks, piece]), value)) return false;
         continue;
       }
       const childLevel = hashChildLevel(level, piece);
-      verifyLink(this.#view, this.#tables[1], childLevel, value);
+      verifyLink(this.#view, this.#tableNames[1], childLevel, value);
       const upperBound = to === null ? 'above' : boundInChildLevel(to, piece);
       const lowerBound = boundInChildLevel(from, piece);
       if (upperBound === 'below' || lowerBound === 'above') {
@@ -191,7 +197,7 @@ export class LmdbTree implements Tree {
  * Converts a range for a tree without long keys. All its keys are shorter than a link, so longer bounds can be
  * truncated.
  */
-function shortRange(from: Uint8Array, to: Uint8Array | null): { start: Uint8Array; end?: Uint8Array } {
+function toShortKeyRange(from: Uint8Array, to: Uint8Array | null): { start: Uint8Array; end?: Uint8Array } {
   const start = from.length === 0 ? FIRST_KEY : from.subarray(0, LINK_BYTES);
   return to === null ? { start } : { start, end: to.subarray(0, LINK_BYTES) };
 }
@@ -206,7 +212,7 @@ function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-function isBeyond(piece: Uint8Array, to: Uint8Array | null): boolean {
+function isAtOrAfter(piece: Uint8Array, to: Uint8Array | null): boolean {
   return to !== null && compareBytes(piece, to) >= 0;
 }
 
@@ -216,23 +222,27 @@ function levelRange(
   { from, to, direction }: { readonly from: Uint8Array; readonly to: Uint8Array | null; readonly direction: Direction },
 ): { start?: Uint8Array; end?: Uint8Array; reverse?: boolean } {
   if (direction === 'ascending') {
-    const start = withLevel(level, from.subarray(0, LINK_BYTES));
+    const start = prefixWithLevel(level, from.subarray(0, LINK_BYTES));
     return {
       start: start.length === 0 ? FIRST_KEY : start,
-      ...(level === TOP_LEVEL ? {} : { end: afterLevel(level) }),
+      ...(level === TOP_LEVEL ? {} : { end: keyAfterLevel(level) }),
     };
   }
   const start =
-    to === null ? (level === TOP_LEVEL ? null : afterLevel(level)) : withLevel(level, to.subarray(0, LINK_BYTES));
-  const end = level === TOP_LEVEL ? NO_END : { end: beforeLevel(level) };
+    to === null
+      ? level === TOP_LEVEL
+        ? null
+        : keyAfterLevel(level)
+      : prefixWithLevel(level, to.subarray(0, LINK_BYTES));
+  const end = level === TOP_LEVEL ? NO_END : { end: keyBeforeLevel(level) };
   return { reverse: true, ...(start === null ? {} : { start }), ...end };
 }
 
 /** Returns a position before the level's first key and after all earlier levels. */
-function beforeLevel(level: Uint8Array): Uint8Array {
+function keyBeforeLevel(level: Uint8Array): Uint8Array {
   const previous = level.slice();
   let index = previous.length - 1;
   while (previous[index] === 0) previous[index--] = 0xff;
   previous[index] = (previous[index] as number) - 1;
-  return withLevel(previous, LAST_PIECE);
+  return prefixWithLevel(previous, LAST_PIECE);
 }

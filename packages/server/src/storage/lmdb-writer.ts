@@ -32,14 +32,14 @@ const STEP_MS = { min: 0.5, max: 2 } as const;
 
 export class LmdbWriter {
   readonly #root: RootDatabase<Uint8Array, Uint8Array>;
-  readonly #table: string;
+  readonly #anyTableName: string;
   /** Resolves when all operations of the current transaction are queued. */
   #allQueued: Promise<void> = Promise.resolve();
 
   /** `anyTableName` must name an existing table. It is needed only to make a transaction fail. */
-  constructor(root: RootDatabase<Uint8Array, Uint8Array>, table: string) {
+  constructor(root: RootDatabase<Uint8Array, Uint8Array>, anyTableName: string) {
     this.#root = root;
-    this.#table = table;
+    this.#anyTableName = anyTableName;
     const env = (root as unknown as { env: Env }).env;
     const start = env.startWriting?.bind(env);
     assert(start !== undefined, 'this version of LMDB starts its thread in the expected way');
@@ -82,7 +82,7 @@ export class LmdbWriter {
    * table, which LMDB rejects.
    */
   #poisonTransaction(): Promise<boolean> {
-    return this.#root.put(utf8(`${this.#table}\0`), new Uint8Array(1));
+    return this.#root.put(utf8(`${this.#anyTableName}\0`), new Uint8Array(1));
   }
 }
 

@@ -41,7 +41,7 @@ export function hashChildLevel(level: Uint8Array, link: Uint8Array): Uint8Array 
 }
 
 /** Prefixes a piece with its level, as the table of long keys stores it. */
-export function withLevel(level: Uint8Array, piece: Uint8Array): Uint8Array {
+export function prefixWithLevel(level: Uint8Array, piece: Uint8Array): Uint8Array {
   if (level.length === 0) return piece;
   const bytes = new Uint8Array(level.length + piece.length);
   bytes.set(level);
@@ -62,7 +62,7 @@ export function boundInChildLevel(bound: Uint8Array, link: Uint8Array): Uint8Arr
 }
 
 /** Returns the first position after this level. A level is a hash, so in practice it is never all 0xff. */
-export function afterLevel(level: Uint8Array): Uint8Array {
+export function keyAfterLevel(level: Uint8Array): Uint8Array {
   const next = level.slice();
   let index = next.length - 1;
   while (next[index] === 0xff) next[index--] = 0;

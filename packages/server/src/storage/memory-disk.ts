@@ -12,12 +12,12 @@ export class MemoryDisk implements Disk {
    */
   readonly identity = { directory: randomInt(1, 2 ** 48 - 1) };
   readonly #files = new Map<string, Chunks>();
-  #deliver: ((token: number, result: DiskResult) => void) | null = null;
+  #onResult: ((token: number, result: DiskResult) => void) | null = null;
   #isClosed = false;
 
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
-    assert(this.#deliver === null, 'completions have one receiver');
-    this.#deliver = deliver;
+    assert(this.#onResult === null, 'completions have one receiver');
+    this.#onResult = deliver;
   }
 
   /** Does nothing, because an in-memory disk is never full. */
@@ -26,7 +26,7 @@ export class MemoryDisk implements Disk {
   /** Executes the operation immediately and delivers its result later, in the order of submission. */
   submit(token: number, operation: DiskOperation): void {
     assert(!this.#isClosed, 'the disk is open');
-    const deliver = this.#deliver;
+    const deliver = this.#onResult;
     assert(deliver !== null, 'completions have a receiver');
     const result = this.#run(operation);
     queueMicrotask(() => {

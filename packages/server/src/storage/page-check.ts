@@ -18,18 +18,18 @@ import { checkSpaceForNewStore } from './lmdb-errors.ts';
 import { verifyPages } from './lmdb-pages.ts';
 
 const MARKER_FILE = 'page-check';
-const SMALL_FILE_BYTES = 32 * 1024 * 1024;
+const MAX_FULL_CHECK_BYTES = 32 * 1024 * 1024;
 const STEP_MS = 2;
 
 export class PageCheck {
   readonly #path: string;
-  readonly #smallBytes: number;
+  readonly #maxFullCheckBytes: number;
   #isPending = false;
   #hasFoundFile = false;
 
-  constructor(path: string, smallBytes = SMALL_FILE_BYTES) {
+  constructor(path: string, maxFullCheckBytes = MAX_FULL_CHECK_BYTES) {
     this.#path = path;
-    this.#smallBytes = smallBytes;
+    this.#maxFullCheckBytes = maxFullCheckBytes;
   }
 
   /** Whether the background check has yet to succeed. */
@@ -61,7 +61,7 @@ export class PageCheck {
       if (size === 0) return;
       this.#hasFoundFile = true;
       const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
-      const verifiesAll = size <= this.#smallBytes || marker === this.#markerText('checking');
+      const verifiesAll = size <= this.#maxFullCheckBytes || marker === this.#markerText('checking');
       await runSteps(verifyPages(this.#path, file.fd, verifiesAll ? 'all' : 'catalog'), yieldToEventLoop);
       this.#isPending = !verifiesAll && marker !== this.#markerText('closed');
       if (this.#isPending || marker !== '') await this.#writeMarker(this.#isPending ? 'checking' : null);
@@ -92,7 +92,7 @@ export class PageCheck {
    */
   async onClosed(sizeBytes: number): Promise<void> {
     if (this.#isPending) await this.#writeMarker(null);
-    else if (sizeBytes > this.#smallBytes) await this.#writeMarker('closed');
+    else if (sizeBytes > this.#maxFullCheckBytes) await this.#writeMarker('closed');
   }
 
   /** Removes this store's marker. Must be called when the file is removed, because a new store may reuse its name. */

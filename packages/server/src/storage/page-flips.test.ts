@@ -10,7 +10,7 @@ import { TestStore } from './test-store.test-support.ts';
 const CORRUPT_STORE = expect.objectContaining({ code: 'CorruptStore' });
 const PAGE_BYTES = 4_096;
 /** Offsets of three page fields: the flags, the node count (times two), and the array of node offsets. */
-const [FLAGS, COUNT, NODES] = [18, 20, 24];
+const [FLAGS_OFFSET, COUNT_OFFSET, NODES_OFFSET] = [18, 20, 24];
 const [BRANCH, LEAF] = [1, 2];
 const makeKey = (n: number): string => `inv/${String(n).padStart(6, '0')}`;
 
@@ -26,10 +26,10 @@ interface Page {
 function parsePages(file: Buffer): Page[] {
   return Array.from({ length: file.length / PAGE_BYTES }, (_, number) => {
     const offset = number * PAGE_BYTES;
-    const flags = file.readUInt16LE(offset + FLAGS);
-    const length = flags === BRANCH || flags === LEAF ? file.readUInt16LE(offset + COUNT) / 2 : 0;
+    const flags = file.readUInt16LE(offset + FLAGS_OFFSET);
+    const length = flags === BRANCH || flags === LEAF ? file.readUInt16LE(offset + COUNT_OFFSET) / 2 : 0;
     const nodes = Array.from({ length }, (_, i) => {
-      const node = offset + NODES + file.readUInt16LE(offset + NODES + 2 * i);
+      const node = offset + NODES_OFFSET + file.readUInt16LE(offset + NODES_OFFSET + 2 * i);
       return { offset: node, key: file.toString('latin1', node + 8, node + 8 + file.readUInt16LE(node + 6)) };
     });
     return { number, offset, flags, nodes };
@@ -73,8 +73,8 @@ async function openFilledStore() {
     branch,
     /** Clears the lowest set bit of the page's node count. */
     hideNodes: ({ offset, nodes }: Page) =>
-      write(offset + COUNT, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
-    redirect: (to: number) =>
+      write(offset + COUNT_OFFSET, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
+    repointBranch: (to: number) =>
       write(defined(branch.nodes.find(pointsToLeaf), 'the branch points to the leaf').offset, Uint8Array.of(to)),
   };
 }
@@ -82,7 +82,7 @@ async function openFilledStore() {
 type FilledStore = Awaited<ReturnType<typeof openFilledStore>>;
 
 /** Each function damages the file and returns an affected key. */
-const DAMAGE: Record<string, (file: FilledStore) => string> = {
+const CORRUPTIONS: Record<string, (file: FilledStore) => string> = {
   'a leaf has lost entries': ({ leaf, hideNodes }) => {
     hideNodes(leaf);
     return leaf.nodes.at(-1)?.key ?? '';
@@ -91,23 +91,23 @@ const DAMAGE: Record<string, (file: FilledStore) => string> = {
     hideNodes(branch);
     return makeKey(399);
   },
-  'a branch points to another leaf': ({ oldLeaf, redirect }) => {
-    redirect(oldLeaf.number - 2);
+  'a branch points to another leaf': ({ oldLeaf, repointBranch }) => {
+    repointBranch(oldLeaf.number - 2);
     return makeKey(200);
   },
-  'a branch points to an older copy of its leaf': ({ oldLeaf, redirect }) => {
-    redirect(oldLeaf.number);
+  'a branch points to an older copy of its leaf': ({ oldLeaf, repointBranch }) => {
+    repointBranch(oldLeaf.number);
     return makeKey(200);
   },
 };
 
-test.each(Object.entries(DAMAGE))('reads, writes, snapshots and the scrub fail if %s (T10)', async (_, damage) => {
+test.each(Object.entries(CORRUPTIONS))('reads, writes, snapshots and the scrub fail if %s (T10)', async (_, damage) => {
   const file = await openFilledStore();
   const { store } = file;
   const { machine, checksums } = store.store;
   const key = utf8(damage(file));
   const keyIsAbsent = { key, target: 'create', result: 'equal', createRevision: 0 } as const;
-  const source = machine.openSnapshot();
+  const snapshot = machine.openSnapshot();
   expect(() => machine.query({ type: 'range', key })).toThrow(CORRUPT_STORE);
   const rangeEnd = Uint8Array.of(...key, 0xff);
   expect(() => machine.query({ type: 'range', key, rangeEnd })).toThrow(CORRUPT_STORE);
@@ -115,10 +115,10 @@ test.each(Object.entries(DAMAGE))('reads, writes, snapshots and the scrub fail i
   expect(() => store.apply({ type: 'txn', compare: [{ ...keyIsAbsent, rangeEnd }], success: [], failure: [] })).toThrow(
     CORRUPT_STORE,
   );
-  expect(() => source.rest()).toThrow(CORRUPT_STORE);
+  expect(() => snapshot.rest()).toThrow(CORRUPT_STORE);
   expect(() => store.scrub()).toThrow(CORRUPT_STORE);
   expect(() => [...checksums.verifyAll(10_000)]).toThrow(CORRUPT_STORE);
   expect(() => store.apply({ type: 'txn', compare: [keyIsAbsent], success: [], failure: [] })).toThrow(CORRUPT_STORE);
-  source.close();
+  snapshot.close();
   await store.close();
 });

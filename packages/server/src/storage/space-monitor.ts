@@ -23,14 +23,14 @@ export interface SpaceMonitorOptions {
   /** Returns whether the member is replacing its damaged store. Default: never. */
   readonly isRepairing?: () => boolean;
   /** Called at most once per repair, if the disk runs out of space. */
-  readonly onRepairShort?: () => void;
+  readonly onRepairOutOfSpace?: () => void;
   /** Called with true when the disk becomes nearly full, and with false when it has space again. */
-  readonly onDisk?: (isShort: boolean) => void;
+  readonly onDiskLow?: (isLow: boolean) => void;
   /**
    * Called with the reason when writes are rejected for a cause other than the disk, and with null when they are
    * accepted again.
    */
-  readonly onFull?: (why: string | null) => void;
+  readonly onFull?: (reason: string | null) => void;
   /** Returns the disk's free and total space. Tests override it. */
   readonly spaceOf?: (directory: string) => Promise<DiskSpace>;
   /** Interval between checks. Default: 1,000. */
@@ -38,7 +38,7 @@ export interface SpaceMonitorOptions {
 }
 
 /** etcd's default `--quota-backend-bytes`. */
-export const QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
+export const DEFAULT_QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 /**
  * Writes are rejected when less than this is free (or less than 5% of a small disk). Elections, deletions and
  * compactions still need space, and a member stops if its log cannot grow.
@@ -51,7 +51,7 @@ const CHECK_INTERVAL_MS = 1_000;
  */
 const CHECKS_PER_RESERVE = 8;
 /** Accepted data is written twice: to the log and to the store. */
-const COPIES = 2;
+const WRITE_AMPLIFICATION = 2;
 
 /**
  * Hysteresis: recovery from a full quota is reported only below this fraction. Otherwise a store near the limit would
@@ -81,8 +81,8 @@ export class SpaceMonitor {
   constructor(options: SpaceMonitorOptions) {
     this.#options = options;
     this.#timer = setInterval(() => {
-      this.#report();
-      this.#reportRepair();
+      this.#reportFullReason();
+      this.#reportRepairOutOfSpace();
       void this.check();
     }, options.everyMs ?? CHECK_INTERVAL_MS);
     this.#timer.unref();
@@ -93,10 +93,10 @@ export class SpaceMonitor {
   }
 
   /** Returns whether the request may be proposed. If so, counts its size against the free space. */
-  admits(request: KvRequest): boolean {
+  tryAdmit(request: KvRequest): boolean {
     const bytes = requestGrowthBytes(request);
     if (bytes > 0 && (this.isFull || this.#mayFillDisk(bytes))) {
-      this.#report();
+      this.#reportFullReason();
       return false;
     }
     this.#admittedBytes += bytes;
@@ -121,9 +121,9 @@ export class SpaceMonitor {
     return usedBytes() >= quotaBytes ? quotaReachedReason(quotaBytes) : null;
   }
 
-  #report(): void {
+  #reportFullReason(): void {
     const { onFull, usedBytes, quotaBytes } = this.#options;
-    // A full disk is reported through `onDisk` instead.
+    // A full disk is reported through `onDiskLow` instead.
     const reason = this.#isDiskLow ? this.#reportedReason : this.fullReason;
     if (reason === this.#reportedReason) return;
     const wasQuota = this.#reportedReason === quotaReachedReason(quotaBytes);
@@ -132,12 +132,12 @@ export class SpaceMonitor {
     onFull?.(reason);
   }
 
-  #reportRepair(): void {
-    const { isRepairing, storeIsFull, onRepairShort } = this.#options;
+  #reportRepairOutOfSpace(): void {
+    const { isRepairing, storeIsFull, onRepairOutOfSpace } = this.#options;
     if (isRepairing?.() !== true) this.#hasReportedRepair = false;
     else if (!this.#hasReportedRepair && (this.#isDiskLow || storeIsFull())) {
       this.#hasReportedRepair = true;
-      onRepairShort?.();
+      onRepairOutOfSpace?.();
     }
   }
 
@@ -146,7 +146,7 @@ export class SpaceMonitor {
    * may be late.
    */
   #mayFillDisk(bytes: number): boolean {
-    return this.#freeBytes - COPIES * (this.#admittedBytes + bytes) < this.#reserveBytes / 2;
+    return this.#freeBytes - WRITE_AMPLIFICATION * (this.#admittedBytes + bytes) < this.#reserveBytes / 2;
   }
 
   /**
@@ -161,7 +161,7 @@ export class SpaceMonitor {
   }
 
   async #checkDisk(): Promise<void> {
-    const { directory, spaceOf = readDiskSpace, unwrittenBytes = () => 0, onDisk } = this.#options;
+    const { directory, spaceOf = readDiskSpace, unwrittenBytes = () => 0, onDiskLow } = this.#options;
     const admittedBefore = this.#admittedBytes;
     // Not all file systems report their free space.
     const space = directory === null ? null : await spaceOf(directory).catch(() => null);
@@ -172,7 +172,7 @@ export class SpaceMonitor {
     const isLow = this.#freeBytes < (this.#isDiskLow ? 2 : 1) * this.#reserveBytes;
     if (isLow === this.#isDiskLow) return;
     this.#isDiskLow = isLow;
-    onDisk?.(isLow);
+    onDiskLow?.(isLow);
   }
 
   stop(): void {

@@ -184,12 +184,12 @@ describe('an exhausted quota', () => {
       usedBytes: () => used,
       quotaBytes: 100,
       storeIsFull: () => false,
-      onFull: (why) => reports.push(why),
+      onFull: (reason) => reports.push(reason),
       everyMs: 1_000_000,
     });
     const put: KvRequest = { type: 'put', key: utf8('k') };
-    expect(monitor.admits(put)).toBe(true);
-    for (used of [100, 99, 100, 101]) monitor.admits(put);
+    expect(monitor.tryAdmit(put)).toBe(true);
+    for (used of [100, 99, 100, 101]) monitor.tryAdmit(put);
     expect(reports).toEqual([expect.stringMatching(/quota of 100 bytes; compact/)]);
     monitor.stop();
   });
@@ -204,7 +204,7 @@ describe('free disk space', () => {
       usedBytes: () => 0,
       quotaBytes: 1,
       storeIsFull: () => false,
-      onDisk: (isShort) => reports.push(isShort),
+      onDiskLow: (isLow) => reports.push(isLow),
       spaceOf: async () => ({ freeBytes, totalBytes: 2 ** 40 }),
     });
     for (const [bytes, isFull] of [
@@ -236,11 +236,11 @@ describe('free disk space', () => {
     space = new Promise(() => {});
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 8) };
     let admitted = 0;
-    while (admitted < 100 && monitor.admits(put)) admitted++;
+    while (admitted < 100 && monitor.tryAdmit(put)) admitted++;
     // Twice the reserve was available, and half the reserve must stay free. Each request counts twice: for the log and
     // for the store.
     expect(admitted).toBe(5);
-    expect(monitor.admits({ type: 'deleteRange', key: utf8('k') })).toBe(true);
+    expect(monitor.tryAdmit({ type: 'deleteRange', key: utf8('k') })).toBe(true);
     monitor.stop();
   });
 
@@ -261,16 +261,16 @@ describe('free disk space', () => {
       },
     });
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 16) };
-    expect([monitor.admits(put), checks]).toEqual([true, 0]);
-    expect([monitor.admits(put), checks]).toEqual([true, 1]);
-    for (let i = 0; i < 3; i++) monitor.admits(put);
+    expect([monitor.tryAdmit(put), checks]).toEqual([true, 0]);
+    expect([monitor.tryAdmit(put), checks]).toEqual([true, 1]);
+    for (let i = 0; i < 3; i++) monitor.tryAdmit(put);
     expect(checks).toBe(1);
     const pendingCheck = monitor.check();
     resolveSpace({ freeBytes: RESERVE_BYTES - 1, totalBytes: 2 ** 40 });
     await pendingCheck;
-    expect(monitor.admits(put)).toBe(false);
-    expect(monitor.admits({ type: 'txn', compare: [], success: [], failure: [put] })).toBe(false);
-    expect(monitor.admits({ type: 'deleteRange', key: utf8('k') })).toBe(true);
+    expect(monitor.tryAdmit(put)).toBe(false);
+    expect(monitor.tryAdmit({ type: 'txn', compare: [], success: [], failure: [put] })).toBe(false);
+    expect(monitor.tryAdmit({ type: 'deleteRange', key: utf8('k') })).toBe(true);
     monitor.stop();
   });
 });
@@ -285,7 +285,7 @@ it('each repair that lacks disk space is reported once, even if the disk was nea
     storeIsFull: () => false,
     spaceOf: async () => ({ freeBytes: state.freeBytes, totalBytes: 100 * RESERVE_BYTES }),
     isRepairing: () => state.isRepairing,
-    onRepairShort: () => state.reports++,
+    onRepairOutOfSpace: () => state.reports++,
   });
   const reportsAfter = async (change: Partial<typeof state>): Promise<number> => {
     Object.assign(state, change);

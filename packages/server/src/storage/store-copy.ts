@@ -5,14 +5,14 @@
  */
 import { rm } from 'node:fs/promises';
 import { compareBytes } from '@polder/core';
-import { corruptStore } from '@polder/core/kv';
+import { corruptStoreError } from '@polder/core/kv';
 import { checkSpaceToCopy } from './lmdb-errors.ts';
 import { LmdbFile, type Table } from './lmdb-file.ts';
 import type { ReadView } from './read-view.ts';
 
 const ROUND_BYTES = 8 * 1024 * 1024;
 /** Overhead counted for each entry, in addition to its key and value. */
-const ENTRY_BYTES = 200;
+const ENTRY_OVERHEAD_BYTES = 200;
 /** The lowest possible key, because LMDB rejects empty keys. */
 const FIRST_KEY = new Uint8Array(1);
 
@@ -20,7 +20,7 @@ export function defragPath(path: string): string {
   return `${path}.defrag`;
 }
 
-export async function removeCopy(path: string): Promise<void> {
+export async function removeDefragCopy(path: string): Promise<void> {
   for (const suffix of ['', '-lock']) await rm(`${defragPath(path)}${suffix}`, { force: true });
 }
 
@@ -67,13 +67,13 @@ export class StoreCopy {
     try {
       await checkSpaceToCopy(this.#path, ROUND_BYTES);
       this.file.openTables(tables);
-      await this.file.writer.write(this.#operations(view, tables, changed));
+      await this.file.writer.write(this.#queueOperations(view, tables, changed));
     } finally {
       view.release();
     }
   }
 
-  *#operations(view: ReadView, tables: readonly string[], changed: readonly EntryLocation[]): Generator<void> {
+  *#queueOperations(view: ReadView, tables: readonly string[], changed: readonly EntryLocation[]): Generator<void> {
     for (const [name, key] of changed) {
       const cursor = this.#cursors.get(name);
       if (cursor === undefined || (cursor !== null && compareBytes(key, cursor) > 0)) continue;
@@ -84,23 +84,24 @@ export class StoreCopy {
     let remainingBytes = ROUND_BYTES;
     for (const name of tables) {
       if (remainingBytes > 0 && this.#cursors.get(name) !== null)
-        remainingBytes = yield* this.#append(view, name, remainingBytes);
+        remainingBytes = yield* this.#copyNextEntries(view, name, remainingBytes);
     }
   }
 
   /** Copies about `maxBytes` of a table, and returns the unused part of that budget. */
-  *#append(view: ReadView, name: string, maxBytes: number): Generator<void, number> {
+  *#copyNextEntries(view: ReadView, name: string, maxBytes: number): Generator<void, number> {
     const target: Table = this.file.table(name);
     let lastKey = this.#cursors.get(name) ?? null;
     let remainingBytes = maxBytes;
     const range = { start: lastKey ?? FIRST_KEY, exclusiveStart: lastKey !== null, ...view.options };
     for (const { key, value } of view.file.table(name).getRange(range)) {
       // The copy would move a corrupt key to a different position, hiding the corruption from later reads.
-      if (lastKey !== null && compareBytes(lastKey, key) >= 0) throw corruptStore(this.#path, 'keys are out of order');
+      if (lastKey !== null && compareBytes(lastKey, key) >= 0)
+        throw corruptStoreError(this.#path, 'keys are out of order');
       lastKey = key;
       // LMDB fills its pages completely when keys arrive in ascending order.
       yield void target.put(key, value);
-      remainingBytes -= ENTRY_BYTES + key.length + value.length;
+      remainingBytes -= ENTRY_OVERHEAD_BYTES + key.length + value.length;
       if (remainingBytes <= 0) break;
     }
     this.#cursors.set(name, remainingBytes <= 0 ? lastKey : null);

@@ -8,7 +8,7 @@ import { PolderError } from '@polder/core';
 import { createRandom, fillStore, TestStore } from './test-store.test-support.ts';
 
 const PAGE_BYTES = 4_096;
-const [directory = '', firstSeed = '0', seeds = '0'] = process.argv.slice(2);
+const [directory = '', firstSeed = '0', seedCount = '0'] = process.argv.slice(2);
 const path = join(directory, 'store-0-0');
 
 function damage(original: Buffer, random: (bound: number) => number): Buffer {
@@ -47,7 +47,7 @@ await store.checkpoint();
 await store.close();
 const original = readFileSync(path);
 const expected = await exerciseStore();
-for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(seeds); seed++) {
+for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(seedCount); seed++) {
   writeSync(1, `${seed} `);
   for (const file of [path, `${path}-lock`]) rmSync(file, { force: true });
   writeFileSync(path, damage(original, createRandom(seed)));

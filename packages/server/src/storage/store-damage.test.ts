@@ -76,7 +76,7 @@ test('an intact store passes the page check after any number of transactions (T1
 });
 
 describe('a file that is too large to verify at every start', () => {
-  const TREAT_AS_LARGE = { smallFileBytes: 0 };
+  const TREAT_AS_LARGE = { maxFullCheckBytes: 0 };
   const markerPath = (path: string): string => join(dirname(path), 'page-check');
 
   test('a large file is verified in the background after a kill, and before opening if it was damaged (T11)', async () => {

@@ -1,6 +1,6 @@
 /** Encodes a store's metadata records: its owner, and the state that each transaction writes along with its data. */
 import { ByteReader, ByteWriter, equalBytes, PolderError, utf8 } from '@polder/core';
-import { corruptStore } from '@polder/core/kv';
+import { corruptStoreError } from '@polder/core/kv';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import type { TreeSize } from './lmdb-tree.ts';
 import { unknownFormatError } from './unknown-format.ts';
@@ -14,7 +14,7 @@ export interface StoreState {
   readonly sizes: ReadonlyMap<string, TreeSize>;
 }
 
-export const NO_STATE: StoreState = { record: null, sizes: new Map() };
+export const EMPTY_STATE: StoreState = { record: null, sizes: new Map() };
 
 export function encodeOwner(owner: string): Uint8Array {
   const writer = new ByteWriter();
@@ -31,7 +31,7 @@ export function encodeOwner(owner: string): Uint8Array {
  */
 export function checkOwner(path: string, owner: string, bytes: Uint8Array | undefined): void {
   if (bytes !== undefined && isDamagedOwner(bytes, encodeOwner(owner)))
-    throw corruptStore(path, 'its owner record is invalid');
+    throw corruptStoreError(path, 'its owner record is invalid');
   let storedOwner: string | null = null;
   try {
     const reader = new ByteReader(bytes ?? utf8(''));

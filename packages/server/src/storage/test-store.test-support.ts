@@ -11,26 +11,26 @@ import {
 } from '@polder/core/kv';
 import { LmdbEngine, type LmdbEngineOptions } from './lmdb-engine.ts';
 
-const KEYS = 300;
+const KEY_COUNT = 300;
 
 export class TestStore {
   readonly engine: LmdbEngine;
   readonly store: OpenStore;
-  readonly #results: { deliver: (result: DiskResult) => void };
+  readonly #resultSink: { deliver: (result: DiskResult) => void };
 
-  private constructor(engine: LmdbEngine, results: { deliver: (result: DiskResult) => void }) {
+  private constructor(engine: LmdbEngine, resultSink: { deliver: (result: DiskResult) => void }) {
     this.engine = engine;
-    this.#results = results;
+    this.#resultSink = resultSink;
     this.store = new OpenStore('store', engine, { supportedRules: CHECKSUM_RULES, onDamage: () => undefined });
   }
 
   static async open(path: string, overrides: Partial<LmdbEngineOptions> = {}): Promise<TestStore> {
-    const results: { deliver: (result: DiskResult) => void } = { deliver: () => undefined };
-    const deliver = (_: number, result: DiskResult): void => results.deliver(result);
-    const trees = { trees: KV_TREES, lateTrees: [LARGE_VALUES_TREE] };
+    const resultSink: { deliver: (result: DiskResult) => void } = { deliver: () => undefined };
+    const deliver = (_: number, result: DiskResult): void => resultSink.deliver(result);
+    const trees = { trees: KV_TREES, lazyTrees: [LARGE_VALUES_TREE] };
     const engine = await LmdbEngine.open({ path, owner: 'test/m1#123456789', ...trees, deliver, ...overrides });
     try {
-      return new TestStore(engine, results);
+      return new TestStore(engine, resultSink);
     } catch (error) {
       await engine.close();
       throw error;
@@ -52,7 +52,7 @@ export class TestStore {
   async checkpoint(): Promise<void> {
     const position = { index: this.store.machine.appliedIndex(), term: 1 };
     const result = await new Promise<DiskResult>((resolve) => {
-      this.#results.deliver = resolve;
+      this.#resultSink.deliver = resolve;
       this.store.commit(1, 1);
     });
     this.store.settle(result.type === 'done' ? 'done' : 'error', position);
@@ -68,8 +68,9 @@ export class TestStore {
   digest(): string {
     const { machine } = this.store;
     const hash = createHash('sha256');
-    for (let n = 0; n < KEYS; n++) hash.update(machine.versions.get(makeKey(n))?.value ?? 'missing');
-    for (let n = 0; n < KEYS; n += 50) hash.update(`${machine.versions.current.count(makeKey(n), makeKey(n + 70))}`);
+    for (let n = 0; n < KEY_COUNT; n++) hash.update(machine.versions.get(makeKey(n))?.value ?? 'missing');
+    for (let n = 0; n < KEY_COUNT; n += 50)
+      hash.update(`${machine.versions.current.count(makeKey(n), makeKey(n + 70))}`);
     const source = machine.openSnapshot();
     hash.update(source.rest());
     source.close();
@@ -101,7 +102,7 @@ export async function fillStore(store: TestStore, seed: number, rounds: number):
   store.apply({ type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   for (let round = 0; round < rounds; round++) {
     for (let i = 0; i < 100; i++) {
-      const [key, kind] = [makeKey(random(KEYS)), random(30)];
+      const [key, kind] = [makeKey(random(KEY_COUNT)), random(30)];
       const value = new Uint8Array(kind === 0 ? 2_048 + random(9_000) : random(120)).fill(i);
       store.apply(
         kind > 25 ? { type: 'deleteRange', key } : { type: 'put', key, value, lease: kind % 5 === 1 ? 7n : 0n },

@@ -38,14 +38,14 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     const directory = temporaryDirectory();
     const openSpy = vi.spyOn(DurableKvStateMachine.prototype, 'open');
     const startedMembers = new Map<string, { options: MemberOptions; machine: DurableKvStateMachine }>();
-    let previous: Promise<unknown> = Promise.resolve();
+    let previousStart: Promise<unknown> = Promise.resolve();
     const startInSequence = (options: MemberOptions & { name: string }): Promise<Member> => {
-      const member = previous.then(async () => {
+      const member = previousStart.then(async () => {
         const started = await startMember(options, { sizes });
         startedMembers.set(options.name, { options, machine: openSpy.mock.contexts.at(-1) as DurableKvStateMachine });
         return started;
       });
-      previous = member;
+      previousStart = member;
       return member;
     };
     const cluster = await startClusterOf(
@@ -62,11 +62,11 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
         (await get(member, '/metrics')).body.includes('polder_snapshots_sending 0'),
       );
     }
-    return { ...cluster, starts: startedMembers, directory };
+    return { ...cluster, startedMembers, directory };
   }
 
   it('a running leader replaces its damaged store, and its watches and leases continue', async () => {
-    const { leader, followers, starts: startedMembers, directory } = await start();
+    const { leader, followers, startedMembers, directory } = await start();
     const lease = await leader.grantLease({ ttlSeconds: 60 });
     const watch = leader.watch({ prefix: 'watched/' });
     for (const round of [1, 2]) {
@@ -83,7 +83,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
   });
 
   it('a leader that finds corruption while sending a snapshot does not spread the corruption', async () => {
-    const { members, followers, starts: startedMembers } = await start();
+    const { members, followers, startedMembers } = await start();
     const damage = new PolderError('CorruptStore', 'A checksum has failed.');
     const read = (): never => {
       throw damage;
@@ -104,7 +104,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
   it('a repair does not disable authentication, and tokens stay valid', async () => {
     const {
       followers: [member],
-      starts: startedMembers,
+      startedMembers,
     } = await start();
     const post = (path: string, body: object, authorization = '') =>
       fetch(`${member.clientUrl}/v3/${path}`, {
@@ -130,7 +130,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
   });
 
   it('a store whose file is missing at startup is replaced, and nothing is served until then', async () => {
-    const { leader, followers, starts: startedMembers, directory } = await start();
+    const { leader, followers, startedMembers, directory } = await start();
     const [victim, other] = followers;
     const store = join(directory, victim.name, 'store-0-0');
     // The log refers to the store only after a checkpoint.
@@ -155,10 +155,10 @@ it.each(['raft', 'paxos'] as const)(
   async (consensus) => {
     const dataDirectory = temporaryDirectory();
     const options = { consensus, dataDirectory, name: 'm1', members: await loopbackMembers(1), timing: FAST_TIMING };
-    for (const [start, isDeleted] of [false, false, true, false].entries()) {
+    for (const [startIndex, isDeleted] of [false, false, true, false].entries()) {
       if (isDeleted) rmSync(join(dataDirectory, 'store-0-0'));
       const member = await track(startMember(options));
-      if (start === 0) await member.put('key', 'value');
+      if (startIndex === 0) await member.put('key', 'value');
       expect(await readValue(member, 'key')).toBe('value');
       const { body } = await get(member, '/metrics');
       expect(body).toContain(`polder_store_damages_total ${Number(isDeleted)}`);

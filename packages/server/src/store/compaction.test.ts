@@ -12,7 +12,7 @@ const DEPENDENCIES = {
 } as unknown as StoreDependencies;
 const ANN = { user: 'ann', since: 3 };
 
-function compact(steps: number): KvRequest & { readonly type: 'compact' } {
+function compactRequest(steps: number): KvRequest & { readonly type: 'compact' } {
   return { type: 'compact', revision: steps * COMPACTION_STEP, physical: false };
 }
 
@@ -24,8 +24,8 @@ async function stepsProposedBefore(
   request: KvRequest,
   {
     compacted = 0,
-    here: localRevision = NEWEST_REVISION,
-    newest: newestRevision = NEWEST_REVISION,
+    localRevision = NEWEST_REVISION,
+    newestRevision = NEWEST_REVISION,
     result = COMPACTED_RESULT,
     isClient = false,
   } = {},
@@ -52,24 +52,37 @@ async function stepsProposedBefore(
 
 describe('a compaction', () => {
   it('a compaction is split into steps, so that no entry blocks a member for long (K17)', async () => {
-    expect(await stepsProposedBefore(compact(3.5))).toEqual([compact(1), compact(2), compact(3)]);
-    expect(await stepsProposedBefore(compact(3.5), { compacted: 2 * COMPACTION_STEP })).toEqual([compact(3)]);
-    expect(await stepsProposedBefore(compact(1))).toEqual([]);
+    expect(await stepsProposedBefore(compactRequest(3.5))).toEqual([
+      compactRequest(1),
+      compactRequest(2),
+      compactRequest(3),
+    ]);
+    expect(await stepsProposedBefore(compactRequest(3.5), { compacted: 2 * COMPACTION_STEP })).toEqual([
+      compactRequest(3),
+    ]);
+    expect(await stepsProposedBefore(compactRequest(1))).toEqual([]);
   });
 
   it('compacting to a future revision removes nothing, and a stale member runs a read barrier first (K5)', async () => {
-    expect(await stepsProposedBefore(compact(3), { here: 5, newest: 2 * COMPACTION_STEP })).toEqual([]);
-    expect(await stepsProposedBefore(compact(3), { here: 5 })).toEqual([compact(1), compact(2)]);
+    expect(
+      await stepsProposedBefore(compactRequest(3), { localRevision: 5, newestRevision: 2 * COMPACTION_STEP }),
+    ).toEqual([]);
+    expect(await stepsProposedBefore(compactRequest(3), { localRevision: 5 })).toEqual([
+      compactRequest(1),
+      compactRequest(2),
+    ]);
   });
 
   it('each step needs the caller’s permission, and the compaction stops without it', async () => {
     const asClient = (request: KvRequest): KvRequest => ({ type: 'client', caller: ANN, request }) as KvRequest;
-    expect(await stepsProposedBefore(compact(3), { isClient: true })).toEqual([
-      asClient(compact(1)),
-      asClient(compact(2)),
+    expect(await stepsProposedBefore(compactRequest(3), { isClient: true })).toEqual([
+      asClient(compactRequest(1)),
+      asClient(compactRequest(2)),
     ]);
     const result: KvResult = { type: 'error', code: 'permissionDenied' };
-    expect(await stepsProposedBefore(compact(3), { isClient: true, result })).toEqual([asClient(compact(1))]);
+    expect(await stepsProposedBefore(compactRequest(3), { isClient: true, result })).toEqual([
+      asClient(compactRequest(1)),
+    ]);
   });
 });
 
@@ -81,7 +94,7 @@ it('a physical compaction that was applied has an unknown outcome if the leader 
     propose: async () => ({ value: COMPACTED_RESULT }),
   };
   const compaction = new MemberStore(host as unknown as KvHost, DEPENDENCIES).propose({
-    ...compact(1),
+    ...compactRequest(1),
     physical: true,
   });
   await expect(compaction).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });

@@ -83,7 +83,7 @@ export function toKeyRange(span: Span): { readonly key: Uint8Array; readonly ran
   return to.length === 0 || (to.length === 1 && to[0] === 0) ? EMPTY_RANGE : { key, rangeEnd: to };
 }
 
-export function rangeRequest(
+export function toRangeRequest(
   keyRange: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array },
   input: RangeInput,
 ): RangeRequest {
@@ -100,7 +100,7 @@ export function rangeRequest(
   };
 }
 
-export function txnRequest({ compare = [], success = [], failure = [] }: TxnInput): TxnRequest {
+export function toTxnRequest({ compare = [], success = [], failure = [] }: TxnInput): TxnRequest {
   return {
     type: 'txn',
     compare: compare.map((each) => normalize<Compare>(each)),
@@ -112,8 +112,8 @@ export function txnRequest({ compare = [], success = [], failure = [] }: TxnInpu
 /** Names of the fields that hold bytes, in all of etcd's types. */
 const BYTE_FIELDS: ReadonlySet<string> = new Set(['key', 'rangeEnd', 'value']);
 
-function normalize<T extends Compare | KvRequest>(loose: Loose<T>): T {
-  const definedFields = Object.entries(loose as object).filter(([, value]) => value !== undefined);
+function normalize<T extends Compare | KvRequest>(input: Loose<T>): T {
+  const definedFields = Object.entries(input as object).filter(([, value]) => value !== undefined);
   const fields = definedFields.map(([name, value]: [string, unknown]) => {
     if (Array.isArray(value)) return [name, value.map((each: Loose<T>) => normalize(each))];
     if (name === 'lease') return [name, toLeaseId(value as LeaseId | LeaseReference)];

@@ -12,8 +12,8 @@ export class LeaderlessNotifier {
   #leaderlessSinceMs: number | null = null;
   #isReported = false;
 
-  constructor(hasLeader: () => boolean, onWaiting: (isWaiting: boolean) => void, afterMs = ELECTION_GRACE_MS) {
-    this.#reportAfterMs = afterMs;
+  constructor(hasLeader: () => boolean, onWaiting: (isWaiting: boolean) => void, reportAfterMs = ELECTION_GRACE_MS) {
+    this.#reportAfterMs = reportAfterMs;
     this.#hasLeader = hasLeader;
     this.#onWaiting = onWaiting;
   }

@@ -5,20 +5,20 @@ let member: Member | null = null;
 
 afterEach(() => member?.close());
 
-const puts = (count: number) =>
+const createPuts = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ type: 'put', key: `k${index}`, value: 'v' }) as const);
 
 test('a member enforces the limits in its options', async () => {
   member = await startMember({ maxTxnOps: 3, maxRequestBytes: 1_000 });
-  await member.txn({ success: puts(3) });
-  await expect(member.txn({ success: puts(4) })).rejects.toThrow('too many operations');
+  await member.txn({ success: createPuts(3) });
+  await expect(member.txn({ success: createPuts(4) })).rejects.toThrow('too many operations');
   await expect(member.put('k', 'x'.repeat(1_001))).rejects.toThrow('request is too large');
 });
 
 test('limits higher than etcd’s take effect once the cluster agrees on a version that allows them', async () => {
   member = await startMember({ maxTxnOps: 500, maxRequestBytes: 2_400_000 });
   const attempt = () =>
-    member?.txn({ success: puts(500) }).then(
+    member?.txn({ success: createPuts(500) }).then(
       () => 'done',
       (error: Error) => error.message,
     );

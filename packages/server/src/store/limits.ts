@@ -13,13 +13,13 @@ export interface LimitOptions {
 }
 
 export class ClientLimits {
-  readonly #rules: () => KvMachine['rules'];
+  readonly #getRules: () => KvMachine['rules'];
   readonly #limits: RequestLimits;
   /** The limits that apply while some members may still run the first release, which cannot execute larger requests. */
   readonly #legacyLimits: RequestLimits;
 
-  constructor(options: LimitOptions, rules: () => KvMachine['rules']) {
-    this.#rules = rules;
+  constructor(options: LimitOptions, getRules: () => KvMachine['rules']) {
+    this.#getRules = getRules;
     this.#limits = {
       txnOps: options.maxTxnOps ?? DEFAULT_LIMITS.txnOps,
       requestBytes: options.maxRequestBytes ?? DEFAULT_LIMITS.requestBytes,
@@ -31,6 +31,6 @@ export class ClientLimits {
   }
 
   get current(): RequestLimits {
-    return this.#rules().agreed >= 1 ? this.#limits : this.#legacyLimits;
+    return this.#getRules().agreed >= 1 ? this.#limits : this.#legacyLimits;
   }
 }

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';
 
 const KEYS = Array.from({ length: 5_000 }, (_, index) => `k${String(index).padStart(4, '0')}`);
-const ALL = { prefix: 'k' };
+const ALL_KEYS = { prefix: 'k' };
 
 let member: Member;
 
@@ -17,22 +17,22 @@ beforeAll(async () => {
 afterAll(() => member.close());
 
 test('a long range returns all keys, in buffers that the caller owns', async () => {
-  const { kvs, count, more } = await member.range(ALL);
+  const { kvs, count, more } = await member.range(ALL_KEYS);
   expect([kvs.map(({ key }) => text(key)), count, more]).toEqual([KEYS, KEYS.length, false]);
   for (const { value } of kvs) value.fill(0);
   expect((await member.get('k4999'))?.value).toEqual(utf8('old'));
 });
 
 test('a long range with a limit counts the keys that it omits', async () => {
-  const { kvs, count, more } = await member.range(ALL, { limit: 4_500 });
+  const { kvs, count, more } = await member.range(ALL_KEYS, { limit: 4_500 });
   expect([kvs.length, count, more]).toEqual([4_500, KEYS.length, true]);
 });
 
 test('a long range that is aborted between steps has no effect', async () => {
-  const stop = new AbortController();
-  const reading = member.range(ALL, { local: true, signal: stop.signal });
-  stop.abort();
-  await expect(reading).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
+  const controller = new AbortController();
+  const pendingRead = member.range(ALL_KEYS, { local: true, signal: controller.signal });
+  controller.abort();
+  await expect(pendingRead).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
 });
 
 test('a read-only transaction compares every key of a long range, including the last', async () => {

@@ -1,5 +1,5 @@
-import type { KvErrorCode, OwnRequest } from '@polder/core/kv';
-import { KvStateMachine, NOBODY, ROOT_PROBE } from '@polder/core/kv';
+import type { InternalRequest, KvErrorCode } from '@polder/core/kv';
+import { ANONYMOUS, KvStateMachine, ROOT_PROBE } from '@polder/core/kv';
 import { expect, test } from 'vitest';
 import { type KvHost, MemberStore, PERMISSIONS, type StoreDependencies } from './member-store.ts';
 import type { Store } from './store.ts';
@@ -15,9 +15,9 @@ const methodsRequiring = (permission: string): (keyof Store)[] =>
   (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((method) => PERMISSIONS[method] === permission);
 
 test('root-only methods reject other users, but serve root and in-process callers', async () => {
-  const refusal = (_: unknown, request: OwnRequest): KvErrorCode | null =>
+  const refusal = (_: unknown, request: InternalRequest): KvErrorCode | null =>
     request === ROOT_PROBE ? 'permissionDenied' : null;
-  const [ann, root] = [store.for(NOBODY, { refusal }), store.for(NOBODY, { refusal: () => null })];
+  const [ann, root] = [store.for(ANONYMOUS, { refusal }), store.for(ANONYMOUS, { refusal: () => null })];
   const rootMethods = methodsRequiring('root') as ('snapshot' | 'versions' | 'defragment')[];
   const { signal } = new AbortController();
   const invoke = async (client: Store, method: (typeof rootMethods)[number]) => client[method](signal);

@@ -9,11 +9,11 @@ import {
   type Caller,
   type DurableKvStateMachine,
   encodeKvRequest,
+  type InternalRequest,
   type KvErrorCode,
   type KvRequest,
   type KvResult,
   type KvStateMachine,
-  type OwnRequest,
   type RequestLimits,
   ROOT,
   ROOT_PROBE,
@@ -109,12 +109,12 @@ export class MemberStore implements Store {
     // For in-process callers, do not await before the request is encoded: the caller could reuse its buffers in the
     // meantime.
     if (this.#client !== null) await this.#authorize(request, options);
-    const outgoing = this.#withCaller(request);
-    checkNotCorrupt(this.alarms.corruption, outgoing);
-    if (!this.#dependencies.space.admits(outgoing)) throw noSpaceError();
-    const innerRequest = unwrapRequest(outgoing);
-    if (innerRequest.type === 'compact') await this.#compactInSteps(outgoing, options);
-    const { term, index, value } = await this.#host.propose(encodeKvRequest(outgoing), options);
+    const proposal = this.#withCaller(request);
+    checkNotCorrupt(this.alarms.corruption, proposal);
+    if (!this.#dependencies.space.tryAdmit(proposal)) throw noSpaceError();
+    const innerRequest = unwrapRequest(proposal);
+    if (innerRequest.type === 'compact') await this.#compactInSteps(proposal, options);
+    const { term, index, value } = await this.#host.propose(encodeKvRequest(proposal), options);
     if (innerRequest.type === 'compact' && innerRequest.physical === true && value.type !== 'error')
       await this.#waitForCompaction(options);
     return { term, index, result: value };
@@ -144,17 +144,17 @@ export class MemberStore implements Store {
     if (innerRequest.type !== 'auth' && this.refusal(innerRequest) === null) return;
     // The permission may have been granted by an entry that this member has not applied yet.
     await this.confirm(options);
-    const refusal = this.refusal(innerRequest);
-    if (refusal !== null) throw new KvError(refusal);
-    if (innerRequest.type === 'auth') this.#checkCommand(innerRequest.command);
+    const errorCode = this.refusal(innerRequest);
+    if (errorCode !== null) throw new KvError(errorCode);
+    if (innerRequest.type === 'auth') this.#checkAuthCommand(innerRequest.command);
   }
 
   /** Rejects changes to users and roles that the state machine would accept, but that are certainly mistakes. */
-  #checkCommand(command: AuthCommand): void {
+  #checkAuthCommand(command: AuthCommand): void {
     // An empty key would mean all keys, and most likely the client forgot to set it.
     if (command.do === 'grantPermission' && command.permission.key.length === 0)
       throw new KvError('invalidAuthManagement');
-    if (command.do !== 'enable' || this.#host.options.certificates.clients?.nameUsers === true) return;
+    if (command.do !== 'enable' || this.#host.options.certificates.clients?.usesCommonNameAsUser === true) return;
     if (this.#host.machine.auth.user(ROOT)?.password === null) throw rootLockedOutError();
   }
 
@@ -170,23 +170,27 @@ export class MemberStore implements Store {
     // This member may be behind. A future revision is rejected when the request itself is executed.
     if (compaction.revision > machine.revision()) await this.confirm(options);
     if (compaction.revision > machine.revision()) return;
-    for (let next = machine.compactRevision() + COMPACTION_STEP; next < compaction.revision; next += COMPACTION_STEP) {
-      const step = { ...compaction, revision: next };
+    for (
+      let stepRevision = machine.compactRevision() + COMPACTION_STEP;
+      stepRevision < compaction.revision;
+      stepRevision += COMPACTION_STEP
+    ) {
+      const step = { ...compaction, revision: stepRevision };
       // Each step needs the same permission as the whole compaction.
-      const outgoing = request.type === 'client' ? { ...request, request: step } : step;
-      const { value } = await this.#host.propose(encodeKvRequest(outgoing), options);
+      const proposal = request.type === 'client' ? { ...request, request: step } : step;
+      const { value } = await this.#host.propose(encodeKvRequest(proposal), options);
       if (value.type === 'error' && value.code !== 'compacted') return;
     }
   }
 
   read(request: KvRequest, options: StoreReadOptions = {}): StoreResponse | Promise<StoreResponse> {
-    const started = this.begin(request, options);
+    const pendingRead = this.begin(request, options);
     const readToEnd = (startedRead: StartedRead): StoreResponse | Promise<StoreResponse> => {
       const { result } = startedRead;
       if (result.type !== 'long') return { ...startedRead, result };
       return readWholeRange(result, options).then((range) => ({ ...startedRead, result: range }));
     };
-    return started instanceof Promise ? started.then(readToEnd) : readToEnd(started);
+    return pendingRead instanceof Promise ? pendingRead.then(readToEnd) : readToEnd(pendingRead);
   }
 
   /**
@@ -194,9 +198,9 @@ export class MemberStore implements Store {
    */
   begin(request: KvRequest, options: StoreReadOptions = {}): StartedRead | Promise<StartedRead> {
     checkRequest(request, this.limits);
-    const outgoing = this.#withCaller(request);
+    const query = this.#withCaller(request);
     const host = this.#host;
-    host.checkState();
+    host.assertReadable();
     const toStartedRead = ({
       term,
       index,
@@ -205,17 +209,17 @@ export class MemberStore implements Store {
       if (value.type !== 'steps') return { term, index, result: value };
       return completeQuery(value, options).then((result) => ({ term, index, result }));
     };
-    if (options.serializable === true) return toStartedRead(host.withPosition(host.machine.read(outgoing)));
-    return host.whenCurrent(() => host.machine.read(outgoing), options).then(toStartedRead);
+    if (options.serializable === true) return toStartedRead(host.withPosition(host.machine.read(query)));
+    return host.readLinearizably(() => host.machine.read(query), options).then(toStartedRead);
   }
 
   /** A linearizable read barrier: resolves once this member has applied everything committed before the call. */
   async confirm(options: CallOptions): Promise<void> {
-    await this.#host.whenCurrent(() => undefined, options);
+    await this.#host.readLinearizably(() => undefined, options);
   }
 
   /** Returns an error code if the client is not authorized for `request`, and null otherwise. */
-  refusal(request: OwnRequest): KvErrorCode | null {
+  refusal(request: InternalRequest): KvErrorCode | null {
     return this.#client === null ? null : this.#client.authorizer.refusal(this.#client.caller, request);
   }
 
@@ -227,13 +231,13 @@ export class MemberStore implements Store {
   versions(): VersionsView {
     this.#requirePermission('versions');
     if (this.watches.isStopped) throw stoppingError();
-    this.#host.checkState();
+    this.#host.assertReadable();
     return this.#host.machine.versions.view();
   }
 
   async defragment(signal: AbortSignal): Promise<void> {
     this.#requirePermission('defragment');
-    this.#host.checkState();
+    this.#host.assertReadable();
     await defragmentStore(this.#host, signal);
   }
 
@@ -301,8 +305,8 @@ export class MemberStore implements Store {
 
   /** Throws a `KvError` if the client may not use this method of the store. */
   #requirePermission(method: keyof Store): void {
-    const refusal = PERMISSIONS[method] === 'root' ? this.refusal(ROOT_PROBE) : null;
-    if (refusal !== null) throw new KvError(refusal);
+    const errorCode = PERMISSIONS[method] === 'root' ? this.refusal(ROOT_PROBE) : null;
+    if (errorCode !== null) throw new KvError(errorCode);
   }
 
   /** Adds the caller's identity, so that every member can authorize the request when executing it. */
@@ -313,7 +317,7 @@ export class MemberStore implements Store {
   }
 }
 
-function unwrapRequest(request: KvRequest): OwnRequest {
+function unwrapRequest(request: KvRequest): InternalRequest {
   return request.type === 'client' ? request.request : request;
 }
 

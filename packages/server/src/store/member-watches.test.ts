@@ -8,12 +8,12 @@ test('up-to-date readers are served before lagging ones, which still advance', a
   const watches = new MemberWatches(new KvStateMachine(), new EventEmitter());
   const order: string[] = [];
   const allReadsDone = new Promise<void>((resolve) => {
-    let remaining = 3;
+    let remainingReads = 3;
     // Each read uses up the time budget of a whole tick.
     const slowRead = (name: string) => (): void => {
       order.push(name);
       for (const untilMs = performance.now() + 2; performance.now() < untilMs; );
-      if (name === 'current 0' && --remaining > 0) watches.scheduleRead(slowRead('current 0'));
+      if (name === 'current 0' && --remainingReads > 0) watches.scheduleRead(slowRead('current 0'));
       if (name === 'behind 3') resolve();
     };
     for (let i = 0; i < 4; i++) watches.scheduleRead(slowRead(`behind ${i}`), true);

@@ -13,7 +13,7 @@ export const MAX_WATCHES = 100_000;
 /**
  * The warning about too many watches is logged again only after usage has dropped below the maximum by this fraction.
  */
-const REARM_FREE_FRACTION = 0.1;
+const WARNING_HYSTERESIS = 0.1;
 /** Time budget for reads per event loop iteration. */
 const READ_BUDGET_MS = 1;
 
@@ -36,14 +36,14 @@ export class MemberWatches implements StoreWatches {
   readonly #watches: Watches;
   readonly #events: MemberEvents;
   /** Queues of waiting readers: those that are up to date, and those that are behind. */
-  readonly #reads = { current: new UniqueQueue<() => void>(), behind: new UniqueQueue<() => void>() };
-  #isReading = false;
+  readonly #readQueues = { current: new UniqueQueue<() => void>(), behind: new UniqueQueue<() => void>() };
+  #areReadsScheduled = false;
   #isStopped = false;
-  #isFull = false;
+  #hasWarnedOfLimit = false;
 
-  constructor(machine: Machine, events: MemberEvents, limit: WatchLimitOptions = {}) {
-    this.max = limit.max ?? MAX_WATCHES;
-    this.#onFull = limit.onFull ?? (() => undefined);
+  constructor(machine: Machine, events: MemberEvents, limitOptions: WatchLimitOptions = {}) {
+    this.max = limitOptions.max ?? MAX_WATCHES;
+    this.#onFull = limitOptions.onFull ?? (() => undefined);
     this.#machine = machine;
     this.#watches = new Watches(machine);
     this.#events = events;
@@ -65,25 +65,26 @@ export class MemberWatches implements StoreWatches {
     if (this.#isStopped) throw stoppingError();
     if (this.#isPaused) throw repairingError();
     if (this.#watches.size >= this.max) throw this.#tooManyWatchesError();
-    if (this.#watches.size < this.max * (1 - REARM_FREE_FRACTION)) this.#isFull = false;
+    if (this.#watches.size < this.max * (1 - WARNING_HYSTERESIS)) this.#hasWarnedOfLimit = false;
     return this.#watches.open(options, onReadable);
   }
 
   #tooManyWatchesError(): OperationError {
     const message = `This member has ${this.max} watches, which is the maximum. End some, or use another member.`;
-    if (!this.#isFull) this.#onFull(`${message} To allow more, raise --max-watches.`);
-    this.#isFull = true;
+    if (!this.#hasWarnedOfLimit) this.#onFull(`${message} To allow more, raise --max-watches.`);
+    this.#hasWarnedOfLimit = true;
     return new OperationError('TooManyWatches', 'notApplied', message);
   }
 
   scheduleRead(read: () => void, isBehind = false): void {
-    this.#reads[isBehind ? 'behind' : 'current'].add(read);
+    this.#readQueues[isBehind ? 'behind' : 'current'].add(read);
     this.#schedule();
   }
 
   #schedule(): void {
-    if (this.#isReading || this.#isPaused || this.#reads.current.size + this.#reads.behind.size === 0) return;
-    this.#isReading = true;
+    if (this.#areReadsScheduled || this.#isPaused || this.#readQueues.current.size + this.#readQueues.behind.size === 0)
+      return;
+    this.#areReadsScheduled = true;
     setImmediate(this.#runReads);
   }
 
@@ -91,7 +92,7 @@ export class MemberWatches implements StoreWatches {
   stop(): void {
     this.#isStopped = true;
     this.#events.off('applied', this.#onApplied);
-    this.#watches.callAll();
+    this.#watches.notifyAll();
     this.#schedule();
   }
 
@@ -103,15 +104,15 @@ export class MemberWatches implements StoreWatches {
 
   readonly #runReads = (): void => {
     const deadlineMs = performance.now() + READ_BUDGET_MS;
-    const { current, behind } = this.#reads;
+    const { current, behind } = this.#readQueues;
     // Each queue gets at least one read, so that frequent changes do not starve the watches that are catching up.
-    for (const reads of [current, behind]) {
-      while (reads.size > 0 && !this.#isPaused) {
-        reads.dequeue()?.();
+    for (const queue of [current, behind]) {
+      while (queue.size > 0 && !this.#isPaused) {
+        queue.dequeue()?.();
         if (performance.now() >= deadlineMs) break;
       }
     }
-    this.#isReading = false;
+    this.#areReadsScheduled = false;
     this.#schedule();
   };
 }

@@ -48,12 +48,12 @@ it.each([{ leaseReads: false }, { leaseReads: true }])(
       () => startPaxos(options),
       async ({ leader, followers }) => {
         await leader.put('key', 'value');
-        const before = leader.status().commitIndex;
+        const commitIndexBefore = leader.status().commitIndex;
         for (const member of [leader, ...followers]) {
           for (let i = 0; i < 20; i++)
             expect(text((await member.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
         }
-        expect(leader.status().commitIndex).toBe(before);
+        expect(leader.status().commitIndex).toBe(commitIndexBefore);
       },
     ),
 );

@@ -2,25 +2,25 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { afterEach, expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';
-import { NAMES, pbftOptions, privateKeyOption, publicKeys } from '../testing/pbft.test-support.ts';
+import { MEMBER_NAMES, pbftOptions, privateKeyOption, publicKeys } from '../testing/pbft.test-support.ts';
 
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 
 afterEach(async () => {
-  await Promise.all(running.map((member) => member.close()));
-  running = [];
+  await Promise.all(runningMembers.map((member) => member.close()));
+  runningMembers = [];
 });
 
 const readValue = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
 
 it('four members replicate a store, and tolerate the loss of the primary', async () => {
   const network = new LocalNetwork();
-  running = await Promise.all(NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
-  for (const [i, member] of running.entries()) await member.put(`key ${i}`, `value ${i}`);
-  for (const member of running) expect(await readValue(member, 'key 3')).toBe('value 3');
-  const [primary, ...others] = running as [Member, Member, Member, Member];
+  runningMembers = await Promise.all(MEMBER_NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
+  for (const [i, member] of runningMembers.entries()) await member.put(`key ${i}`, `value ${i}`);
+  for (const member of runningMembers) expect(await readValue(member, 'key 3')).toBe('value 3');
+  const [primary, ...others] = runningMembers as [Member, Member, Member, Member];
   await primary.close();
-  running = others;
+  runningMembers = others;
   await others[0].put('later', 'value');
   expect(await readValue(others[2], 'later')).toBe('value');
   await expect(others[0].membership.remove('d')).rejects.toMatchObject({ code: 'FixedMembership' });
@@ -39,36 +39,36 @@ it('a signing key can be rotated while the cluster is running', async () => {
     signing: { ...signing, ...privateKeyOption(name) },
     network,
   });
-  running = await Promise.all(NAMES.slice(0, 3).map((name) => startMember(optionsWithBothKeys(name))));
+  runningMembers = await Promise.all(MEMBER_NAMES.slice(0, 3).map((name) => startMember(optionsWithBothKeys(name))));
   const privateKey = newKeyPair.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
   const d = await startMember({ ...optionsWithBothKeys('d'), signing: { ...signing, privateKey } });
-  running.push(d);
+  runningMembers.push(d);
   await d.put('key', 'value');
-  expect(await readValue(running[0] as Member, 'key')).toBe('value');
+  expect(await readValue(runningMembers[0] as Member, 'key')).toBe('value');
 });
 
 it('a member refuses to start with missing or mismatched signing keys', async () => {
   const network = new LocalNetwork();
-  const { signing, ...rest } = pbftOptions('a');
-  await expect(startMember({ ...rest, network, dataDirectory: 'never-created' })).rejects.toMatchObject({
+  const { signing, ...baseOptions } = pbftOptions('a');
+  await expect(startMember({ ...baseOptions, network, dataDirectory: 'never-created' })).rejects.toMatchObject({
     code: 'InvalidOptions',
   });
   const mismatchedKeys = { ...publicKeys, a: publicKeys['b'] as string };
   await expect(
-    startMember({ ...rest, network, signing: { ...privateKeyOption('a'), publicKeys: mismatchedKeys } }),
+    startMember({ ...baseOptions, network, signing: { ...privateKeyOption('a'), publicKeys: mismatchedKeys } }),
   ).rejects.toMatchObject({
     code: 'InvalidKey',
     message: expect.stringContaining('does not belong to the public key of a'),
   });
   const { d: _, ...incompleteKeys } = publicKeys;
   await expect(
-    startMember({ ...rest, network, signing: { ...privateKeyOption('a'), publicKeys: incompleteKeys } }),
+    startMember({ ...baseOptions, network, signing: { ...privateKeyOption('a'), publicKeys: incompleteKeys } }),
   ).rejects.toMatchObject({
     message: expect.stringContaining('publicKeys has no key for d'),
   });
   const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ format: 'pem', type: 'pkcs8' });
   await expect(
-    startMember({ ...rest, network, signing: { publicKeys, privateKey: rsa as string } }),
+    startMember({ ...baseOptions, network, signing: { publicKeys, privateKey: rsa as string } }),
   ).rejects.toMatchObject({
     message: expect.stringContaining('must be one for Ed25519'),
   });

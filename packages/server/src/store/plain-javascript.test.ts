@@ -17,15 +17,15 @@ type UntypedMember = Record<string, (...args: unknown[]) => Promise<unknown>>;
 it('arguments of the wrong type are rejected, and the member keeps running (K17)', async () => {
   await member.put('a', 'b');
   const untypedMember = member as unknown as UntypedMember;
-  const all = { from: '' };
+  const allKeys = { from: '' };
   const calls: [string, ...unknown[]][] = [
     ['get', 42],
     ['get', {}],
     ['get', 'a', { revision: 1n }],
     ['get', 'a', { revision: 1n, local: true }],
-    ['range', all, { revision: 'x' }],
-    ['range', all, { limit: 1n, order: 'ascend' }],
-    ['range', all, { order: 'up' }],
+    ['range', allKeys, { revision: 'x' }],
+    ['range', allKeys, { limit: 1n, order: 'ascend' }],
+    ['range', allKeys, { order: 'up' }],
     ['put', 'a', 5],
     ['put', 'a', 'b', { lease: { id: 5 } }],
     ['delete', { prefix: 5 }],

@@ -12,7 +12,7 @@ import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type Member, startMember } from '../embed/member/member.ts';
 
 let directory = '';
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 
 beforeEach(() => {
   directory = temporaryDirectory();
@@ -26,11 +26,11 @@ afterEach(async () => {
 async function start(members: readonly MemberAddresses[], { name }: MemberAddresses): Promise<Member> {
   const timing = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
   const member = await startMember({ name, members, dataDirectory: join(directory, name), timing });
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
-function poison(key: string): void {
+function failOnApplyingKey(key: string): void {
   const apply = KvStateMachine.prototype.apply;
   vi.spyOn(KvStateMachine.prototype, 'apply').mockImplementation(function (this: KvStateMachine, entry) {
     if (Buffer.from(entry.command).includes(key)) throw new AssertionError('an injected bug');
@@ -45,7 +45,7 @@ function poison(key: string): void {
 async function expectMajorityStopped(stopErrors: unknown[] = []): Promise<void> {
   await new Promise<void>((resolve) => {
     if (stopErrors.length >= 2) resolve();
-    for (const member of running) {
+    for (const member of runningMembers) {
       void member.stopped.then((error) => {
         if (stopErrors.push(error) === 2) resolve();
       });
@@ -56,8 +56,8 @@ async function expectMajorityStopped(stopErrors: unknown[] = []): Promise<void> 
 }
 
 async function stopAll(): Promise<void> {
-  await Promise.all(running.map((member) => member.close()));
-  running = [];
+  await Promise.all(runningMembers.map((member) => member.close()));
+  runningMembers = [];
 }
 
 it('a poison entry loses no data: a lone member serves a snapshot, and fixed code recovers (K17)', async () => {
@@ -65,7 +65,7 @@ it('a poison entry loses no data: a lone member serves a snapshot, and fixed cod
   const startAll = () => Promise.all(members.map((each) => start(members, each)));
   const [first] = await startAll();
   await first?.put('a', 'b');
-  poison('poison');
+  failOnApplyingKey('poison');
   await expect(first?.put('poison', '', { timeoutMs: 3_000 })).rejects.toMatchObject({ outcome: 'unknown' });
   await expectMajorityStopped();
   // A member may reach the poisoned entry before its start completes.

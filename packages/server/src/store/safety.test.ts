@@ -3,17 +3,17 @@ import { once } from 'node:events';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Member, startMember, text } from '../index.ts';
 
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 
 afterEach(async () => {
   vi.restoreAllMocks();
-  await Promise.all(running.map((member) => member.close()));
-  running = [];
+  await Promise.all(runningMembers.map((member) => member.close()));
+  runningMembers = [];
 });
 
 async function startTestMember(): Promise<Member> {
   const member = await startMember();
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
@@ -138,9 +138,9 @@ describe('the previous holder of a session', () => {
     await second.put('key', 'same');
     const staleHolder = await member.session({ ...first.token, settled: 0 });
     await staleHolder.close();
-    const misused = { code: 'SessionMisused', outcome: 'notApplied' };
-    await expect(first.put('key', 'same')).rejects.toMatchObject(misused);
-    await expect(first.put('key', 'other')).rejects.toMatchObject(misused);
+    const misuseError = { code: 'SessionMisused', outcome: 'notApplied' };
+    await expect(first.put('key', 'same')).rejects.toMatchObject(misuseError);
+    await expect(first.put('key', 'other')).rejects.toMatchObject(misuseError);
     await second.put('key', 'next');
     expect((await member.get('key'))?.version).toBe(3);
   });

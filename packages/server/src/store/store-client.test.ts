@@ -13,10 +13,10 @@ afterEach(() => member.close());
 test('a range with a prefix ending in 0xff returns exactly the keys with that prefix', async () => {
   const keys = [[1, 254], [1, 255], [1, 255, 255], [2], [255], [255, 7]];
   for (const key of keys) await member.put(Uint8Array.from(key), '');
-  const keysWith = async (...prefix: number[]) =>
+  const listKeysWithPrefix = async (...prefix: number[]) =>
     (await member.range({ prefix: Uint8Array.from(prefix) })).kvs.map(({ key }) => [...key]);
-  expect(await keysWith(1, 255)).toEqual(keys.slice(1, 3));
-  expect(await keysWith(255)).toEqual(keys.slice(4));
+  expect(await listKeysWithPrefix(1, 255)).toEqual(keys.slice(1, 3));
+  expect(await listKeysWithPrefix(255)).toEqual(keys.slice(4));
 });
 
 test('a nested transaction accepts strings and lease objects', async () => {
@@ -25,8 +25,8 @@ test('a nested transaction accepts strings and lease objects', async () => {
   const compare = [{ key: 'a', target: 'value', result: 'equal', value: 'old' }] as const;
   const success = [{ type: 'put', key: 'a', value: 'new', lease }] as const;
   await member.txn({ success: [{ type: 'txn', compare, success, failure: [] }] });
-  const found = await member.get('a');
-  expect([found && text(found.value), found?.lease]).toEqual(['new', lease.id]);
+  const pair = await member.get('a');
+  expect([pair && text(pair.value), pair?.lease]).toEqual(['new', lease.id]);
 });
 
 test('a delete retried with the same session token is deduplicated', async () => {
@@ -42,8 +42,8 @@ test('a delete retried with the same session token is deduplicated', async () =>
 
 test('disposing a session deletes its key', async () => {
   const session = await member.session();
-  const count = async () => (await member.range({ prefix: SESSION_PREFIX })).count;
-  expect(await count()).toBe(1);
+  const countSessionKeys = async () => (await member.range({ prefix: SESSION_PREFIX })).count;
+  expect(await countSessionKeys()).toBe(1);
   await session[Symbol.asyncDispose]();
-  expect(await count()).toBe(0);
+  expect(await countSessionKeys()).toBe(0);
 });

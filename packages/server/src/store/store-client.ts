@@ -25,13 +25,13 @@ import {
   type Bytes,
   type LeaseReference,
   type RangeInput,
-  rangeRequest,
   type Span,
   type TxnInput,
   toBytes,
   toKeyRange,
   toLeaseId,
-  txnRequest,
+  toRangeRequest,
+  toTxnRequest,
 } from './kv-requests.ts';
 import { LeaderlessNotifier } from './leaderless-notifier.ts';
 import { HeldLease } from './lease/held-lease.ts';
@@ -136,7 +136,7 @@ export class StoreClient extends HostedMember {
   }
 
   async put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResult> {
-    const { result } = await this.#proposeOnceCaughtUp(putRequest(key, value, options), options);
+    const { result } = await this.#proposeOnceCaughtUp(toPutRequest(key, value, options), options);
     const { header, prevKv } = unwrapResponse(result, 'put');
     return { revision: header.revision, previous: prevKv === null ? null : deepClone(prevKv) };
   }
@@ -145,27 +145,27 @@ export class StoreClient extends HostedMember {
   async get(key: Bytes, options: ReadOptions & Pick<RangeInput, 'revision'> = {}): Promise<KeyValue | null> {
     checkArgument(BYTES, key, 'key');
     checkArgument(GET_OPTIONS, options, 'options');
-    const request = rangeRequest({ key: toBytes(key) }, options);
+    const request = toRangeRequest({ key: toBytes(key) }, options);
     return unwrapResponse(await this.#read(request, options), 'range').kvs[0] ?? null;
   }
 
   async range(span: Span, options: ReadOptions & RangeInput = {}): Promise<RangeResult> {
     checkArgument(SPAN, span, 'span');
     checkArgument(RANGE_OPTIONS, options, 'options');
-    const response = unwrapResponse(await this.#read(rangeRequest(toKeyRange(span), options), options), 'range');
+    const response = unwrapResponse(await this.#read(toRangeRequest(toKeyRange(span), options), options), 'range');
     const { kvs, more, count, header } = response;
     return { kvs, more, count, revision: header.revision };
   }
 
   async delete(keyOrSpan: Bytes | Span, options: WriteOptions = {}): Promise<DeleteResult> {
-    const result = await this.#propose(deleteRequest(keyOrSpan, options), options);
+    const result = await this.#propose(toDeleteRequest(keyOrSpan, options), options);
     const { header, deleted, prevKvs } = unwrapResponse(result, 'deleteRange');
     return { revision: header.revision, deleted, previous: prevKvs };
   }
 
   async txn(input: TxnInput, options: ProposeOptions = {}): Promise<TxnResult> {
     checkArgument(TRANSACTION, input, 'transaction');
-    const { header, succeeded, responses } = unwrapResponse(await this.propose(txnRequest(input), options), 'txn');
+    const { header, succeeded, responses } = unwrapResponse(await this.propose(toTxnRequest(input), options), 'txn');
     return { revision: header.revision, succeeded, responses };
   }
 
@@ -241,8 +241,8 @@ export class StoreClient extends HostedMember {
     // Copy the request, because the caller may reuse its buffers during the wait.
     const copy = decodeKvRequest(encodeKvRequest(request));
     await this.#store.confirm(options);
-    const remaining = options.timeoutMs === undefined ? {} : { timeoutMs: deadlineMs - performance.now() };
-    return this.#store.propose(copy, { ...options, ...remaining });
+    const remainingTimeout = options.timeoutMs === undefined ? {} : { timeoutMs: deadlineMs - performance.now() };
+    return this.#store.propose(copy, { ...options, ...remainingTimeout });
   }
 
   async #read(request: RequestOp, { local = false, ...callOptions }: ReadOptions): Promise<KvResult> {
@@ -255,7 +255,7 @@ export class StoreClient extends HostedMember {
   }
 }
 
-export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): PutRequest {
+export function toPutRequest(key: Bytes, value: Bytes, options: PutOptions = {}): PutRequest {
   checkArgument(BYTES, key, 'key');
   checkArgument(BYTES, value, 'value');
   checkArgument(PUT_OPTIONS, options, 'options');
@@ -264,7 +264,7 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): 
   return lease === undefined ? put : { ...put, lease: toLeaseId(lease) };
 }
 
-export function deleteRequest(keyOrSpan: Bytes | Span, options: WriteOptions = {}): DeleteRangeRequest {
+export function toDeleteRequest(keyOrSpan: Bytes | Span, options: WriteOptions = {}): DeleteRangeRequest {
   checkArgument(KEY_OR_SPAN, keyOrSpan, 'keyOrSpan');
   checkArgument(WRITE_OPTIONS, options, 'options');
   return { type: 'deleteRange', ...toRange(keyOrSpan), prevKv: options.previous ?? false };

@@ -38,14 +38,14 @@ import {
   tokenValidator,
 } from '../host/session.ts';
 import { unwrapResponse } from './kv-errors.ts';
-import { type Bytes, type Span, type TxnInput, toBytes, txnRequest } from './kv-requests.ts';
-import { deleteRequest, putRequest, type StoreClient } from './store-client.ts';
+import { type Bytes, type Span, type TxnInput, toBytes, toTxnRequest } from './kv-requests.ts';
+import { type StoreClient, toDeleteRequest, toPutRequest } from './store-client.ts';
 import { TRANSACTION } from './validators.ts';
 
 export const SESSION_PREFIX = 'polder/sessions/';
 
 /** The outcome of an exactly-once operation. The responses are lost if the operation was deduplicated. */
-export interface OnceResult {
+export interface SessionResult {
   /** The store revision that the operation created. */
   readonly revision: number;
   /** For a transaction: whether `success` was executed. Always true for a put or a delete. */
@@ -54,7 +54,7 @@ export interface OnceResult {
   readonly responses: TxnResponse['responses'] | null;
 }
 
-const TOKEN = tokenValidator(/@\d+$/);
+const TOKEN_VALIDATOR = tokenValidator(/@\d+$/);
 
 /** Opens a new session, or resumes the session that `token` identifies. */
 export async function openStoreSession(
@@ -64,7 +64,7 @@ export async function openStoreSession(
 ): Promise<StoreSession> {
   checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options');
   if (token === undefined || token === null) return new StoreSession(store, await createSession(store, options), true);
-  checkArgument(TOKEN, token, 'token');
+  checkArgument(TOKEN_VALIDATOR, token, 'token');
   return new StoreSession(store, token, false);
 }
 
@@ -94,36 +94,36 @@ async function createSession(store: StoreClient, options: CallOptions): Promise<
  */
 export class StoreSession implements AsyncDisposable {
   readonly #store: StoreClient;
-  readonly #sequence: SessionSequencer;
+  readonly #sequencer: SessionSequencer;
   readonly #key: Uint8Array;
   readonly #createRevision: number;
-  readonly #holder = randomInt(1, 2 ** 32);
+  readonly #holderId = randomInt(1, 2 ** 32);
 
   /** `isNew` is true for a new session, and false for one that is resumed from another holder. */
   constructor(store: StoreClient, token: SessionToken, isNew: boolean) {
     const [name = '', createRevision = ''] = token.id.split('@');
     this.#store = store;
-    this.#sequence = new SessionSequencer(token, isNew);
+    this.#sequencer = new SessionSequencer(token, isNew);
     this.#key = sessionKey(name);
     this.#createRevision = Number(createRevision);
   }
 
   /** Pass this to another process or member to continue the session there: `await member.session(token)`. */
   get token(): SessionToken {
-    return this.#sequence.token;
+    return this.#sequencer.token;
   }
 
-  async put(key: Bytes, value: Bytes, options?: SessionOptions): Promise<OnceResult> {
-    return this.#executeOnce({ type: 'txn', compare: [], success: [putRequest(key, value)], failure: [] }, options);
+  async put(key: Bytes, value: Bytes, options?: SessionOptions): Promise<SessionResult> {
+    return this.#executeOnce({ type: 'txn', compare: [], success: [toPutRequest(key, value)], failure: [] }, options);
   }
 
-  async delete(keyOrSpan: Bytes | Span, options?: SessionOptions): Promise<OnceResult> {
-    return this.#executeOnce({ type: 'txn', compare: [], success: [deleteRequest(keyOrSpan)], failure: [] }, options);
+  async delete(keyOrSpan: Bytes | Span, options?: SessionOptions): Promise<SessionResult> {
+    return this.#executeOnce({ type: 'txn', compare: [], success: [toDeleteRequest(keyOrSpan)], failure: [] }, options);
   }
 
-  async txn(input: TxnInput, options?: SessionOptions): Promise<OnceResult> {
+  async txn(input: TxnInput, options?: SessionOptions): Promise<SessionResult> {
     checkArgument(TRANSACTION, input, 'transaction');
-    return this.#executeOnce(txnRequest(input), options);
+    return this.#executeOnce(toTxnRequest(input), options);
   }
 
   /**
@@ -132,7 +132,7 @@ export class StoreSession implements AsyncDisposable {
    */
   async close(options: CallOptions = {}): Promise<void> {
     checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options', 'session.close({ timeoutMs: 1000 })');
-    return this.#sequence.end((nextSequence) => {
+    return this.#sequencer.end((nextSequence) => {
       const success: RequestOp[] = [{ type: 'deleteRange', key: this.#key }];
       const closeRequest: TxnRequest = {
         type: 'txn',
@@ -159,10 +159,10 @@ export class StoreSession implements AsyncDisposable {
     ];
   }
 
-  #executeOnce(request: TxnRequest, options?: SessionOptions): Promise<OnceResult> {
+  #executeOnce(request: TxnRequest, options?: SessionOptions): Promise<SessionResult> {
     // Copy the request now, because the caller may modify its buffers while the request is queued.
     const copy = deepClone(request);
-    return this.#sequence.run(
+    return this.#sequencer.run(
       (sequence, attemptOptions, accepted) => this.#attempt({ sequence, accepted }, copy, attemptOptions),
       options,
     );
@@ -172,34 +172,34 @@ export class StoreSession implements AsyncDisposable {
     { sequence, accepted }: { readonly sequence: number; readonly accepted: AcceptedDuplicates },
     request: TxnRequest,
     options: CallOptions,
-  ): Promise<OnceResult> {
+  ): Promise<SessionResult> {
     const { compare, success, failure } = request;
-    const record = { sequence, checksum: crc32c(encodeKvRequest(request)), holder: this.#holder };
+    const record = { sequence, checksum: crc32c(encodeKvRequest(request)), holder: this.#holderId };
     const operation: TxnRequest = {
       type: 'txn',
       compare,
       success: [...success, putRecord(this.#key, { ...record, succeeded: true })],
       failure: [...failure, putRecord(this.#key, { ...record, succeeded: false })],
     };
-    const readRecord: RangeRequest = { type: 'range', key: this.#key };
+    const recordQuery: RangeRequest = { type: 'range', key: this.#key };
     const guardedTxn: TxnRequest = {
       type: 'txn',
       compare: this.#preconditions(sequence),
       success: [operation],
-      failure: [readRecord],
+      failure: [recordQuery],
     };
     const response = unwrapResponse(await this.#store.propose(guardedTxn, options), 'txn');
-    const [inner] = response.responses;
-    if (inner?.type === 'txn') {
+    const [branchResponse] = response.responses;
+    if (branchResponse?.type === 'txn') {
       const { revision } = response.header;
-      return { revision, succeeded: inner.succeeded, responses: inner.responses.slice(0, -1) };
+      return { revision, succeeded: branchResponse.succeeded, responses: branchResponse.responses.slice(0, -1) };
     }
     const { holder, ...result } = readEarlierOutcome(
       record,
       this.#createRevision,
-      inner?.type === 'range' ? inner.kvs[0] : undefined,
+      branchResponse?.type === 'range' ? branchResponse.kvs[0] : undefined,
     );
-    if (accepted !== 'any' && holder !== this.#holder) throw sequenceReusedError();
+    if (accepted !== 'any' && holder !== this.#holderId) throw sequenceReusedError();
     return result;
   }
 }
@@ -244,7 +244,7 @@ function readEarlierOutcome(
   { sequence, checksum }: Pick<SessionRecord, 'sequence' | 'checksum'>,
   createRevision: number,
   storedRecord: KeyValue | undefined,
-): OnceResult & { readonly holder: number } {
+): SessionResult & { readonly holder: number } {
   if (storedRecord?.createRevision !== createRevision) {
     const message = 'The session was closed. It is unknown whether this operation was executed before.';
     throw new OperationError('SessionEnded', 'unknown', message);

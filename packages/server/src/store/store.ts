@@ -1,13 +1,13 @@
 /** The interfaces between the replicated store and the APIs that serve it. */
 import type { SnapshotEncoder } from '@polder/core';
 import type {
+  InternalRequest,
   KvErrorCode,
   KvRequest,
   KvResult,
   LeaseGrantRequest,
   LeaseId,
   LongRange,
-  OwnRequest,
   RequestLimits,
   VersionsView,
   Watch,
@@ -159,7 +159,7 @@ export interface Store {
    * Authorizes a request against this member's own state. Returns an error code if the request is denied, and null
    * otherwise.
    */
-  refusal(request: OwnRequest): KvErrorCode | null;
+  refusal(request: InternalRequest): KvErrorCode | null;
   status(): StoreStatus;
   origin(): StoreOrigin;
   members(): readonly StoreMember[];

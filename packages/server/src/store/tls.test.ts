@@ -11,31 +11,31 @@ import { startReplicated } from '../embed/state-machine/replicated.ts';
 
 let directory: string;
 let authority: TestAuthority;
-let files: IssuedFiles;
+let memberCert: IssuedFiles;
 
 beforeAll(async () => {
   directory = temporaryDirectory();
   authority = await TestAuthority.create(directory);
-  files = await authority.issue('member', { hosts: ['127.0.0.1', 'localhost'] });
+  memberCert = await authority.issue('member', { hosts: ['127.0.0.1', 'localhost'] });
 });
 
 afterEach(closeMembers);
 
 test('an etcd client can put, get, watch and use leases over mutual TLS', async () => {
-  const tls = { ...files, trustedCaFile: authority.caFile };
+  const tls = { ...memberCert, trustedCaFile: authority.caFile };
   const { followers } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING, clientTls: tls, peerTls: tls });
   const credentials = {
     rootCertificate: readFileSync(authority.caFile),
-    privateKey: readFileSync(files.keyFile),
-    certChain: readFileSync(files.certFile),
+    privateKey: readFileSync(memberCert.keyFile),
+    certChain: readFileSync(memberCert.certFile),
   };
   const client = new Etcd3({ hosts: followers[0].clientUrl?.replace('127.0.0.1', 'localhost') ?? '', credentials });
   const watcher = await client.watch().key('key').create();
-  const received = new Promise<string>((resolve) => watcher.on('put', ({ value }) => resolve(value.toString())));
+  const watchedValue = new Promise<string>((resolve) => watcher.on('put', ({ value }) => resolve(value.toString())));
   const lease = client.lease(30);
   await lease.put('key').value('value');
   expect(await client.get('key').string()).toBe('value');
-  expect(await received).toBe('value');
+  expect(await watchedValue).toBe('value');
   await lease.revoke();
   expect(await client.get('key').string()).toBeNull();
   await watcher.cancel();
@@ -43,16 +43,16 @@ test('an etcd client can put, get, watch and use leases over mutual TLS', async 
 });
 
 test('an unusable certificate fails startup, naming the file and the remedy, and leaks no port', async () => {
-  const other = await authority.issue('other');
-  const garbage = join(directory, 'garbage');
-  writeFileSync(garbage, 'no certificate');
+  const otherCert = await authority.issue('other');
+  const garbageFile = join(directory, 'garbage');
+  writeFileSync(garbageFile, 'no certificate');
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   const members = [{ name: 'm1', id: 1, peerPort, clientPort }];
   const invalidCases = [
-    [{ ...files, keyFile: join(directory, 'nowhere') }, /private key .*nowhere \(ENOENT\): specify a PEM file/],
-    [{ ...files, keyFile: other.keyFile }, /other\.key does not belong to the certificate .*member\.crt/],
-    [{ ...files, certFile: garbage }, /garbage does not hold a certificate in PEM/],
-    [{ ...files, trustedCaFile: garbage }, /garbage does not hold a certificate in PEM/],
+    [{ ...memberCert, keyFile: join(directory, 'nowhere') }, /private key .*nowhere \(ENOENT\): specify a PEM file/],
+    [{ ...memberCert, keyFile: otherCert.keyFile }, /other\.key does not belong to the certificate .*member\.crt/],
+    [{ ...memberCert, certFile: garbageFile }, /garbage does not hold a certificate in PEM/],
+    [{ ...memberCert, trustedCaFile: garbageFile }, /garbage does not hold a certificate in PEM/],
   ] as const;
   for (const [tls, message] of invalidCases) {
     const peerTls = { trustedCaFile: authority.caFile, ...tls };
@@ -60,7 +60,7 @@ test('an unusable certificate fails startup, naming the file and the remedy, and
     await expect(startMember({ name: 'm1', members, clientTls: tls })).rejects.toMatchObject(expectedError);
     await expect(startMember({ name: 'm1', members, peerTls })).rejects.toMatchObject(expectedError);
     const stateMachine = () => ({
-      apply: (by: number) => by,
+      apply: (command: number) => command,
       snapshot: () => 0,
       restore: () => undefined,
       view: () => 0,
@@ -68,9 +68,9 @@ test('an unusable certificate fails startup, naming the file and the remedy, and
     await expect(startReplicated({ name: 'm1', members, peerTls, stateMachine })).rejects.toMatchObject(expectedError);
   }
   // `clientCertAuth` requires a CA, because otherwise no client would be asked for a certificate.
-  const clientTls = { ...files, clientCertAuth: true };
-  const missingCa = { code: 'InvalidCertificate', message: expect.stringContaining('needs a trustedCaFile') };
-  await expect(startMember({ name: 'm1', members, clientTls })).rejects.toMatchObject(missingCa);
+  const clientTls = { ...memberCert, clientCertAuth: true };
+  const missingCaError = { code: 'InvalidCertificate', message: expect.stringContaining('needs a trustedCaFile') };
+  await expect(startMember({ name: 'm1', members, clientTls })).rejects.toMatchObject(missingCaError);
   // Both ports are free again.
   await (await startMember({ name: 'm1', members })).close();
 });

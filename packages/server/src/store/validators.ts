@@ -2,19 +2,19 @@
 import type { Compare, RequestOp } from '@polder/core/kv';
 import {
   ANYTHING,
+  BOOLEAN,
   COUNT,
   createValidator,
   type FieldValidators,
-  FLAG,
   FUNCTION,
   fields,
   INTEGER,
   listOf,
   oneOf,
   PROPOSAL_FIELDS,
-  TEXT,
   type Validator,
   WAIT_OPTIONS,
+  WELL_FORMED_STRING,
 } from '../base/arguments.ts';
 import { isUint8Array } from '../base/deep-clone.ts';
 import type { CallOptions } from '../host/calls.ts';
@@ -25,7 +25,8 @@ const STRING_OR_BYTES = createValidator(
   (value) => typeof value === 'string' || isUint8Array(value),
   'a string or a Uint8Array',
 );
-export const BYTES: Validator = (value, name) => (typeof value === 'string' ? TEXT : STRING_OR_BYTES)(value, name);
+export const BYTES: Validator = (value, name) =>
+  (typeof value === 'string' ? WELL_FORMED_STRING : STRING_OR_BYTES)(value, name);
 const LEASE = createValidator(
   (value) => typeof value === 'bigint' || typeof (value as { id?: unknown } | null)?.id === 'bigint',
   'a lease, or the id of one',
@@ -40,30 +41,30 @@ export const SPAN: Validator = (value, name) =>
 export const KEY_OR_SPAN: Validator = (value, name) =>
   typeof value === 'object' && !isUint8Array(value) ? SPAN(value, name) : BYTES(value, name);
 
-const RANGE: FieldValidators<RangeInput> = {
+const RANGE_FIELDS: FieldValidators<RangeInput> = {
   limit: COUNT,
   revision: INTEGER,
   order: oneOf('none', 'ascend', 'descend'),
   sortBy: oneOf('key', 'version', 'create', 'mod', 'value'),
-  keysOnly: FLAG,
-  countOnly: FLAG,
+  keysOnly: BOOLEAN,
+  countOnly: BOOLEAN,
 };
-const WRITE_FIELDS = { ...PROPOSAL_FIELDS, previous: FLAG };
+const WRITE_FIELDS = { ...PROPOSAL_FIELDS, previous: BOOLEAN };
 
 export const GET_OPTIONS = fields<ReadOptions & Pick<RangeInput, 'revision'>>({
   ...WAIT_OPTIONS,
-  local: FLAG,
+  local: BOOLEAN,
   revision: INTEGER,
 });
-export const READ_OPTIONS = fields<ReadOptions>({ ...WAIT_OPTIONS, local: FLAG });
-export const RANGE_OPTIONS = fields<ReadOptions & RangeInput>({ ...WAIT_OPTIONS, local: FLAG, ...RANGE });
+export const READ_OPTIONS = fields<ReadOptions>({ ...WAIT_OPTIONS, local: BOOLEAN });
+export const RANGE_OPTIONS = fields<ReadOptions & RangeInput>({ ...WAIT_OPTIONS, local: BOOLEAN, ...RANGE_FIELDS });
 export const WRITE_OPTIONS = fields<WriteOptions>(WRITE_FIELDS);
 export const PUT_OPTIONS = fields<PutOptions>({ ...WRITE_FIELDS, lease: LEASE });
 export const KEEP_ALIVE = fields<CallOptions & Pick<PutOptions, 'lease'>>({ ...WAIT_OPTIONS, lease: LEASE }, 'lease');
 export const WATCH_OPTIONS = fields<WatchInput>({
   signal: WAIT_OPTIONS.signal,
   fromRevision: INTEGER,
-  previous: FLAG,
+  previous: BOOLEAN,
   onWaiting: FUNCTION,
 });
 export const GRANT = fields<GrantOptions>(
@@ -73,10 +74,10 @@ export const GRANT = fields<GrantOptions>(
 
 type OperationValidators<Type extends RequestOp['type']> = FieldValidators<Extract<RequestOp, { type: Type }>>;
 
-const BRANCH = listOf((value, name) => validateOperation(value, name));
+const TXN_BRANCH = listOf((value, name) => validateOperation(value, name));
 const COMPARISONS = listOf((value, name) => validateComparison(value, name));
-const TXN: FieldValidators<TxnInput> = { compare: COMPARISONS, success: BRANCH, failure: BRANCH };
-export const TRANSACTION = fields<TxnInput>(TXN);
+const TXN_FIELDS: FieldValidators<TxnInput> = { compare: COMPARISONS, success: TXN_BRANCH, failure: TXN_BRANCH };
+export const TRANSACTION = fields<TxnInput>(TXN_FIELDS);
 
 const OPERATIONS: { readonly [Type in RequestOp['type']]: Validator } = {
   range: fields<OperationValidators<'range'>>(
@@ -88,9 +89,9 @@ const OPERATIONS: { readonly [Type in RequestOp['type']]: Validator } = {
       revision: INTEGER,
       sortOrder: ANYTHING,
       sortTarget: ANYTHING,
-      serializable: FLAG,
-      keysOnly: FLAG,
-      countOnly: FLAG,
+      serializable: BOOLEAN,
+      keysOnly: BOOLEAN,
+      countOnly: BOOLEAN,
       minModRevision: INTEGER,
       maxModRevision: INTEGER,
       minCreateRevision: INTEGER,
@@ -99,14 +100,22 @@ const OPERATIONS: { readonly [Type in RequestOp['type']]: Validator } = {
     'key',
   ),
   put: fields<OperationValidators<'put'>>(
-    { type: ANYTHING, key: BYTES, value: BYTES, lease: LEASE, prevKv: FLAG, ignoreValue: FLAG, ignoreLease: FLAG },
+    {
+      type: ANYTHING,
+      key: BYTES,
+      value: BYTES,
+      lease: LEASE,
+      prevKv: BOOLEAN,
+      ignoreValue: BOOLEAN,
+      ignoreLease: BOOLEAN,
+    },
     'key',
   ),
   deleteRange: fields<OperationValidators<'deleteRange'>>(
-    { type: ANYTHING, key: BYTES, rangeEnd: BYTES, prevKv: FLAG },
+    { type: ANYTHING, key: BYTES, rangeEnd: BYTES, prevKv: BOOLEAN },
     'key',
   ),
-  txn: fields<OperationValidators<'txn'>>({ type: ANYTHING, ...TXN }, 'compare', 'success', 'failure'),
+  txn: fields<OperationValidators<'txn'>>({ type: ANYTHING, ...TXN_FIELDS }, 'compare', 'success', 'failure'),
 };
 
 const COMPARE_TARGETS: { readonly [Target in Compare['target']]: readonly [string, Validator] } = {
@@ -119,15 +128,20 @@ const COMPARE_TARGETS: { readonly [Target in Compare['target']]: readonly [strin
 
 function validateOperation(value: unknown, name: string): string | null {
   const { type } = (value ?? {}) as { type?: unknown };
-  const found = Object.entries(OPERATIONS).find(([each]) => each === type);
-  return found === undefined ? oneOf(...Object.keys(OPERATIONS))(type, `${name}.type`) : found[1](value, name);
+  const entry = Object.entries(OPERATIONS).find(([each]) => each === type);
+  return entry === undefined ? oneOf(...Object.keys(OPERATIONS))(type, `${name}.type`) : entry[1](value, name);
 }
 
 function validateComparison(value: unknown, name: string): string | null {
   const { target } = (value ?? {}) as { target?: unknown };
-  const found = Object.entries(COMPARE_TARGETS).find(([each]) => each === target);
-  if (found === undefined) return oneOf(...Object.keys(COMPARE_TARGETS))(target, `${name}.target`);
-  const [, [field, fieldValidator]] = found;
-  const common = { target: ANYTHING, key: BYTES, rangeEnd: BYTES, result: ANYTHING };
-  return fields<Record<string, unknown>>({ ...common, [field]: fieldValidator }, 'key', 'result', field)(value, name);
+  const entry = Object.entries(COMPARE_TARGETS).find(([each]) => each === target);
+  if (entry === undefined) return oneOf(...Object.keys(COMPARE_TARGETS))(target, `${name}.target`);
+  const [, [field, fieldValidator]] = entry;
+  const commonFields = { target: ANYTHING, key: BYTES, rangeEnd: BYTES, result: ANYTHING };
+  return fields<Record<string, unknown>>(
+    { ...commonFields, [field]: fieldValidator },
+    'key',
+    'result',
+    field,
+  )(value, name);
 }

@@ -11,16 +11,16 @@ import { WatchedEvents } from './watched-events.ts';
 
 const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 5_000_000 };
 
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 
 afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-  running = [];
+  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  runningMembers = [];
 });
 
 async function startTestMember(options: MemberOptions = {}): Promise<Member> {
   const member = await startMember({ timing: TIMING, ...options });
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
@@ -70,24 +70,24 @@ describe('a watch', () => {
     for (const value of ['1', '2', '3']) await member.put('key', value);
     expect(await take(member.watch('key', { fromRevision: 3 }), 2)).toEqual(['3 key=2', '4 key=3']);
     await member.compact(4);
-    const compacted = await take(member.watch('key', { fromRevision: 2 }), 1).catch((error: unknown) => error);
-    expect(compacted).toMatchObject({ name: 'CompactedError', code: 'Compacted', fromRevision: 4 });
+    const compactedError = await take(member.watch('key', { fromRevision: 2 }), 1).catch((error: unknown) => error);
+    expect(compactedError).toMatchObject({ name: 'CompactedError', code: 'Compacted', fromRevision: 4 });
     expect(await take(member.watch('key', { fromRevision: 4 }), 1)).toEqual(['4 key=3']);
   });
 
   it('a watch ends when return() is called, its signal aborts, or its member closes', async () => {
     const member = await startTestMember();
     const controller = new AbortController();
-    const aborted = take(member.watch('key', { signal: controller.signal }), 1);
-    const stopped = take(member.watch('key'), 1);
-    const returned = member.watch('key');
-    const next = returned.next();
+    const abortedRead = take(member.watch('key', { signal: controller.signal }), 1);
+    const stoppedRead = take(member.watch('key'), 1);
+    const watch = member.watch('key');
+    const next = watch.next();
     await nextTurn();
-    await returned.return();
+    await watch.return();
     expect(await next).toEqual({ done: true, value: undefined });
     controller.abort(new Error('enough'));
-    await expect(aborted).rejects.toMatchObject({ code: 'Aborted', cause: { message: 'enough' } });
-    await Promise.all([expect(stopped).rejects.toMatchObject({ code: 'Stopped' }), member.close()]);
+    await expect(abortedRead).rejects.toMatchObject({ code: 'Aborted', cause: { message: 'enough' } });
+    await Promise.all([expect(stoppedRead).rejects.toMatchObject({ code: 'Stopped' }), member.close()]);
     expect(() => member.watch('key')).toThrow(expect.objectContaining({ code: 'Stopped' }));
     expect(() => member.watch('key', { signal: controller.signal })).toThrow(
       expect.objectContaining({ code: 'Aborted' }),

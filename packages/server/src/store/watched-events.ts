@@ -30,7 +30,7 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   readonly #deferredStart: Promise<void> | null;
   #isEnded = false;
   #isReadable = true;
-  #wake: () => void = () => undefined;
+  #wakeReader: () => void = () => undefined;
 
   /**
    * If the member is still catching up, the watch is deferred until the catch-up ends, because replayed writes would
@@ -84,9 +84,9 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
           await new Promise<void>((resolve) => this.#watches.scheduleRead(resolve, this.#watch.isBehind));
           if (this.#shouldContinue()) yield* this.#readBatch();
         } else {
-          const timer = this.#notifier?.schedule(() => this.#wake());
+          const timer = this.#notifier?.schedule(() => this.#wakeReader());
           await new Promise<void>((resolve) => {
-            this.#wake = resolve;
+            this.#wakeReader = resolve;
           });
           clearTimeout(timer);
           if (!this.#isEnded) this.#notifier?.check();
@@ -118,19 +118,19 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
 
   #onReadable(): void {
     this.#isReadable = true;
-    this.#wake();
+    this.#wakeReader();
   }
 
   readonly #onAbort = (): void => {
     this.#watch.close();
-    this.#wake();
+    this.#wakeReader();
   };
 
   #end(): void {
     this.#isEnded = true;
     this.#watch.close();
     this.#signal?.removeEventListener('abort', this.#onAbort);
-    this.#wake();
+    this.#wakeReader();
   }
 }
 

@@ -63,8 +63,10 @@ export class Client {
   }
 
   async *watch(key: string, fields: object = {}): AsyncGenerator<rpc.WatchResponse> {
-    const create = { ...rpc.WatchCreateRequest.decode(EMPTY_BYTES), key: utf8(key), ...fields };
-    const message = rpc.WatchRequest.encode({ requestUnion: { $case: 'createRequest', value: create } }).finish();
+    const createRequest = { ...rpc.WatchCreateRequest.decode(EMPTY_BYTES), key: utf8(key), ...fields };
+    const message = rpc.WatchRequest.encode({
+      requestUnion: { $case: 'createRequest', value: createRequest },
+    }).finish();
     const options = { signal: AbortSignal.timeout(TIMEOUT_MS), metadata: this.#metadata };
     for await (const response of this.#client.stream('/etcdserverpb.Watch/Watch', message, options)) {
       yield rpc.WatchResponse.decode(response);
@@ -81,7 +83,7 @@ export class Client {
     return this.#client.call('/v3lockpb.Lock/Lock', message, { timeoutMs: TIMEOUT_MS, metadata: this.#metadata });
   }
 
-  async http(path: string, body?: object, extraHeaders: Record<string, string> = {}): Promise<[number, string]> {
+  async requestHttp(path: string, body?: object, extraHeaders: Record<string, string> = {}): Promise<[number, string]> {
     const headers = { 'content-type': 'application/json', ...this.#metadata, ...extraHeaders };
     const init = body === undefined ? { headers } : { method: 'POST', headers, body: JSON.stringify(body) };
     const response = await fetch(new URL(path, this.#url), init);
@@ -106,11 +108,11 @@ export async function enableAuth(client: Client): Promise<void> {
     await client.call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: role });
     await client.call('Auth/UserGrantRole', rpc.AuthUserGrantRoleRequest, { user, role });
   }
-  await grant(client, 'a', 'b');
+  await grantReadWrite(client, 'a', 'b');
   await client.call('Auth/AuthEnable', rpc.AuthEnableRequest);
 }
 
-export async function grant(client: Client, key: string, rangeEnd = ''): Promise<void> {
+export async function grantReadWrite(client: Client, key: string, rangeEnd = ''): Promise<void> {
   const perm = { permType: Type.READWRITE, key: utf8(key), rangeEnd: utf8(rangeEnd) };
   await client.call('Auth/RoleGrantPermission', rpc.AuthRoleGrantPermissionRequest, { name: 'some', perm });
 }

@@ -18,11 +18,11 @@ function hitCrashPoint(name: string): void {
 
 /** Creates storage with crash points before and after the operations on a store. */
 function createCrashingStorage(options: LmdbStorageOptions): MemberStorage {
-  const steps = new Map<number, string>();
-  const inner = new LmdbStorage({
+  const stepsByToken = new Map<number, string>();
+  const realStorage = new LmdbStorage({
     ...options,
     deliver: (token, result) => {
-      const step = steps.get(token);
+      const step = stepsByToken.get(token);
       hitCrashPoint(`${step} done`);
       if (step === 'fill') hasReceivedSnapshot = true;
       options.deliver(token, result);
@@ -30,19 +30,19 @@ function createCrashingStorage(options: LmdbStorageOptions): MemberStorage {
   });
   let activeStoreName = '';
   return {
-    usage: () => inner.usage(),
+    usage: () => realStorage.usage(),
     open: (token, name) => {
       activeStoreName = name;
-      steps.set(token, 'open');
-      inner.open(token, name);
+      stepsByToken.set(token, 'open');
+      realStorage.open(token, name);
     },
     create: (token, name) => {
       hitCrashPoint('create');
-      steps.set(token, 'create');
-      inner.create(token, name);
+      stepsByToken.set(token, 'create');
+      realStorage.create(token, name);
     },
     engine: (name) => {
-      const engine = inner.engine(name);
+      const engine = realStorage.engine(name);
       return {
         tree: (tree) => engine.tree(tree),
         record: engine.record,
@@ -50,7 +50,7 @@ function createCrashingStorage(options: LmdbStorageOptions): MemberStorage {
         settle: (outcome) => engine.settle(outcome),
         commit: (token, transaction) => {
           const step = name === activeStoreName ? 'checkpoint' : 'fill';
-          steps.set(token, step);
+          stepsByToken.set(token, step);
           engine.commit(token, transaction);
           hitCrashPoint(step);
         },
@@ -60,10 +60,10 @@ function createCrashingStorage(options: LmdbStorageOptions): MemberStorage {
       hitCrashPoint('remove stores');
       activeStoreName = name;
       hasReceivedSnapshot = false;
-      inner.keepOnly(name);
+      realStorage.keepOnly(name);
       setTimeout(() => hitCrashPoint('remove stores soon'), 1);
     },
-    close: () => inner.close(),
+    close: () => realStorage.close(),
   };
 }
 

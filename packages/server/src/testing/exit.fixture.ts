@@ -3,7 +3,7 @@ import { readdirSync, readlinkSync } from 'node:fs';
 import { startMember } from '../index.ts';
 
 const [dataDirectory = ''] = process.argv.slice(2);
-const filesBefore = openFiles();
+const filesBefore = listOpenFiles();
 
 const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, peerPort: 0, clientPort: 0 }));
 // The peers are not running, so the member keeps trying to connect.
@@ -20,11 +20,15 @@ await singleMember.close();
 await new Promise((resolve) => setImmediate(resolve));
 const held = process.getActiveResourcesInfo().filter((each) => !each.startsWith('Pipe'));
 console.log(
-  JSON.stringify({ outcome: await outcome, held, files: openFiles().filter((file) => !filesBefore.includes(file)) }),
+  JSON.stringify({
+    outcome: await outcome,
+    held,
+    files: listOpenFiles().filter((file) => !filesBefore.includes(file)),
+  }),
 );
 
 /** Lists the open file descriptors and their paths (Linux only). */
-function openFiles(): string[] {
+function listOpenFiles(): string[] {
   if (process.platform !== 'linux') return [];
   return readdirSync('/proc/self/fd').flatMap((fd) => {
     try {

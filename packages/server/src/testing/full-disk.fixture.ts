@@ -9,13 +9,13 @@ import type { DiskResult } from '@polder/core';
 import { type Member, startMember } from '../embed/member/member.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 
-const [disk = ''] = process.argv.slice(2);
+const [mountPoint = ''] = process.argv.slice(2);
 /** Stands in for another program's file. It is removed later to free space. */
-const BALLAST_FILE = join(disk, 'ballast');
+const BALLAST_FILE = join(mountPoint, 'ballast');
 const BALLAST_BYTES = 24 * 1024 * 1024;
 const VALUE_BYTES = 100_000;
-const WRITERS = 16;
-const LOG_BYTES = 512 * 1024;
+const WRITER_COUNT = 16;
+const LOG_HEADROOM_BYTES = 512 * 1024;
 const acknowledgedKeys: string[] = [];
 
 const codeOf = (error: unknown): string => (error as { code: string }).code;
@@ -25,8 +25,8 @@ const put = (member: Member, key: string): Promise<string> =>
     return 'done';
   }, codeOf);
 
-async function freeBytes(): Promise<number> {
-  const { bavail, bsize } = await statfs(disk);
+async function readFreeBytes(): Promise<number> {
+  const { bavail, bsize } = await statfs(mountPoint);
   return bavail * bsize;
 }
 
@@ -38,19 +38,19 @@ function report(label: string, observation: unknown): void {
 function makeStore(): Promise<unknown> {
   return new Promise((resolve) => {
     const deliver = (_: number, result: DiskResult): void => resolve('code' in result ? result.code : result.type);
-    new LmdbStorage({ directory: disk, owner: 'me', deliver }).create(1, 'store-9-9');
+    new LmdbStorage({ directory: mountPoint, owner: 'me', deliver }).create(1, 'store-9-9');
   });
 }
 
 async function findMissingKeys(member: Member): Promise<string[]> {
   const { kvs } = await member.range({ prefix: '' }, { keysOnly: true });
-  const found = new Set(kvs.map(({ key }) => Buffer.from(key).toString()));
-  return acknowledgedKeys.filter((key) => !found.has(key));
+  const storedKeys = new Set(kvs.map(({ key }) => Buffer.from(key).toString()));
+  return acknowledgedKeys.filter((key) => !storedKeys.has(key));
 }
 
 await writeFile(BALLAST_FILE, new Uint8Array(BALLAST_BYTES));
 // The proposal timeout is long, because responses may be slow on a busy machine.
-const options = { dataDirectory: join(disk, 'member'), timing: { proposalTimeoutUs: 30_000_000 } };
+const options = { dataDirectory: join(mountPoint, 'member'), timing: { proposalTimeoutUs: 30_000_000 } };
 const member = await startMember(options);
 
 const outcomes = new Set<string>();
@@ -61,34 +61,34 @@ const writeUntilFull = async (): Promise<void> => {
 };
 let maxFreeBytes = 0;
 do {
-  await Promise.all(Array.from({ length: WRITERS }, writeUntilFull));
+  await Promise.all(Array.from({ length: WRITER_COUNT }, writeUntilFull));
   // The store tries to write every second. The log can use the space that a failed attempt releases.
   for (
     const endMs = performance.now() + 1_200;
     performance.now() < endMs;
-    maxFreeBytes = Math.max(maxFreeBytes, await freeBytes())
+    maxFreeBytes = Math.max(maxFreeBytes, await readFreeBytes())
   ) {
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
   // Until the disk is checked again, a put may be rejected although there is space.
 } while ((await put(member, `key ${nextKeyIndex++}`)) === 'done');
 report('filling the disk', [...outcomes].sort());
-report('room for the log', maxFreeBytes > LOG_BYTES);
+report('room for the log', maxFreeBytes > LOG_HEADROOM_BYTES);
 for (let tries = 0; tries < 3; tries++) {
-  const before = member.status().appliedIndex;
+  const appliedIndexBefore = member.status().appliedIndex;
   await member.delete(acknowledgedKeys.shift() ?? '');
-  report('a deletion', member.status().appliedIndex > before);
+  report('a deletion', member.status().appliedIndex > appliedIndexBefore);
 }
 report('a read', (await member.get(acknowledgedKeys.at(-1) ?? ''))?.value.length);
 report('a put', await put(member, 'refused'));
 
 // Use up the very last byte.
-await writeFile(join(disk, 'last'), new Uint8Array((await freeBytes()) + VALUE_BYTES)).catch(() => undefined);
+await writeFile(join(mountPoint, 'last'), new Uint8Array((await readFreeBytes()) + VALUE_BYTES)).catch(() => undefined);
 // These deletes block, because their entries do not all fit on the log's last page.
 const blockedDeletes = Promise.all(Array.from({ length: 200 }, (_, i) => member.delete(`nothing ${i}`)));
 report('no room at all: a read', (await member.get(acknowledgedKeys[0] ?? '', { local: true }))?.value.length);
 report('no room at all: another store', await makeStore());
-await rm(join(disk, 'last'), { force: true });
+await rm(join(mountPoint, 'last'), { force: true });
 await rm(BALLAST_FILE);
 report('room again: blocked deletes', await blockedDeletes.then(() => 'done', codeOf));
 while ((await put(member, 'after')) !== 'done') await new Promise((resolve) => setTimeout(resolve, 20));

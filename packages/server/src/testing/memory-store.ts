@@ -29,35 +29,35 @@ export class MemoryStore implements Store {
   readonly watches = new MemberWatches(this.machine, this.#events);
   readonly limits = DEFAULT_LIMITS;
   readonly alarms: Alarms = {
-    list: () => (this.failure === 'NoSpace' ? [MEMBER_ID] : []),
+    list: () => (this.failureCode === 'NoSpace' ? [MEMBER_ID] : []),
     raise: () => undefined,
     disarm: () => false,
     corruption: { list: () => [], stopsWrites: false, reason: null, raise: () => undefined, disarm: () => false },
   };
   readonly defragment = async (): Promise<void> => undefined;
-  #index = 0;
+  #appliedIndex = 0;
   /** If set, every request fails with this code. */
-  failure: string | null = null;
+  failureCode: string | null = null;
   /** If set, the member reports that it rejects writes for this reason. */
   whyNoSpace: string | null = null;
   catchUp: StoreStatus['catchUp'] = 'done';
   /** If set, requests hang until their deadline. */
   isStuck = false;
-  snapshotsOpen = 0;
+  openSnapshotCount = 0;
 
   async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreResponse> {
     checkRequest(request, this.limits);
     await this.#injectFaults(signal);
-    this.#index++;
+    this.#appliedIndex++;
     const result = this.machine.apply({
       term: 7,
-      index: this.#index,
-      origin: { member: 1, boot: 1, sequence: this.#index, acknowledgedThrough: this.#index - 1 },
+      index: this.#appliedIndex,
+      origin: { member: 1, boot: 1, sequence: this.#appliedIndex, acknowledgedThrough: this.#appliedIndex - 1 },
       command: encodeKvRequest(request),
     });
     if (result === null) throw new Error('the session table rejected a new proposal');
-    this.#events.emit('applied', { index: this.#index, revision: this.machine.revision() });
-    return { term: 7, index: this.#index, result };
+    this.#events.emit('applied', { index: this.#appliedIndex, revision: this.machine.revision() });
+    return { term: 7, index: this.#appliedIndex, result };
   }
 
   async read(request: KvRequest, options: StoreReadOptions = {}): Promise<StoreResponse> {
@@ -69,7 +69,11 @@ export class MemoryStore implements Store {
     checkRequest(request, this.limits);
     if (!serializable) await this.#injectFaults(signal);
     const result = this.machine.read(request);
-    return { term: 7, index: this.#index, result: result.type === 'steps' ? await completeQuery(result, {}) : result };
+    return {
+      term: 7,
+      index: this.#appliedIndex,
+      result: result.type === 'steps' ? await completeQuery(result, {}) : result,
+    };
   }
 
   async confirm({ signal }: CallOptions): Promise<void> {
@@ -81,16 +85,16 @@ export class MemoryStore implements Store {
   }
 
   snapshot(): SnapshotEncoder {
-    if (this.failure !== null) throw new PolderError(this.failure, 'injected failure');
+    if (this.failureCode !== null) throw new PolderError(this.failureCode, 'injected failure');
     const source = this.machine.openSnapshot();
-    this.snapshotsOpen++;
+    this.openSnapshotCount++;
     const close = (): void => {
-      this.snapshotsOpen--;
+      this.openSnapshotCount--;
       source.close();
     };
     const read = (maxBytes: number): Uint8Array => source.read(maxBytes);
     return new SnapshotEncoder(
-      { index: this.#index, term: 7 },
+      { index: this.#appliedIndex, term: 7 },
       { index: source.index, read, rest: () => source.rest(), close },
     );
   }
@@ -110,10 +114,10 @@ export class MemoryStore implements Store {
       name: 'a',
       role: 'leader',
       term: 7,
-      leader: this.failure === 'NoLeader' ? 0 : 1,
-      commitIndex: this.#index,
-      appliedIndex: this.#index,
-      lastIndex: this.#index,
+      leader: this.failureCode === 'NoLeader' ? 0 : 1,
+      commitIndex: this.#appliedIndex,
+      appliedIndex: this.#appliedIndex,
+      lastIndex: this.#appliedIndex,
       revision: this.machine.revision(),
       compactRevision: this.machine.compactRevision(),
       keys: this.machine.keyCount(),
@@ -121,9 +125,9 @@ export class MemoryStore implements Store {
       isDiskStalled: false,
       isDiskFull: false,
       isRepairing: false,
-      isCutOff: this.failure === 'NoLeader',
+      isCutOff: this.failureCode === 'NoLeader',
       catchUp: this.catchUp,
-      noSpace: this.failure === 'NoSpace',
+      noSpace: this.failureCode === 'NoSpace',
       whyNoSpace: this.whyNoSpace,
       rulesVersion: this.machine.rules.agreed,
       quotaBytes: 2 ** 31,
@@ -148,7 +152,7 @@ export class MemoryStore implements Store {
 
   async #injectFaults(signal: AbortSignal | undefined): Promise<void> {
     if (this.isStuck) await new Promise((resolve) => signal?.addEventListener('abort', resolve, { once: true }));
-    if (this.failure !== null) throw new PolderError(this.failure, 'injected failure');
+    if (this.failureCode !== null) throw new PolderError(this.failureCode, 'injected failure');
     if (signal?.aborted === true) throw new PolderError('Timeout', 'the deadline has passed');
   }
 }

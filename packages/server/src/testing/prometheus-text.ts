@@ -9,29 +9,29 @@ export interface Metric {
   }[];
 }
 
-const SAMPLE = /^([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{(.*)\})? (\S+)$/;
+const SAMPLE_LINE = /^([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{(.*)\})? (\S+)$/;
 
 export function parsePrometheus(text: string): ReadonlyMap<string, Metric> {
   const metrics = new Map<string, Metric>();
   let current: { name: string; metric: Metric } | null = null;
   let help = '';
   for (const line of text.trimEnd().split('\n')) {
-    const [hash, keyword, name = '', ...rest] = line.split(' ');
-    if (hash === '#' && keyword === 'HELP') help = rest.join(' ');
-    else if (hash === '#' && keyword === 'TYPE') {
+    const [commentMarker, keyword, name = '', ...rest] = line.split(' ');
+    if (commentMarker === '#' && keyword === 'HELP') help = rest.join(' ');
+    else if (commentMarker === '#' && keyword === 'TYPE') {
       if (metrics.has(name)) throw new Error(`${name} is declared twice`);
       current = { name, metric: { type: rest.join(' '), help, samples: [] } };
       metrics.set(name, current.metric);
     } else {
-      const match = SAMPLE.exec(line);
+      const match = SAMPLE_LINE.exec(line);
       if (match === null || current === null) throw new Error(`not a sample: ${line}`);
-      const [, sample = '', labels = '', value = ''] = match;
+      const [, sampleName = '', labels = '', value = ''] = match;
       const suffixes = current.metric.type === 'histogram' ? ['_bucket', '_sum', '_count'] : [''];
-      if (!suffixes.some((suffix) => sample === `${current?.name}${suffix}`)) {
-        throw new Error(`${sample} is listed under metric ${current.name}`);
+      if (!suffixes.some((suffix) => sampleName === `${current?.name}${suffix}`)) {
+        throw new Error(`${sampleName} is listed under metric ${current.name}`);
       }
       if (Number.isNaN(Number(value.replace('+Inf', 'Infinity')))) throw new Error(`not a value: ${line}`);
-      current.metric.samples.push({ name: sample, labels: parseLabels(labels), value: Number(value) });
+      current.metric.samples.push({ name: sampleName, labels: parseLabels(labels), value: Number(value) });
     }
   }
   return metrics;

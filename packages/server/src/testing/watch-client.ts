@@ -10,7 +10,7 @@ import {
 import { loadSync } from '@grpc/proto-loader';
 
 const PROTO = fileURLToPath(new URL('../../proto/etcdserverpb/rpc.proto', import.meta.url));
-const INCLUDES = fileURLToPath(new URL('../../proto', import.meta.url));
+const PROTO_INCLUDE_DIRECTORY = fileURLToPath(new URL('../../proto', import.meta.url));
 
 interface KeyValue {
   readonly key: Buffer;
@@ -31,29 +31,35 @@ interface WatchResponse {
   readonly events: readonly { readonly type: string; readonly kv: KeyValue; readonly prev_kv: KeyValue | null }[];
 }
 
-export type Call = (request: object) => Promise<Record<string, never>>;
+export type UnaryCall = (request: object) => Promise<Record<string, never>>;
 
 export interface WatchClient {
   /** Unary calls by the name of their KV method. */
-  readonly kv: Readonly<Record<'put' | 'deleteRange' | 'txn' | 'compact', Call>>;
+  readonly kv: Readonly<Record<'put' | 'deleteRange' | 'txn' | 'compact', UnaryCall>>;
   open(metadata?: Readonly<Record<string, string>>): WatchStream;
   close(): void;
 }
 
 export function createWatchClient(address: string): WatchClient {
-  const options = { includeDirs: [INCLUDES], keepCase: true, longs: String, enums: String, defaults: true };
-  const loaded = loadPackageDefinition(loadSync(PROTO, options)) as never as {
+  const options = {
+    includeDirs: [PROTO_INCLUDE_DIRECTORY],
+    keepCase: true,
+    longs: String,
+    enums: String,
+    defaults: true,
+  };
+  const grpcPackages = loadPackageDefinition(loadSync(PROTO, options)) as never as {
     etcdserverpb: Record<'KV' | 'Watch', new (address: string, credentials: unknown, options: object) => never>;
   };
   const limits = { 'grpc.max_receive_message_length': -1 };
-  const { KV, Watch } = loaded.etcdserverpb;
+  const { KV, Watch } = grpcPackages.etcdserverpb;
   const kv = new KV(address, credentials.createInsecure(), limits) as Record<string, (...args: unknown[]) => void>;
   const watch = new Watch(address, credentials.createInsecure(), limits) as {
     watch(metadata: Metadata): ClientDuplexStream<object, WatchResponse>;
     close(): void;
   };
-  const call =
-    (name: string): Call =>
+  const bindMethod =
+    (name: string): UnaryCall =>
     (request) =>
       new Promise((resolve, reject) => {
         kv[name]?.(request, (error: Error | null, response: Record<string, never>) =>
@@ -61,7 +67,12 @@ export function createWatchClient(address: string): WatchClient {
         );
       });
   return {
-    kv: { put: call('put'), deleteRange: call('deleteRange'), txn: call('txn'), compact: call('compact') },
+    kv: {
+      put: bindMethod('put'),
+      deleteRange: bindMethod('deleteRange'),
+      txn: bindMethod('txn'),
+      compact: bindMethod('compact'),
+    },
     open: (headers = {}) => {
       const metadata = new Metadata();
       for (const [name, value] of Object.entries(headers)) metadata.set(name, value);
@@ -76,13 +87,13 @@ export function createWatchClient(address: string): WatchClient {
 
 export class WatchStream {
   readonly #stream: ClientDuplexStream<object, WatchResponse>;
-  readonly #received: (WatchResponse | ServiceError | null)[] = [];
+  readonly #inbox: (WatchResponse | ServiceError | null)[] = [];
   #onReceived: () => void = () => undefined;
 
   constructor(stream: ClientDuplexStream<object, WatchResponse>) {
     this.#stream = stream;
     const receive = (item: WatchResponse | ServiceError | null): void => {
-      this.#received.push(item);
+      this.#inbox.push(item);
       this.#onReceived();
     };
     stream.on('data', receive);
@@ -132,7 +143,7 @@ export class WatchStream {
   }
 
   /** Resolves with `count` events, however many responses they span. */
-  async events(count: number): Promise<readonly string[]> {
+  async readEvents(count: number): Promise<readonly string[]> {
     const events: string[] = [];
     while (events.length < count) events.push(...(await this.next()).events.map(formatEvent));
     return events;
@@ -145,22 +156,29 @@ export class WatchStream {
   }
 
   async #next(): Promise<WatchResponse | ServiceError | null> {
-    while (this.#received.length === 0) {
+    while (this.#inbox.length === 0) {
       await new Promise<void>((resolve) => {
         this.#onReceived = resolve;
       });
     }
-    return this.#received.shift() ?? null;
+    return this.#inbox.shift() ?? null;
   }
 }
 
 function formatResponse(response: WatchResponse): string {
-  const { header, watch_id: id, created, canceled, compact_revision: compacted, cancel_reason: reason } = response;
+  const {
+    header,
+    watch_id: id,
+    created,
+    canceled,
+    compact_revision: compactRevision,
+    cancel_reason: reason,
+  } = response;
   const words = [
     `watch ${id} at ${header.revision}:`,
     ...(created ? ['created'] : []),
     ...(canceled ? ['canceled'] : []),
-    ...(compacted === '0' ? [] : [`compacted ${compacted}`]),
+    ...(compactRevision === '0' ? [] : [`compacted ${compactRevision}`]),
     ...(reason === '' ? [] : [JSON.stringify(reason)]),
     ...(response.fragment ? ['fragment'] : []),
     response.events.map(formatEvent).join(', '),
@@ -168,8 +186,8 @@ function formatResponse(response: WatchResponse): string {
   return words.filter((word) => word !== '').join(' ');
 }
 
-function formatEvent({ type, kv, prev_kv: before }: WatchResponse['events'][number]): string {
-  return `${type} ${formatPair(kv)}${before ? ` was ${formatPair(before)}` : ''}`;
+function formatEvent({ type, kv, prev_kv: previous }: WatchResponse['events'][number]): string {
+  return `${type} ${formatPair(kv)}${previous ? ` was ${formatPair(previous)}` : ''}`;
 }
 
 /** Formats a pair as `key=value (createRevision modRevision version)`. */

@@ -8,8 +8,8 @@ import { Connection, HANDSHAKE_TIMEOUT_MS } from './connection.ts';
 import type { TransportCounters } from './counters.ts';
 import { encodeHello, encodeRejection, type RejectionCode } from './handshake.ts';
 
-const MEMBER_CONTEXT = { name: 'm', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2 };
-const IDENTITY = { cluster: 'test', directory: 9, about: MEMBER_CONTEXT, joins: false };
+const MEMBER_ADDRESSES = { name: 'm', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2 };
+const IDENTITY = { cluster: 'test', directory: 9, about: MEMBER_ADDRESSES, joins: false };
 const HELLO = encodeHello({ ...IDENTITY, member: 2, to: 1 });
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));

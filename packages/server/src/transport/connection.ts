@@ -4,12 +4,12 @@
  * preamble ──► hello ──► open ──► closed; it can close from any state.
  */
 import type { Socket } from 'node:net';
-import { whyNotTrusted } from '@polder/client/grpc/reasons';
+import { explainTlsFailure } from '@polder/client/grpc/reasons';
 import { FrameReader, MAX_FRAME_BYTES, type ReadResult } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import type { TransportCounters } from './counters.ts';
 import {
-  ANYONE,
+  ANY_MEMBER,
   checkHello,
   checkVersion,
   decodeHello,
@@ -21,12 +21,12 @@ import {
   type Hello,
   MAX_HANDSHAKE_FRAME_BYTES,
   PREAMBLE_BYTES,
-  preambleVersion,
+  readPreambleVersion,
 } from './handshake.ts';
 import type { TransportLogger } from './logger.ts';
 
 export const HANDSHAKE_TIMEOUT_MS = 5_000;
-const TLS_HANDSHAKE = 0x16;
+const TLS_HANDSHAKE_RECORD_TYPE = 0x16;
 
 export interface ConnectionOptions {
   readonly socket: Socket;
@@ -55,18 +55,19 @@ export class Connection {
   readonly #options: ConnectionOptions;
   readonly #reader = new FrameReader(MAX_HANDSHAKE_FRAME_BYTES);
   readonly #preamble = new Uint8Array(PREAMBLE_BYTES);
-  #preambleFilled = 0;
-  #hello: Hello | null = null;
+  #preambleBytesRead = 0;
+  #peerHello: Hello | null = null;
   /** The hello of an inbound connection. It is not checked yet, because a greeting frame may follow it. */
   #pendingHello: Hello | null = null;
-  #closed = false;
-  readonly #timer: NodeJS.Timeout;
+  #isClosed = false;
+  readonly #handshakeTimer: NodeJS.Timeout;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
     const { socket } = options;
-    const reason = options.isOutbound && options.to !== ANYONE ? describeSilence(options.to) : 'no handshake in time';
-    this.#timer = setTimeout(() => this.#abort('handshakeTimeouts', reason), HANDSHAKE_TIMEOUT_MS);
+    const reason =
+      options.isOutbound && options.to !== ANY_MEMBER ? describeUnresponsivePeer(options.to) : 'no handshake in time';
+    this.#handshakeTimer = setTimeout(() => this.#abort('handshakeTimeouts', reason), HANDSHAKE_TIMEOUT_MS);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk));
     // 'close' follows every error.
@@ -76,7 +77,7 @@ export class Connection {
   }
 
   get isOpen(): boolean {
-    return this.#hello !== null && !this.#closed;
+    return this.#peerHello !== null && !this.#isClosed;
   }
 
   get queuedBytes(): number {
@@ -104,7 +105,7 @@ export class Connection {
   }
 
   close(): void {
-    this.#end();
+    this.#destroy();
   }
 
   /** Closes the connection after everything written has been sent. */
@@ -120,24 +121,24 @@ export class Connection {
 
   #onError(error: Error): void {
     const { logger, to } = this.#options;
-    const reason = whyNotTrusted(error);
+    const reason = explainTlsFailure(error);
     if (reason === null) logger.debug({ peer: to, error: error.message }, 'peer connection error');
     else logger.warn({ peer: to }, `no connection to member ${to}: ${reason}`);
   }
 
   #onData(chunk: Uint8Array): void {
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     this.#options.counters.bytesReceived += chunk.length;
     let rest = chunk;
-    if (this.#preambleFilled < PREAMBLE_BYTES) {
-      const bytesToCopy = Math.min(PREAMBLE_BYTES - this.#preambleFilled, chunk.length);
-      this.#preamble.set(chunk.subarray(0, bytesToCopy), this.#preambleFilled);
-      this.#preambleFilled += bytesToCopy;
+    if (this.#preambleBytesRead < PREAMBLE_BYTES) {
+      const bytesToCopy = Math.min(PREAMBLE_BYTES - this.#preambleBytesRead, chunk.length);
+      this.#preamble.set(chunk.subarray(0, bytesToCopy), this.#preambleBytesRead);
+      this.#preambleBytesRead += bytesToCopy;
       rest = chunk.subarray(bytesToCopy);
-      if (this.#preambleFilled < PREAMBLE_BYTES) return;
-      const version = preambleVersion(this.#preamble);
+      if (this.#preambleBytesRead < PREAMBLE_BYTES) return;
+      const version = readPreambleVersion(this.#preamble);
       if (version === null) {
-        const speaksTls = this.#preamble[0] === TLS_HANDSHAKE;
+        const speaksTls = this.#preamble[0] === TLS_HANDSHAKE_RECORD_TYPE;
         const hint = speaksTls
           ? '; it uses TLS and this member does not, but all members must have the same TLS setting'
           : '';
@@ -147,12 +148,12 @@ export class Connection {
       if (rejection !== null) return this.#reject(rejection);
     }
     this.#reader.push(rest, (result) => {
-      if (!this.#closed) this.#onResult(result);
+      if (!this.#isClosed) this.#onReadResult(result);
     });
-    if (!this.#closed) this.#completeHandshake(null);
+    if (!this.#isClosed) this.#completeHandshake(null);
   }
 
-  #onResult(result: ReadResult): void {
+  #onReadResult(result: ReadResult): void {
     if (result.type === 'fault') {
       const counter = result.fault === 'empty' ? 'garbage' : result.fault;
       return this.#abort(counter, `invalid frame: ${result.fault}`);
@@ -160,13 +161,13 @@ export class Connection {
     if (result.channel === CHANNELS.greetings && this.#pendingHello !== null)
       return this.#completeHandshake(result.payload);
     this.#completeHandshake(null);
-    if (this.#closed) return;
-    if (this.#hello === null) return this.#onHandshake(result.channel, result.payload);
+    if (this.#isClosed) return;
+    if (this.#peerHello === null) return this.#onHandshake(result.channel, result.payload);
     const isControlFrame = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
     // Frames flow in only one direction, except for the greeting in response to a probe.
-    const mayReceive = !this.#options.isOutbound || this.#options.to === ANYONE;
+    const mayReceive = !this.#options.isOutbound || this.#options.to === ANY_MEMBER;
     if (!mayReceive || isControlFrame) return this.#abort('garbage', 'unexpected frame');
-    this.#options.onFrame(this.#hello, result.channel, result.payload);
+    this.#options.onFrame(this.#peerHello, result.channel, result.payload);
   }
 
   #onHandshake(channel: number, payload: Uint8Array): void {
@@ -177,7 +178,7 @@ export class Connection {
         counters.refusedByPeer++;
         logger.warn({ peer: to, code: rejection.code }, `rejected by member ${to}: ${rejection.message}`);
         this.#options.onRejected?.(rejection);
-        return this.#end();
+        return this.#destroy();
       }
       if (channel !== CHANNELS.hello) return this.#abort('garbage', 'the first frame is not a hello');
       const hello = decodeHello(payload);
@@ -199,10 +200,10 @@ export class Connection {
     const { isOutbound, expectation, onOpen } = this.#options;
     const rejection = checkHello(hello, expectation, greeting);
     if (rejection !== null) return this.#reject(rejection);
-    clearTimeout(this.#timer);
-    this.#hello = hello;
+    clearTimeout(this.#handshakeTimer);
+    this.#peerHello = hello;
     this.#reader.maxBytes = MAX_FRAME_BYTES;
-    if (!isOutbound) this.#sendHello(hello.member, hello.to === ANYONE);
+    if (!isOutbound) this.#sendHello(hello.member, hello.to === ANY_MEMBER);
     onOpen(hello);
   }
 
@@ -212,7 +213,7 @@ export class Connection {
     counters[rejection.code]++;
     const level = rejection.isExpected === true ? 'debug' : 'warn';
     logger[level]({ code: rejection.code, remote: remoteAddress(socket) }, `peer rejected: ${rejection.message}`);
-    this.#closed = true;
+    this.#isClosed = true;
     if (isOutbound) socket.destroy();
     else socket.end(encodeRejection(rejection), () => socket.destroy());
   }
@@ -221,22 +222,22 @@ export class Connection {
     const { counters, logger, socket } = this.#options;
     counters[counter]++;
     logger.warn({ counter, remote: remoteAddress(socket) }, `peer connection cut: ${reason}`);
-    this.#end();
+    this.#destroy();
   }
 
-  #end(): void {
-    this.#closed = true;
+  #destroy(): void {
+    this.#isClosed = true;
     this.#options.socket.destroy();
   }
 
   #onClose(): void {
-    clearTimeout(this.#timer);
-    this.#closed = true;
-    this.#options.onClose(this.#hello !== null);
+    clearTimeout(this.#handshakeTimer);
+    this.#isClosed = true;
+    this.#options.onClose(this.#peerHello !== null);
   }
 }
 
-export function describeSilence(member: number): string {
+export function describeUnresponsivePeer(member: number): string {
   return `member ${member} is silent`;
 }
 

@@ -17,8 +17,8 @@ async function startTransport(member: number, greeting: string | null) {
   const received: string[] = [];
   const warnings: string[] = [];
   const admission = {
-    greeting: () => utf8(greeting ?? ''),
-    refusal: (_: unknown, frame: Uint8Array | null) => {
+    encodeGreeting: () => utf8(greeting ?? ''),
+    checkHandshake: (_: unknown, frame: Uint8Array | null) => {
       received.push(frame === null ? 'no greeting' : text(frame));
       return received.at(-1) === 'no' ? ({ code: 'VersionMismatch', message: 'bad greeting' } as const) : null;
     },
@@ -51,12 +51,12 @@ const peerAddress = (id: number, { transport }: { transport: PeerTransport }) =>
 });
 
 it('a member that is rejected because of its greeting learns the reason', async () => {
-  const [one, two] = [await startTransport(1, 'yes'), await startTransport(2, 'no')];
-  two.transport.setPeers([peerAddress(1, one)]);
-  await waitUntil(() => two.transport.counters.refusedByPeer > 0);
-  expect(one.received).toEqual(['no']);
-  expect(one.warnings).toEqual(['peer rejected: bad greeting']);
-  expect(two.warnings).toEqual(['rejected by member 1: bad greeting']);
+  const [listener, dialler] = [await startTransport(1, 'yes'), await startTransport(2, 'no')];
+  dialler.transport.setPeers([peerAddress(1, listener)]);
+  await waitUntil(() => dialler.transport.counters.refusedByPeer > 0);
+  expect(listener.received).toEqual(['no']);
+  expect(listener.warnings).toEqual(['peer rejected: bad greeting']);
+  expect(dialler.warnings).toEqual(['rejected by member 1: bad greeting']);
 });
 
 it('members of the first release interoperate with those of later releases', async () => {
@@ -73,8 +73,8 @@ it('members of the first release interoperate with those of later releases', asy
 
 it('the response to a probe includes the greeting, unless the peer runs the first release', async () => {
   const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
-  const probeResult = await older.transport.ask(peerAddress(2, newer), 5_000);
+  const probeResult = await older.transport.probe(peerAddress(2, newer), 5_000);
   expect([probeResult.member, text(probeResult.greeting ?? utf8(''))]).toEqual([2, 'yes']);
-  expect(await newer.transport.ask(peerAddress(1, older), 5_000)).not.toHaveProperty('greeting');
+  expect(await newer.transport.probe(peerAddress(1, older), 5_000)).not.toHaveProperty('greeting');
   expect(newer.received).not.toContain(`${CHANNELS.greetings}: yes`);
 });

@@ -14,7 +14,7 @@ export const PROTOCOL_VERSION = 2;
 export const PREAMBLE_BYTES = 8;
 /** Maximum frame size from a process that has not identified itself yet. */
 export const MAX_HANDSHAKE_FRAME_BYTES = 2048;
-export const MAX_CLUSTER_BYTES = 256;
+export const MAX_CLUSTER_NAME_BYTES = 256;
 
 const MAGIC = utf8('POLDER');
 
@@ -44,7 +44,7 @@ export interface Hello {
 }
 
 /** The recipient id of a probe: a handshake that only finds out which member listens at an address. */
-export const ANYONE = 0;
+export const ANY_MEMBER = 0;
 
 export interface HandshakeRejection {
   readonly code: RejectionCode;
@@ -86,12 +86,12 @@ export function decodeHello(payload: Uint8Array): Hello {
  * connection, the resulting reset could discard the peer's rejection.
  */
 export function encodeHelloAndGreeting(hello: Hello, greeting: Uint8Array | null): Uint8Array {
-  const first = encodeHello(hello);
-  if (greeting === null) return first;
-  const second = wrapFrame(CHANNELS.greetings, greeting);
-  const bytes = new Uint8Array(first.length + second.length);
-  bytes.set(first);
-  bytes.set(second, first.length);
+  const helloBytes = encodeHello(hello);
+  if (greeting === null) return helloBytes;
+  const greetingFrame = wrapFrame(CHANNELS.greetings, greeting);
+  const bytes = new Uint8Array(helloBytes.length + greetingFrame.length);
+  bytes.set(helloBytes);
+  bytes.set(greetingFrame, helloBytes.length);
   return bytes;
 }
 
@@ -115,7 +115,7 @@ export function decodeRejection(payload: Uint8Array): HandshakeRejection {
 }
 
 /** Returns the version in a preamble, or null if the bytes are not from Polder. */
-export function preambleVersion(preamble: Uint8Array): number | null {
+export function readPreambleVersion(preamble: Uint8Array): number | null {
   assert(preamble.length === PREAMBLE_BYTES, 'a preamble is exactly PREAMBLE_BYTES long');
   for (let i = 0; i < MAGIC.length; i++) {
     if (preamble[i] !== MAGIC[i]) return null;
@@ -133,7 +133,7 @@ export interface HandshakeExpectation {
    * While this member is switching to a new id, returns the rejection for peers that dial its old id. Otherwise returns
    * null.
    */
-  readonly renumbering?: () => HandshakeRejection | null;
+  readonly rejectionDuringReplacement?: () => HandshakeRejection | null;
 }
 
 export function checkVersion(version: number): HandshakeRejection | null {
@@ -155,10 +155,10 @@ export function checkHello(
       message: `Member ${hello.member} belongs to cluster ${quoteClusterName(hello.cluster)}, and this one to ${quoteClusterName(expectation.cluster)}. Check the peer addresses.`,
     };
   }
-  if (hello.to !== expectation.member && hello.to !== ANYONE) {
+  if (hello.to !== expectation.member && hello.to !== ANY_MEMBER) {
     const problem = `Member ${hello.member} wanted to reach member ${hello.to} but found ${expectation.member}`;
     return (
-      expectation.renumbering?.() ??
+      expectation.rejectionDuringReplacement?.() ??
       wrongMemberRejection(`${problem}. Unless that member is being replaced, check the peer addresses.`)
     );
   }
@@ -189,7 +189,7 @@ export function wrongDirectoryRejection({ member, directory }: Hello, knownDirec
 }
 
 function quoteClusterName(name: string): string {
-  return JSON.stringify(name.slice(0, MAX_CLUSTER_BYTES));
+  return JSON.stringify(name.slice(0, MAX_CLUSTER_NAME_BYTES));
 }
 
 function withPreamble(frame: Uint8Array, version: number): Uint8Array {

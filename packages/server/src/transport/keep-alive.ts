@@ -8,7 +8,7 @@ import type { Connection } from './connection.ts';
 
 /** Safe to send to earlier releases: they send no keep-alives themselves, and ignore frames on unknown channels. */
 export const KEEP_ALIVE_FRAME = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
-export const KEEP_ALIVE_MS = 1_000;
+export const KEEP_ALIVE_INTERVAL_MS = 1_000;
 /** Number of missed keep-alives after which a peer counts as dead. etcd also waits 5 s. */
 const DEAD_AFTER_MISSES = 5;
 /** A peer that has missed fewer keep-alives than this is considered alive. */
@@ -35,7 +35,7 @@ export class FailureDetector {
   }
 
   /** Returns whether the peer has been silent for too long. Call this once per keep-alive interval. */
-  isTimedOut(connection: Connection | null): boolean {
+  checkForTimeout(connection: Connection | null): boolean {
     if (connection === null || connection !== this.#connection) {
       this.#missedChecks = 0;
       return false;

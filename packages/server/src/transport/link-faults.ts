@@ -29,7 +29,7 @@ export class FaultyLink {
     return this.#fault;
   }
 
-  set(fault: LinkFault): void {
+  setFault(fault: LinkFault): void {
     if (fault.type === 'delay') assert(fault.delayMs >= 0 && fault.delayMs <= MAX_DELAY_MS, 'the delay is bounded');
     if (fault.type === 'drop') assert(fault.rate >= 0 && fault.rate <= 1, 'a rate is between 0 and 1');
     this.#fault = fault;

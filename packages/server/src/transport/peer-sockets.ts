@@ -4,7 +4,7 @@ import { assert } from '@polder/core';
 import { HANDSHAKE_TIMEOUT_MS } from './connection.ts';
 import type { Address } from './peer.ts';
 import type { Certificates } from './tls/certificates.ts';
-import { isEncrypted, nodeTls } from './tls/node-tls.ts';
+import { isEncrypted, loadNodeTls } from './tls/node-tls.ts';
 import { createTlsServer } from './tls/server.ts';
 
 export interface PeerSockets {
@@ -27,7 +27,7 @@ export const PLAIN_TCP: PeerSockets = {
 export function tlsSockets(certificates: Certificates): PeerSockets {
   // The type requires a CA, but JavaScript callers may omit it, and without a CA anybody could connect.
   assert(certificates.current().ca !== undefined, 'peerTls names a trustedCaFile');
-  const { checkServerIdentity, connect: connectTls } = nodeTls();
+  const { checkServerIdentity, connect: connectTls } = loadNodeTls();
   return {
     createServer: (onConnection) =>
       createTlsServer({ certificates, handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS }, onConnection),
@@ -41,7 +41,7 @@ export function tlsSockets(certificates: Certificates): PeerSockets {
         port,
         minVersion: 'TLSv1.2',
         checkServerIdentity: (hostname, certificate) => {
-          const code = certificates.whyRejected(certificate.raw);
+          const code = certificates.findRejectionCode(certificate.raw);
           return code === null ? checkServerIdentity(hostname, certificate) : Object.assign(new Error(code), { code });
         },
       });

@@ -8,7 +8,7 @@ import type { Address } from './peer.ts';
 import { PLAIN_TCP } from './peer-sockets.ts';
 import { PeerTransport, type PeerTransportOptions } from './peer-transport.ts';
 
-interface Received {
+interface ReceivedFrame {
   from: number;
   directory: number;
   frame: Uint8Array;
@@ -18,7 +18,7 @@ interface Received {
 /** Wraps a transport, records what it receives, and polls for conditions, so that no test sleeps. */
 class TestPeer {
   readonly transport: PeerTransport;
-  readonly received: Received[] = [];
+  readonly received: ReceivedFrame[] = [];
   readonly warnings: string[] = [];
 
   constructor(member: number, peers: readonly number[], options: Partial<PeerTransportOptions> = {}) {
@@ -66,9 +66,12 @@ afterEach(async () => {
   await Promise.all(openTransports.splice(0).map((transport) => transport.close()));
 });
 
-async function createPair(first: Partial<PeerTransportOptions> = {}, second: Partial<PeerTransportOptions> = {}) {
-  const one = new TestPeer(1, [2], first);
-  const two = new TestPeer(2, [1], second);
+async function createPair(
+  firstOptions: Partial<PeerTransportOptions> = {},
+  secondOptions: Partial<PeerTransportOptions> = {},
+) {
+  const one = new TestPeer(1, [2], firstOptions);
+  const two = new TestPeer(2, [1], secondOptions);
   await one.transport.listen();
   await two.transport.listen();
   one.transport.setPeers([peerAddress(2, two)]);
@@ -76,8 +79,11 @@ async function createPair(first: Partial<PeerTransportOptions> = {}, second: Par
   return { one, two };
 }
 
-async function connectPair(first: Partial<PeerTransportOptions> = {}, second: Partial<PeerTransportOptions> = {}) {
-  const { one, two } = await createPair(first, second);
+async function connectPair(
+  firstOptions: Partial<PeerTransportOptions> = {},
+  secondOptions: Partial<PeerTransportOptions> = {},
+) {
+  const { one, two } = await createPair(firstOptions, secondOptions);
   await one.waitUntil(() => one.transport.counters.connectionsMade === 1);
   await two.waitUntil(() => two.transport.counters.connectionsMade === 1);
   return { one, two };
@@ -96,14 +102,14 @@ function sendRaw(port: number, bytes: Uint8Array): Promise<Buffer> {
   });
 }
 
-const hello = (to: number, member = 2): Uint8Array =>
+const encodeTestHello = (to: number, member = 2): Uint8Array =>
   encodeHello({ cluster: 'test', member, directory: 200, to, about: MEMBER_CONTEXT, joins: false });
 
 test('frames arrive complete and in order, with sender, directory and channel', async () => {
   const { one, two } = await connectPair();
-  const large = new Uint8Array(MAX_FRAME_BYTES - 1).map((_, i) => i % 251);
+  const largeFrame = new Uint8Array(MAX_FRAME_BYTES - 1).map((_, i) => i % 251);
   one.transport.send(2, utf8('a'));
-  one.transport.send(2, large, 7);
+  one.transport.send(2, largeFrame, 7);
   one.transport.send(2, new Uint8Array(0), 3);
   await two.waitUntil(() => two.received.length === 3);
   expect(two.received.map(({ from, directory, channel }) => [from, directory, channel])).toEqual([
@@ -111,7 +117,7 @@ test('frames arrive complete and in order, with sender, directory and channel', 
     [1, 100, 7],
     [1, 100, 3],
   ]);
-  expect(Buffer.compare(two.received[1]?.frame ?? new Uint8Array(0), large)).toBe(0);
+  expect(Buffer.compare(two.received[1]?.frame ?? new Uint8Array(0), largeFrame)).toBe(0);
   expect(one.transport.reachable()).toEqual([2]);
   expect(two.transport.reachable()).toEqual([1]);
 });
@@ -152,7 +158,9 @@ test('a process with another data directory cannot displace the connected member
   await impostor.transport.listen();
   impostor.transport.setPeers([peerAddress(1, one)]);
   await impostor.waitUntil(() => impostor.transport.counters.refusedByPeer > 0);
-  expect(impostor.warnings.join('\n')).toContain('has data directory 999, but a process with directory 200 is already connected');
+  expect(impostor.warnings.join('\n')).toContain(
+    'has data directory 999, but a process with directory 200 is already connected',
+  );
   expect(one.transport.counters.DirectoryMismatch).toBeGreaterThan(0);
   two.transport.send(1, utf8('still here'));
   await one.waitUntil(() => one.received.length === 1);
@@ -163,11 +171,11 @@ test('a wiped member may connect once its old process is gone, so the replica ca
   const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await two.transport.close();
   await one.waitUntil(() => one.transport.reachable().length === 0);
-  const wiped = new TestPeer(2, [], { directory: 999 });
-  await wiped.transport.listen();
-  wiped.transport.setPeers([peerAddress(1, one)]);
-  await wiped.waitUntil(() => wiped.transport.counters.connectionsMade === 1);
-  wiped.transport.send(1, utf8('it is me'));
+  const wipedPeer = new TestPeer(2, [], { directory: 999 });
+  await wipedPeer.transport.listen();
+  wipedPeer.transport.setPeers([peerAddress(1, one)]);
+  await wipedPeer.waitUntil(() => wipedPeer.transport.counters.connectionsMade === 1);
+  wipedPeer.transport.send(1, utf8('it is me'));
   await one.waitUntil(() => one.received.length === 1);
   expect(one.received[0]).toMatchObject({ from: 2, directory: 999 });
 });
@@ -190,11 +198,14 @@ test('invalid data closes the connection and is counted', async () => {
   expect(await sendRaw(one.transport.port, utf8('GET / HTTP/1.1\r\nHost: x\r\n\r\n'))).toHaveLength(0);
   expect(one.transport.counters.garbage).toBe(1);
   // The right magic, followed by a frame that is not a hello.
-  const frameBeforeHello = Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0, utf8('early'))]);
+  const frameBeforeHello = Buffer.concat([encodeTestHello(1).subarray(0, 8), wrapFrame(0, utf8('early'))]);
   await sendRaw(one.transport.port, frameBeforeHello);
   expect(one.transport.counters.garbage).toBe(2);
   // A hello with invalid content.
-  await sendRaw(one.transport.port, Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0xff, utf8('\xff\xff'))]));
+  await sendRaw(
+    one.transport.port,
+    Buffer.concat([encodeTestHello(1).subarray(0, 8), wrapFrame(0xff, utf8('\xff\xff'))]),
+  );
   expect(one.transport.counters.garbage).toBe(3);
   expect(one.received).toEqual([]);
 });
@@ -204,10 +215,10 @@ test('unknown clients cannot send large frames, and peers cannot exceed the fram
   await one.transport.listen();
   const header = new Uint8Array(8);
   new DataView(header.buffer).setUint32(0, 1_000_000, true);
-  await sendRaw(one.transport.port, Buffer.concat([hello(1).subarray(0, 8), header]));
+  await sendRaw(one.transport.port, Buffer.concat([encodeTestHello(1).subarray(0, 8), header]));
   expect(one.transport.counters.oversize).toBe(1);
   new DataView(header.buffer).setUint32(0, MAX_FRAME_BYTES + 1, true);
-  await sendRaw(one.transport.port, Buffer.concat([hello(1), header]));
+  await sendRaw(one.transport.port, Buffer.concat([encodeTestHello(1), header]));
   expect(one.transport.counters.oversize).toBe(2);
   expect(() => one.transport.send(2, new Uint8Array(MAX_FRAME_BYTES))).toThrow('limit');
 });
@@ -215,9 +226,14 @@ test('unknown clients cannot send large frames, and peers cannot exceed the fram
 test('a frame with a wrong checksum ends the connection, and later frames are ignored', async () => {
   const one = new TestPeer(1, [2]);
   await one.transport.listen();
-  const bad = wrapFrame(0, utf8('bad'));
-  bad[bad.length - 1] = (bad[bad.length - 1] as number) ^ 1;
-  const bytes = Buffer.concat([hello(1), wrapFrame(0, utf8('good')), bad, wrapFrame(0, utf8('after'))]);
+  const corruptFrame = wrapFrame(0, utf8('bad'));
+  corruptFrame[corruptFrame.length - 1] = (corruptFrame[corruptFrame.length - 1] as number) ^ 1;
+  const bytes = Buffer.concat([
+    encodeTestHello(1),
+    wrapFrame(0, utf8('good')),
+    corruptFrame,
+    wrapFrame(0, utf8('after')),
+  ]);
   await sendRaw(one.transport.port, bytes);
   expect(one.transport.counters.checksum).toBe(1);
   expect(one.receivedStrings()).toEqual(['good']);
@@ -274,10 +290,10 @@ test('a lossy link drops the configured fraction of frames, and a slow one delay
   await two.waitUntil(() => two.received.length === 5);
   expect(one.transport.counters.droppedByFault).toBe(5);
   one.transport.setLink(2, 'out', { type: 'delay', delayMs: 20 });
-  const before = process.hrtime.bigint();
+  const startNs = process.hrtime.bigint();
   one.transport.send(2, utf8('late'));
   await two.waitUntil(() => two.received.length === 6);
-  expect(Number(process.hrtime.bigint() - before) / 1e6).toBeGreaterThanOrEqual(19);
+  expect(Number(process.hrtime.bigint() - startNs) / 1e6).toBeGreaterThanOrEqual(19);
 });
 
 test('the send queue for a slow peer is bounded: further frames are dropped and counted', async () => {
@@ -290,8 +306,8 @@ test('the send queue for a slow peer is bounded: further frames are dropped and 
 test('keep-alives keep idle members connected', async () => {
   const { one, two } = await connectPair({ keepAliveMs: 5 }, { keepAliveMs: 5 });
   const { counters } = one.transport;
-  const before = counters.bytesReceived;
-  await one.waitUntil(() => counters.bytesReceived > before + 20 * KEEP_ALIVE_FRAME.length);
+  const bytesBefore = counters.bytesReceived;
+  await one.waitUntil(() => counters.bytesReceived > bytesBefore + 20 * KEEP_ALIVE_FRAME.length);
   expect(counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
   expect(one.received).toEqual([]);
 });
@@ -319,11 +335,11 @@ test('a silent member is disconnected, except a legacy member that has never sen
   await one.transport.listen();
   const { port } = one.transport;
   let isLegacyPeerDisconnected = false;
-  void sendRaw(port, Buffer.concat([hello(1, 3), wrapFrame(0, utf8('old'))])).then(() => {
+  void sendRaw(port, Buffer.concat([encodeTestHello(1, 3), wrapFrame(0, utf8('old'))])).then(() => {
     isLegacyPeerDisconnected = true;
   });
   await one.waitUntil(() => one.received.length === 1);
-  await sendRaw(port, Buffer.concat([hello(1), KEEP_ALIVE_FRAME]));
+  await sendRaw(port, Buffer.concat([encodeTestHello(1), KEEP_ALIVE_FRAME]));
   expect(one.warnings.join()).toContain('member 2 is silent');
   expect(isLegacyPeerDisconnected).toBe(false);
 });
@@ -342,9 +358,9 @@ test('an unanswered connection attempt times out and is retried, instead of wait
     process.nextTick(() => socket.emit('connectionAttempt'));
     return socket;
   };
-  const connectLosingFirst = (address: Address): Socket =>
+  const connectAfterOneLostAttempt = (address: Address): Socket =>
     hasLostFirstAttempt || address.port === 1 ? PLAIN_TCP.connect(address) : connectToBlackHole();
-  const sockets = { ...PLAIN_TCP, connect: connectLosingFirst };
+  const sockets = { ...PLAIN_TCP, connect: connectAfterOneLostAttempt };
   const { one } = await createPair({ sockets });
   await one.waitUntil(() => one.transport.reachable().includes(2));
   expect(one.warnings.join()).toContain('member 2 is silent');
@@ -361,18 +377,18 @@ test('a port in use causes an error that says what to do', async () => {
 });
 
 test('an unknown member of the same cluster is accepted, and is reachable at its announced address', async () => {
-  const lagging = new TestPeer(1, []);
-  await lagging.transport.listen();
-  const newer = new TestPeer(7, []);
-  await newer.transport.listen();
-  newer.transport.setPeers([peerAddress(1, lagging)]);
-  await newer.waitUntil(() => newer.transport.reachable().includes(1));
-  newer.transport.send(1, utf8('I lead'));
-  await lagging.waitUntil(() => lagging.received.length === 1);
-  lagging.transport.send(7, utf8('I lag behind'));
-  await newer.waitUntil(() => newer.received.length === 1);
-  expect(newer.receivedStrings()).toEqual(['I lag behind']);
-  expect(lagging.transport.reachable(), 'an unconfigured member does not count as reachable').toEqual([]);
+  const laggingPeer = new TestPeer(1, []);
+  await laggingPeer.transport.listen();
+  const newPeer = new TestPeer(7, []);
+  await newPeer.transport.listen();
+  newPeer.transport.setPeers([peerAddress(1, laggingPeer)]);
+  await newPeer.waitUntil(() => newPeer.transport.reachable().includes(1));
+  newPeer.transport.send(1, utf8('I lead'));
+  await laggingPeer.waitUntil(() => laggingPeer.received.length === 1);
+  laggingPeer.transport.send(7, utf8('I lag behind'));
+  await newPeer.waitUntil(() => newPeer.received.length === 1);
+  expect(newPeer.receivedStrings()).toEqual(['I lag behind']);
+  expect(laggingPeer.transport.reachable(), 'an unconfigured member does not count as reachable').toEqual([]);
 });
 
 test('a connected guest keeps its connections when it is added to the configuration', async () => {
@@ -407,17 +423,17 @@ test('a member that has moved is found at the address that it reports', async ()
   const { one, two } = await connectPair();
   await two.transport.close();
   await one.waitUntil(() => one.transport.counters.connectionsLost === 1);
-  const moved = new TestPeer(2, []);
-  await moved.transport.listen();
-  moved.transport.setPeers([peerAddress(1, one)]);
+  const movedPeer = new TestPeer(2, []);
+  await movedPeer.transport.listen();
+  movedPeer.transport.setPeers([peerAddress(1, one)]);
   await one.waitUntil(() => one.transport.reachable().includes(2));
   one.transport.send(2, utf8('there you are'));
-  await moved.waitUntil(() => moved.received.length === 1);
+  await movedPeer.waitUntil(() => movedPeer.received.length === 1);
 });
 
 test('a process responds to a probe with its id, directory and addresses', async () => {
   const { one, two } = await connectPair();
-  const hello = await one.transport.ask({ host: '127.0.0.1', port: two.transport.port }, 5_000);
+  const hello = await one.transport.probe({ host: '127.0.0.1', port: two.transport.port }, 5_000);
   expect(hello).toMatchObject({
     member: 2,
     directory: 200,
@@ -435,9 +451,9 @@ test('a probe fails with an error code if no member of this cluster listens at t
   await one.transport.listen();
   await other.transport.listen();
   const { port } = other.transport;
-  await expect(one.transport.ask({ host: '127.0.0.1', port }, 5_000)).rejects.toMatchObject({ code: 'WrongCluster' });
+  await expect(one.transport.probe({ host: '127.0.0.1', port }, 5_000)).rejects.toMatchObject({ code: 'WrongCluster' });
   await other.transport.close();
-  await expect(one.transport.ask({ host: '127.0.0.1', port }, 5_000)).rejects.toMatchObject({ code: 'NotReachable' });
+  await expect(one.transport.probe({ host: '127.0.0.1', port }, 5_000)).rejects.toMatchObject({ code: 'NotReachable' });
 });
 
 test('two processes with the same id do not connect', async () => {

@@ -1,16 +1,16 @@
 /** Connects members over TCP. Each pair has two connections, one per direction. */
 import type { Server, Socket } from 'node:net';
-import { whyNotTrusted } from '@polder/client/grpc/reasons';
+import { explainTlsFailure } from '@polder/client/grpc/reasons';
 import { assert, MAX_FRAME_BYTES, type Network, PolderError, utf8 } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import { Connection } from './connection.ts';
 import { newCounters, type PeerTraffic, type TransportCounters } from './counters.ts';
 import {
-  ANYONE,
+  ANY_MEMBER,
   type HandshakeExpectation,
   type HandshakeRejection,
   type Hello,
-  MAX_CLUSTER_BYTES,
+  MAX_CLUSTER_NAME_BYTES,
   wrongDirectoryRejection,
   wrongHostRejection,
   wrongMemberRejection,
@@ -34,7 +34,7 @@ const TCP_KEEP_ALIVE_MS = 5_000;
 /**
  * Maximum number of accepted connections (members, guests and pending handshakes), doubled to allow for TLS handshakes.
  */
-const MAX_ACCEPTED = 256;
+const MAX_INBOUND_CONNECTIONS = 256;
 
 export interface PeerAddress extends Address {
   readonly id: number;
@@ -71,14 +71,14 @@ export interface PeerTransportOptions {
   /** Decides which members of the cluster may connect. Default: all. */
   readonly admission?: {
     /** Returns the greeting: a frame of admission data that this member sends after its hello. */
-    greeting(): Uint8Array;
+    encodeGreeting(): Uint8Array;
     /** Returns a rejection, or null to admit the connecting member. `greeting` is the frame that followed its hello. */
-    refusal(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
+    checkHandshake(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
     /**
      * While this member is switching to a new id, returns the rejection for peers that dial its old id. Otherwise
      * returns null.
      */
-    renumbering?(): HandshakeRejection | null;
+    rejectionDuringReplacement?(): HandshakeRejection | null;
   };
   /** Called when the outgoing connection to a peer opens or closes. */
   readonly onLink?: (peer: number, up: boolean) => void;
@@ -104,27 +104,27 @@ export class PeerTransport implements Network {
   readonly #sockets: PeerSockets;
   readonly #server: Server;
   /** All accepted connections, including those that have not completed their handshake. */
-  readonly #accepted = new Set<Socket>();
+  readonly #inboundSockets = new Set<Socket>();
   #pendingHandshakes = 0;
   /** Rate-limits the warnings about incoming connections. */
-  readonly #warnings: RateLimitedLogger;
+  readonly #rateLimitedLogger: RateLimitedLogger;
   #state: 'new' | 'listening' | 'closed' = 'new';
 
   constructor(options: PeerTransportOptions) {
-    assert(utf8(options.cluster).length <= MAX_CLUSTER_BYTES, 'the cluster id is within the size limit');
+    assert(utf8(options.cluster).length <= MAX_CLUSTER_NAME_BYTES, 'the cluster id is within the size limit');
     this.#options = options;
     this.#counters = newCounters();
-    this.#warnings = new RateLimitedLogger(options.logger);
+    this.#rateLimitedLogger = new RateLimitedLogger(options.logger);
     this.counters = this.#counters;
     this.#random = options.random ?? Math.random;
     this.#sockets = options.sockets ?? PLAIN_TCP;
     this.setPeers(options.peers);
     this.#server = this.#sockets.createServer((socket) => this.#onConnection(socket));
-    this.#server.maxConnections = MAX_ACCEPTED;
-    this.#server.on('drop', () => this.#warnAboutLimit(MAX_ACCEPTED));
+    this.#server.maxConnections = MAX_INBOUND_CONNECTIONS;
+    this.#server.on('drop', () => this.#warnAboutLimit(MAX_INBOUND_CONNECTIONS));
     this.#server.on('connection', (socket) => {
-      this.#accepted.add(socket);
-      socket.once('close', () => this.#accepted.delete(socket));
+      this.#inboundSockets.add(socket);
+      socket.once('close', () => this.#inboundSockets.delete(socket));
     });
   }
 
@@ -174,7 +174,7 @@ export class PeerTransport implements Network {
    * Probes which member listens at an address. `customGreeting` replaces this member's usual greeting. Throws
    * `NotReachable`, or the code of a rejection.
    */
-  ask(
+  probe(
     address: Address,
     timeoutMs: number,
     customGreeting?: Uint8Array,
@@ -185,16 +185,16 @@ export class PeerTransport implements Network {
       const socket = this.#sockets.connect(address);
       let failureReason = 'no member of this cluster answers';
       socket.on('error', (error) => {
-        failureReason = whyNotTrusted(error) ?? failureReason;
+        failureReason = explainTlsFailure(error) ?? failureReason;
       });
       const timer = setTimeout(() => socket.destroy(), timeoutMs);
       let peerHello: Hello | null = null;
       const connection = new Connection({
         ...this.#connectionOptions(socket, () => null),
         // Rate-limit the warnings, because the leader probes an absent member every second.
-        ...(customGreeting === undefined ? {} : { greeting: customGreeting, logger: this.#warnings }),
+        ...(customGreeting === undefined ? {} : { greeting: customGreeting, logger: this.#rateLimitedLogger }),
         isOutbound: true,
-        to: ANYONE,
+        to: ANY_MEMBER,
         onOpen: (hello) => {
           peerHello = hello;
         },
@@ -227,11 +227,11 @@ export class PeerTransport implements Network {
         counters: this.#counters,
         random: this.#random,
         connect: (address) => this.#sockets.connect(address),
-        handshake: (socket, handlers, warnings) => {
-          const common = { ...this.#connectionOptions(socket, checkResponder), logger: warnings };
-          return new Connection({ ...common, isOutbound: true, to: id, ...handlers });
+        handshake: (socket, handlers, peerLogger) => {
+          const baseOptions = { ...this.#connectionOptions(socket, checkResponder), logger: peerLogger };
+          return new Connection({ ...baseOptions, isOutbound: true, to: id, ...handlers });
         },
-        onLink: (up) => onLink?.(id, up),
+        onLinkChange: (up) => onLink?.(id, up),
         ...(keepAliveMs === undefined ? {} : { keepAliveMs }),
       },
       isConfigured,
@@ -243,7 +243,7 @@ export class PeerTransport implements Network {
   /** Demotes a removed member to a guest while it stays connected, so that it can still be notified of its removal. */
   #demoteOrRemove(peer: Peer): void {
     peer.isConfigured = false;
-    if (peer.incoming !== null) return;
+    if (peer.incomingConnection !== null) return;
     this.#peers.delete(peer.id);
     peer.close();
   }
@@ -262,7 +262,7 @@ export class PeerTransport implements Network {
       this.#counters.droppedDisconnected++;
       return;
     }
-    const wasForwarded = peer.outbound.forward(frame.length, () => peer.transmit(frame, channel));
+    const wasForwarded = peer.outboundLink.forward(frame.length, () => peer.transmit(frame, channel));
     if (!wasForwarded) this.#counters.droppedByFault++;
   }
 
@@ -275,8 +275,8 @@ export class PeerTransport implements Network {
    * Closes the incoming connection from a member that `admission` now rejects. The member learns the reason when it
    * reconnects.
    */
-  hangUp(id: number): void {
-    this.#peers.get(id)?.incoming?.close();
+  disconnect(id: number): void {
+    this.#peers.get(id)?.incomingConnection?.close();
   }
 
   /**
@@ -289,7 +289,7 @@ export class PeerTransport implements Network {
   }
 
   /** Whether the given peer is connected and has sent data recently. */
-  hears(id: number): boolean {
+  isConnectedFrom(id: number): boolean {
     return this.#peers.get(id)?.isAlive === true;
   }
 
@@ -301,17 +301,17 @@ export class PeerTransport implements Network {
   /** Injects a fault into one link, or removes it. */
   setLink(to: number, direction: LinkDirection, fault: LinkFault): void {
     const peer = this.#requirePeer(to, 'a link fault targets a known peer');
-    if (direction !== 'out') peer.inbound.set(fault);
-    if (direction !== 'in') peer.outbound.set(fault);
+    if (direction !== 'out') peer.inboundLink.setFault(fault);
+    if (direction !== 'in') peer.outboundLink.setFault(fault);
     this.#options.logger.info({ peer: to, direction, fault }, 'link fault set');
   }
 
   /** The current faults. */
   faults(): { peer: number; direction: 'in' | 'out'; fault: LinkFault }[] {
     const faults: { peer: number; direction: 'in' | 'out'; fault: LinkFault }[] = [];
-    for (const { id, inbound, outbound } of this.#peers.values()) {
-      if (inbound.fault.type !== 'clear') faults.push({ peer: id, direction: 'in', fault: inbound.fault });
-      if (outbound.fault.type !== 'clear') faults.push({ peer: id, direction: 'out', fault: outbound.fault });
+    for (const { id, inboundLink, outboundLink } of this.#peers.values()) {
+      if (inboundLink.fault.type !== 'clear') faults.push({ peer: id, direction: 'in', fault: inboundLink.fault });
+      if (outboundLink.fault.type !== 'clear') faults.push({ peer: id, direction: 'out', fault: outboundLink.fault });
     }
     return faults;
   }
@@ -321,13 +321,13 @@ export class PeerTransport implements Network {
     const wasListening = this.#state === 'listening';
     this.#state = 'closed';
     for (const peer of this.#peers.values()) peer.close();
-    for (const socket of this.#accepted) socket.destroy();
+    for (const socket of this.#inboundSockets) socket.destroy();
     if (wasListening) await new Promise<void>((resolve) => this.#server.close(() => resolve()));
   }
 
-  #requirePeer(id: number, reason: string): Peer {
+  #requirePeer(id: number, message: string): Peer {
     const peer = this.#peers.get(id);
-    assert(peer !== undefined, reason);
+    assert(peer !== undefined, message);
     return peer;
   }
 
@@ -345,30 +345,33 @@ export class PeerTransport implements Network {
     let peer: Peer | null = null;
     socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
     socket.once('error', ({ code }: NodeJS.ErrnoException) => {
-      if (code === 'ETIMEDOUT' && peer?.incoming === connection) peer.reconnect();
+      if (code === 'ETIMEDOUT' && peer?.incomingConnection === connection) peer.reconnect();
     });
     const handlers: ConnectionHandlers = {
       onOpen: (hello) => {
         this.#pendingHandshakes--;
         // A probe needs nothing but the handshake.
-        if (hello.to === ANYONE) return connection.flushAndClose();
+        if (hello.to === ANY_MEMBER) return connection.flushAndClose();
         peer = this.#admit(hello, connection);
       },
       onClose: (wasOpen) => {
         if (!wasOpen) this.#pendingHandshakes--;
-        if (peer?.incoming !== connection) return;
-        peer.incoming = null;
+        if (peer?.incomingConnection !== connection) return;
+        peer.incomingConnection = null;
         if (!peer.isConfigured) this.#demoteOrRemove(peer);
       },
     };
     const checkAdmission = (hello: Hello, greeting: Uint8Array | null) =>
-      this.#checkPeer(hello, socket) ?? this.#options.admission?.refusal(hello, greeting) ?? null;
-    const options = { ...this.#connectionOptions(socket, checkAdmission), logger: this.#warnings };
+      this.#checkPeer(hello, socket) ?? this.#options.admission?.checkHandshake(hello, greeting) ?? null;
+    const options = { ...this.#connectionOptions(socket, checkAdmission), logger: this.#rateLimitedLogger };
     const connection: Connection = new Connection({ ...options, isOutbound: false, to: 0, ...handlers });
   }
 
   #warnAboutLimit(maximum: number): void {
-    this.#warnings.warn({ maximum }, 'the peer port rejects connections: too many are open. Find out who opens them');
+    this.#rateLimitedLogger.warn(
+      { maximum },
+      'the peer port rejects connections: too many are open. Find out who opens them',
+    );
   }
 
   #checkPeer(hello: Hello, socket: Socket): HandshakeRejection | null {
@@ -388,16 +391,16 @@ export class PeerTransport implements Network {
     // Accept a member with the wrong data directory, so that the replica can report the mismatch to it. But such a
     // member must not displace the connection from the process with the right directory.
     const directory = this.#options.directoryOf?.(member) ?? 0;
-    const wouldDisplace = directory !== 0 && hello.directory !== directory && peer.incoming?.isOpen === true;
+    const wouldDisplace = directory !== 0 && hello.directory !== directory && peer.incomingConnection?.isOpen === true;
     return wouldDisplace ? wrongDirectoryRejection(hello, directory) : null;
   }
 
   #admit({ member, about }: Hello, connection: Connection): Peer {
     const peer = this.#peers.get(member) ?? this.#addPeer(member, false);
     // A restarted peer may connect before its old connection is known to be dead.
-    peer.incoming?.close();
-    peer.incoming = connection;
-    peer.onAnnounced({ host: about.peerHost, port: about.peerPort });
+    peer.incomingConnection?.close();
+    peer.incomingConnection = connection;
+    peer.onAddressAnnounced({ host: about.peerHost, port: about.peerPort });
     peer.startDialling();
     return peer;
   }
@@ -415,8 +418,13 @@ export class PeerTransport implements Network {
         joins: joins?.() ?? false,
         about: { ...about, peerHost: host, peerPort },
       },
-      ...(admission === undefined ? {} : { greeting: admission.greeting() }),
-      expectation: { cluster, member, checkPeer, renumbering: () => admission?.renumbering?.() ?? null },
+      ...(admission === undefined ? {} : { greeting: admission.encodeGreeting() }),
+      expectation: {
+        cluster,
+        member,
+        checkPeer,
+        rejectionDuringReplacement: () => admission?.rejectionDuringReplacement?.() ?? null,
+      },
       counters: this.#counters,
       logger,
       onFrame: (hello: Hello, channel: number, payload: Uint8Array) => this.#onFrame(hello, channel, payload),
@@ -425,9 +433,9 @@ export class PeerTransport implements Network {
 
   #onFrame(hello: Hello, channel: number, payload: Uint8Array): void {
     const peer = this.#peers.get(hello.member);
-    if (peer === undefined || hello.to === ANYONE) return;
+    if (peer === undefined || hello.to === ANY_MEMBER) return;
     if (channel === CHANNELS.keepAlive) return peer.onKeepAlive();
-    const wasForwarded = peer.inbound.forward(payload.length, () => {
+    const wasForwarded = peer.inboundLink.forward(payload.length, () => {
       if (this.#state === 'closed') return;
       this.#counters.framesReceived++;
       peer.bytesReceived += payload.length;

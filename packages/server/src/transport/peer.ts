@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net';
-import { assert, framePieces } from '@polder/core';
-import { type Connection, describeSilence } from './connection.ts';
+import { assert, toFrameBuffers } from '@polder/core';
+import { type Connection, describeUnresponsivePeer } from './connection.ts';
 import type { PeerTraffic, TransportCounters } from './counters.ts';
 import type { Hello } from './handshake.ts';
-import { FailureDetector, KEEP_ALIVE_FRAME, KEEP_ALIVE_MS } from './keep-alive.ts';
+import { FailureDetector, KEEP_ALIVE_FRAME, KEEP_ALIVE_INTERVAL_MS } from './keep-alive.ts';
 import { FaultyLink } from './link-faults.ts';
 import { RateLimitedLogger, type TransportLogger } from './logger.ts';
 
@@ -34,29 +34,29 @@ export interface PeerOptions {
   readonly connect: (address: Address) => Socket;
   /** Performs the handshake on a new outgoing connection. */
   readonly handshake: (socket: Socket, handlers: ConnectionHandlers, logger: TransportLogger) => Connection;
-  readonly onLink: (up: boolean) => void;
+  readonly onLinkChange: (isUp: boolean) => void;
   readonly keepAliveMs?: number;
 }
 
 /** The connections to and from one peer. Reconnects with exponential backoff until closed. */
 export class Peer {
   readonly id: number;
-  readonly inbound: FaultyLink;
-  readonly outbound: FaultyLink;
+  readonly inboundLink: FaultyLink;
+  readonly outboundLink: FaultyLink;
   /**
    * Whether the peer is in this member's configuration. Any other peer is a guest, and is forgotten when it
    * disconnects.
    */
   isConfigured: boolean;
   /** Connection on which this member receives. */
-  incoming: Connection | null = null;
+  incomingConnection: Connection | null = null;
   /** Size of all received frames. */
   bytesReceived = 0;
   #bytesSent = 0;
   #sendFailures = 0;
   readonly #options: PeerOptions;
   /** Connection on which this member sends. */
-  #outgoing: Connection | null = null;
+  #outgoingConnection: Connection | null = null;
   /**
    * The configured addresses. They are tried round-robin, together with the address that the peer announced. The
    * handshake verifies which member responds.
@@ -66,31 +66,31 @@ export class Peer {
   #dialledAddress: Address | undefined;
   #lastDialAtMs = 0;
   #isDialling = false;
-  #failures = 0;
+  #consecutiveFailures = 0;
   #retryTimer: NodeJS.Timeout | null = null;
   readonly #failureDetector = new FailureDetector();
   #keepAliveTimer: NodeJS.Timeout | null = null;
   /** Rate-limits the warnings that each connection attempt would repeat. */
-  readonly #warnings: RateLimitedLogger;
+  readonly #rateLimitedLogger: RateLimitedLogger;
 
   constructor(options: PeerOptions, isConfigured: boolean) {
     this.id = options.id;
     this.isConfigured = isConfigured;
     this.#options = options;
-    this.inbound = new FaultyLink(options.random);
-    this.outbound = new FaultyLink(options.random);
-    this.#warnings = new RateLimitedLogger(options.logger);
+    this.inboundLink = new FaultyLink(options.random);
+    this.outboundLink = new FaultyLink(options.random);
+    this.#rateLimitedLogger = new RateLimitedLogger(options.logger);
   }
 
   /** Whether both directions work, as far as this side knows. */
   get reachable(): boolean {
-    const blocked = this.inbound.fault.type === 'block' || this.outbound.fault.type === 'block';
-    return this.#outgoing?.isOpen === true && this.incoming?.isOpen === true && !blocked;
+    const isBlocked = this.inboundLink.fault.type === 'block' || this.outboundLink.fault.type === 'block';
+    return this.#outgoingConnection?.isOpen === true && this.incomingConnection?.isOpen === true && !isBlocked;
   }
 
   /** Whether the process connected as this peer has recently sent a keep-alive or other data. */
   get isAlive(): boolean {
-    return this.#failureDetector.isAlive(this.incoming);
+    return this.#failureDetector.isAlive(this.incomingConnection);
   }
 
   get traffic(): PeerTraffic {
@@ -109,18 +109,18 @@ export class Peer {
     this.#addresses = addresses;
     if (
       isSameAddress(oldAddress, newAddress) ||
-      (this.#outgoing !== null && isSameAddress(this.#dialledAddress, newAddress))
+      (this.#outgoingConnection !== null && isSameAddress(this.#dialledAddress, newAddress))
     )
       return;
-    this.#failures = 0;
-    if (this.#outgoing !== null) this.#outgoing.close();
+    this.#consecutiveFailures = 0;
+    if (this.#outgoingConnection !== null) this.#outgoingConnection.close();
     else if (this.#isDialling) this.#dial();
   }
 
   /**
    * Adds the address that the peer announced when it connected. The peer is evidently up, so this skips the backoff.
    */
-  onAnnounced(address: Address): void {
+  onAddressAnnounced(address: Address): void {
     this.#announcedAddress = address;
     if (this.#retryTimer !== null) this.#dial();
   }
@@ -129,24 +129,27 @@ export class Peer {
   startDialling(): void {
     if (this.#isDialling) return;
     this.#isDialling = true;
-    this.#keepAliveTimer = setInterval(() => this.#sendKeepAlive(), this.#options.keepAliveMs ?? KEEP_ALIVE_MS);
+    this.#keepAliveTimer = setInterval(
+      () => this.#sendKeepAlive(),
+      this.#options.keepAliveMs ?? KEEP_ALIVE_INTERVAL_MS,
+    );
     this.#dial();
   }
 
   /** Called when the peer has sent a keep-alive. */
   onKeepAlive(): void {
-    if (this.incoming !== null) this.#failureDetector.onKeepAlive(this.incoming);
+    if (this.incomingConnection !== null) this.#failureDetector.onKeepAlive(this.incomingConnection);
   }
 
   /** Drops both connections to an unresponsive peer. Only a new connection can show whether the peer is back. */
   reconnect(): void {
-    this.incoming?.close();
-    this.#outgoing?.close();
+    this.incomingConnection?.close();
+    this.#outgoingConnection?.close();
   }
 
   transmit(frame: Uint8Array, channel: number): void {
     const { counters, maxQueueBytes } = this.#options;
-    const connection = this.#outgoing;
+    const connection = this.#outgoingConnection;
     if (connection === null || !connection.isOpen) {
       counters.droppedDisconnected++;
       this.#sendFailures++;
@@ -159,7 +162,7 @@ export class Peer {
       return;
     }
     counters.framesSent++;
-    for (const piece of framePieces(channel, frame)) {
+    for (const piece of toFrameBuffers(channel, frame)) {
       counters.bytesSent += piece.length;
       this.#bytesSent += piece.length;
       connection.write(piece);
@@ -168,7 +171,7 @@ export class Peer {
 
   /** Sends the frames that were queued in this tick now, without waiting for the tick to end. */
   flush(): void {
-    this.#outgoing?.flush();
+    this.#outgoingConnection?.flush();
   }
 
   /** Stops connecting. Frames that were already written are still sent. */
@@ -176,16 +179,16 @@ export class Peer {
     this.#isDialling = false;
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     if (this.#keepAliveTimer !== null) clearInterval(this.#keepAliveTimer);
-    if (this.#outgoing?.isOpen === true) this.#outgoing.flushAndClose();
-    else this.#outgoing?.close();
-    this.inbound.close();
-    this.outbound.close();
+    if (this.#outgoingConnection?.isOpen === true) this.#outgoingConnection.flushAndClose();
+    else this.#outgoingConnection?.close();
+    this.inboundLink.close();
+    this.outboundLink.close();
   }
 
   #sendKeepAlive(): void {
-    if (this.#outgoing?.isOpen === true) this.#outgoing.write(KEEP_ALIVE_FRAME);
-    if (!this.#failureDetector.isTimedOut(this.incoming)) return;
-    this.#warnings.warn({ peer: this.id }, `peer connection cut: ${describeSilence(this.id)}`);
+    if (this.#outgoingConnection?.isOpen === true) this.#outgoingConnection.write(KEEP_ALIVE_FRAME);
+    if (!this.#failureDetector.checkForTimeout(this.incomingConnection)) return;
+    this.#rateLimitedLogger.warn({ peer: this.id }, `peer connection cut: ${describeUnresponsivePeer(this.id)}`);
     this.reconnect();
   }
 
@@ -193,30 +196,30 @@ export class Peer {
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     this.#retryTimer = null;
     if (!this.#isDialling) return;
-    assert(this.#outgoing === null, 'one outgoing connection per peer');
+    assert(this.#outgoingConnection === null, 'one outgoing connection per peer');
     const address = this.#nextAddress();
     if (address === undefined) return;
     this.#dialledAddress = address;
-    const { counters, logger, connect, handshake, onLink, id } = this.#options;
+    const { counters, logger, connect, handshake, onLinkChange, id } = this.#options;
     const onOpen = (): void => {
-      this.#failures = 0;
-      this.#warnings.clear();
+      this.#consecutiveFailures = 0;
+      this.#rateLimitedLogger.clear();
       counters.connectionsMade++;
       logger.info({ peer: id }, 'peer connected');
       // The first keep-alive arms the peer's failure detector, so that the peer notices even an immediate network
       // failure.
-      this.#outgoing?.write(KEEP_ALIVE_FRAME);
-      onLink(true);
+      this.#outgoingConnection?.write(KEEP_ALIVE_FRAME);
+      onLinkChange(true);
     };
     const handlers = { onOpen, onClose: (wasOpen: boolean) => this.#onClosed(wasOpen) };
     const socket = connect(address);
     this.#lastDialAtMs = performance.now();
-    this.#outgoing = handshake(socket, handlers, this.#warnings);
+    this.#outgoingConnection = handshake(socket, handlers, this.#rateLimitedLogger);
     // Start the timeout after the DNS lookup, which may be slow.
     socket.once('connectionAttempt', () => {
       const timer = setTimeout(() => {
         counters.handshakeTimeouts++;
-        this.#warnings.warn({ peer: id }, `no connection: ${describeSilence(id)}`);
+        this.#rateLimitedLogger.warn({ peer: id }, `no connection: ${describeUnresponsivePeer(id)}`);
         socket.destroy();
       }, CONNECT_TIMEOUT_MS);
       for (const event of ['connect', 'close']) socket.once(event, () => clearTimeout(timer));
@@ -225,27 +228,27 @@ export class Peer {
 
   #nextAddress(): Address | undefined {
     const addresses = this.#announcedAddress === null ? this.#addresses : [...this.#addresses, this.#announcedAddress];
-    return addresses[this.#failures % Math.max(1, addresses.length)];
+    return addresses[this.#consecutiveFailures % Math.max(1, addresses.length)];
   }
 
   #onClosed(wasOpen: boolean): void {
-    this.#outgoing = null;
-    const { counters, logger, onLink, random, id } = this.#options;
+    this.#outgoingConnection = null;
+    const { counters, logger, onLinkChange, random, id } = this.#options;
     if (wasOpen) {
       counters.connectionsLost++;
       logger.info({ peer: id }, 'peer connection lost');
-      onLink(false);
+      onLinkChange(false);
     } else counters.connectionsFailed++;
     if (!this.#isDialling) return;
-    const ceiling = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#failures, 10));
-    this.#failures++;
+    const backoffCapMs = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#consecutiveFailures, 10));
+    this.#consecutiveFailures++;
     // Exponential backoff with jitter, so that members do not reconnect in lockstep. The delay is measured from the
     // start of the last attempt.
-    const delayMs = Math.floor(ceiling * (0.5 + random() / 2)) - (performance.now() - this.#lastDialAtMs);
+    const delayMs = Math.floor(backoffCapMs * (0.5 + random() / 2)) - (performance.now() - this.#lastDialAtMs);
     this.#retryTimer = setTimeout(() => this.#dial(), Math.max(MIN_BACKOFF_MS, delayMs));
   }
 }
 
-function isSameAddress(one: Address | undefined, other: Address | undefined): boolean {
-  return one?.host === other?.host && one?.port === other?.port;
+function isSameAddress(a: Address | undefined, b: Address | undefined): boolean {
+  return a?.host === b?.host && a?.port === b?.port;
 }

@@ -15,7 +15,7 @@ const EXIT_FLUSH_MS = 1_000;
 const WARN = 40;
 
 export class BoundedLog {
-  readonly #writeSome: (bytes: Uint8Array) => number;
+  readonly #writeNonBlocking: (bytes: Uint8Array) => number;
   readonly #maxQueuedBytes: number;
   readonly #queue: Uint8Array[] = [];
   #queuedBytes = 0;
@@ -23,8 +23,8 @@ export class BoundedLog {
   #retryTimer: NodeJS.Timeout | null = null;
 
   /** `writeNonBlocking` returns the number of bytes written, or throws `EAGAIN`. */
-  constructor(writeSome: (bytes: Uint8Array) => number, maxQueuedBytes = MAX_QUEUED_BYTES) {
-    this.#writeSome = writeSome;
+  constructor(writeNonBlocking: (bytes: Uint8Array) => number, maxQueuedBytes = MAX_QUEUED_BYTES) {
+    this.#writeNonBlocking = writeNonBlocking;
     this.#maxQueuedBytes = maxQueuedBytes;
   }
 
@@ -37,8 +37,8 @@ export class BoundedLog {
   /** Blocks until everything is written, but no longer than `timeoutMs`. */
   flushSync(timeoutMs: number): void {
     const deadlineMs = performance.now() + timeoutMs;
-    const neverNotified = new Int32Array(new SharedArrayBuffer(4));
-    while (!this.#writeQueued() && performance.now() < deadlineMs) Atomics.wait(neverNotified, 0, 0, 5);
+    const sleepBuffer = new Int32Array(new SharedArrayBuffer(4));
+    while (!this.#writeQueued() && performance.now() < deadlineMs) Atomics.wait(sleepBuffer, 0, 0, 5);
   }
 
   #enqueue(line: string): void {
@@ -54,10 +54,10 @@ export class BoundedLog {
   /** Writes as much of the queue as possible. Returns false if the pipe is full. */
   #writeQueued(): boolean {
     for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
-      const written = this.#tryWrite(first);
-      this.#queuedBytes -= written;
-      if (written < first.length) {
-        this.#queue[0] = first.subarray(written);
+      const bytesWritten = this.#tryWrite(first);
+      this.#queuedBytes -= bytesWritten;
+      if (bytesWritten < first.length) {
+        this.#queue[0] = first.subarray(bytesWritten);
         return false;
       }
       this.#queue.shift();
@@ -68,7 +68,7 @@ export class BoundedLog {
 
   #tryWrite(bytes: Uint8Array): number {
     try {
-      return this.#writeSome(bytes);
+      return this.#writeNonBlocking(bytes);
     } catch (error) {
       // After any error other than EAGAIN, such as EPIPE, the line is dropped and the member keeps running.
       return (error as NodeJS.ErrnoException).code === 'EAGAIN' ? 0 : bytes.length;
@@ -90,7 +90,7 @@ let sharedLog: BoundedLog | undefined;
  * in worker threads, on Windows (where pipes always block), and if the program has replaced `process.stdout.write`. In
  * all other cases, Node has made stdout non-blocking.
  */
-export function stdoutLog(): BoundedLog | undefined {
+export function getStdoutLog(): BoundedLog | undefined {
   const { stdout, platform } = process;
   const isPipe = stdout instanceof Socket && !stdout.isTTY;
   if (!isPipe || platform === 'win32' || stdout.write !== Socket.prototype.write) return undefined;

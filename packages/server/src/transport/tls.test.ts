@@ -72,8 +72,10 @@ test('members with certificates from the trusted CA connect to each other', asyn
   one.send(2, utf8('from one'));
   two.send(1, utf8('from two'));
   await expect.poll(() => frames.toSorted()).toEqual(['1 from one', '2 from two']);
-  const before = one.counters.bytesReceived;
-  await expect.poll(() => one.counters.bytesReceived, { message: 'keep-alives arrive' }).toBeGreaterThan(before + 200);
+  const bytesBefore = one.counters.bytesReceived;
+  await expect
+    .poll(() => one.counters.bytesReceived, { message: 'keep-alives arrive' })
+    .toBeGreaterThan(bytesBefore + 200);
   expect(one.counters.connectionsLost).toBe(0);
   expect(warnings).toEqual([]);
 });
@@ -96,8 +98,12 @@ test('a process without a certificate from the CA is ignored, whatever it sends'
       socket.write(hello);
     });
   const ca = readFileSync(authority.caFile);
-  const untrusted = { ca, cert: readFileSync(untrustedFiles.certFile), key: readFileSync(untrustedFiles.keyFile) };
-  expect(await Promise.all([null, { ca }, untrusted].map(getResponse))).toEqual(['', '', '']);
+  const untrustedCredentials = {
+    ca,
+    cert: readFileSync(untrustedFiles.certFile),
+    key: readFileSync(untrustedFiles.keyFile),
+  };
+  expect(await Promise.all([null, { ca }, untrustedCredentials].map(getResponse))).toEqual(['', '', '']);
   expect(one.counters.bytesReceived).toBe(0);
 });
 
@@ -117,10 +123,10 @@ test('a member cannot impersonate a peer, because its certificate is for a diffe
 
 test('a member with a revoked certificate can neither connect nor be connected to', async () => {
   const crlFile = join(directory, 'members.crl');
-  const revoked = await authority.issue('m2');
-  await authority.revoke(crlFile, [revoked]);
+  const revokedFiles = await authority.issue('m2');
+  await authority.revoke(crlFile, [revokedFiles]);
   const one = await startTransport(1, { ...(await authority.issue('m1')), crlFile });
-  const two = await startTransport(2, revoked);
+  const two = await startTransport(2, revokedFiles);
   one.setPeers([peerAddress(2, two)]);
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 2: its certificate was revoked');
   expect(two.counters.bytesReceived).toBe(0);
@@ -131,30 +137,30 @@ test('a member with a revoked certificate can neither connect nor be connected t
 
 test('a member whose certificate lacks the allowed name can neither connect nor be connected to', async () => {
   const allowedFiles = await authority.issue('m1', { hosts: ['127.0.0.1', 'db.example'] });
-  const other = await startTransport(2, await authority.issue('m2'));
+  const disallowedPeer = await startTransport(2, await authority.issue('m2'));
   for (const rule of [{ allowedCn: 'm1' }, { allowedHostname: 'db.example' }]) {
     warnings = [];
-    const strict = await startTransport(1, { ...allowedFiles, ...rule });
-    const sameName = await startTransport(3, { ...allowedFiles, ...rule });
-    strict.setPeers([peerAddress(2, other), peerAddress(3, sameName)]);
-    sameName.setPeers([peerAddress(1, strict)]);
+    const enforcingMember = await startTransport(1, { ...allowedFiles, ...rule });
+    const allowedPeer = await startTransport(3, { ...allowedFiles, ...rule });
+    enforcingMember.setPeers([peerAddress(2, disallowedPeer), peerAddress(3, allowedPeer)]);
+    allowedPeer.setPeers([peerAddress(1, enforcingMember)]);
     const reason = 'its certificate does not have the allowed name';
     await expect.poll(() => warnings.join('\n')).toContain(`no connection to member 2: ${reason}`);
-    other.setPeers([peerAddress(1, strict)]);
+    disallowedPeer.setPeers([peerAddress(1, enforcingMember)]);
     await expect.poll(() => warnings.join('\n')).toContain(`a connection was rejected: ${reason}`);
-    await expect.poll(() => strict.reachable()).toEqual([3]);
+    await expect.poll(() => enforcingMember.reachable()).toEqual([3]);
   }
 });
 
 test('the log explains a TLS mismatch between members, and an untrusted certificate', async () => {
   const one = await startTransport(1, await authority.issue('m1'));
-  const plain = await startTransport(2, null);
-  one.setPeers([peerAddress(2, plain)]);
+  const plainTcpPeer = await startTransport(2, null);
+  one.setPeers([peerAddress(2, plainTcpPeer)]);
   await expect.poll(() => warnings.join('\n')).toContain('it uses TLS and this member does not');
   const expiredPeer = await startTransport(3, await authority.issue('old', { expired: true }));
   one.setPeers([peerAddress(3, expiredPeer)]);
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 3: its certificate has expired');
-  const probe = one.ask({ host: '127.0.0.1', port: expiredPeer.port }, 5_000);
+  const probe = one.probe({ host: '127.0.0.1', port: expiredPeer.port }, 5_000);
   await expect(probe).rejects.toMatchObject({ code: 'NotReachable', message: expect.stringContaining('expired') });
   expect(expiredPeer.counters.bytesReceived, 'nothing is sent to an untrusted peer').toBe(0);
 });

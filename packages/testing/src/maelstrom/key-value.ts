@@ -25,7 +25,7 @@ export class KeyValue {
   }
 
   /** Compare-and-set. Returns true if the key held `from` or did not exist, and now holds `to`. */
-  async swap(key: string, from: unknown, to: unknown): Promise<boolean> {
+  async compareAndSet(key: string, from: unknown, to: unknown): Promise<boolean> {
     try {
       await this.#node.rpc(this.#service, { type: 'cas', key, from, to, create_if_not_exists: true });
       return true;
@@ -33,5 +33,10 @@ export class KeyValue {
       if (error instanceof RpcError && error.code === ErrorCode.preconditionFailed) return false;
       throw error;
     }
+  }
+
+  /** @deprecated Use `compareAndSet`. */
+  swap(key: string, from: unknown, to: unknown): Promise<boolean> {
+    return this.compareAndSet(key, from, to);
   }
 }

@@ -66,7 +66,7 @@ export class MessageNode implements Node {
   readonly #platform: NodePlatform;
   readonly #handlers = new Map<string, Handler>();
   readonly #pendingRequests = new Map<number, (response: Body) => void>();
-  #lastId = 0;
+  #lastMessageId = 0;
 
   constructor(platform: NodePlatform) {
     this.#platform = platform;
@@ -94,7 +94,7 @@ export class MessageNode implements Node {
   }
 
   async rpc(dest: string, body: Body, timeoutMs = TIMEOUT_MS): Promise<Body> {
-    const id = ++this.#lastId;
+    const id = ++this.#lastMessageId;
     const response = await new Promise<Body>((settle) => {
       const text = `${dest} did not answer ${body.type} within ${timeoutMs} ms`;
       const cancel = this.#platform.setTimer(timeoutMs, () => settle({ type: 'error', code: ErrorCode.timeout, text }));
@@ -125,7 +125,7 @@ export class MessageNode implements Node {
   async #handle(src: string, body: Body): Promise<void> {
     const { type, msg_id: in_reply_to } = body;
     if (type === 'init') [this.id, this.ids] = [body['node_id'], body['node_ids']];
-    const handler = this.#handlers.get(type) ?? (type === 'init' ? () => ({}) : notSupported);
+    const handler = this.#handlers.get(type) ?? (type === 'init' ? () => ({}) : throwNotSupported);
     let reply: Body;
     try {
       reply = { ...(await handler(body, src)), type: `${type}_ok` };
@@ -153,6 +153,6 @@ function getRedirect(error: unknown): { readonly ask?: unknown } {
   return hasRedirect ? { ask: error.ask } : {};
 }
 
-function notSupported(body: Body): never {
+function throwNotSupported(body: Body): never {
   throw new RpcError(ErrorCode.notSupported, `this node has no handler for ${body.type}`);
 }

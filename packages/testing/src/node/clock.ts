@@ -15,7 +15,7 @@ export class Clock {
   readonly #host: Host;
   readonly #startUs: number;
   readonly #registry: TimerRegistry = { lastId: 0, timers: new Map() };
-  #promises: Record<string, unknown> | undefined;
+  #promiseApi: Record<string, unknown> | undefined;
 
   constructor(host: Host) {
     this.#host = host;
@@ -44,7 +44,7 @@ export class Clock {
   }
 
   /** Returns a signal that aborts after this time, as `AbortSignal.timeout` does. */
-  abortAfter(ms: number): AbortSignal {
+  createTimeoutSignal(ms: number): AbortSignal {
     const controller = new AbortController();
     const abort = (): void =>
       controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
@@ -66,16 +66,16 @@ export class Clock {
 
   /** Accepts a timer or its numeric ID. */
   clearTimeout(timer: unknown): void {
-    const isNumber = typeof timer === 'number' || typeof timer === 'string';
-    const found = isNumber ? this.#registry.timers.get(Number(timer)) : timer;
-    if (found instanceof Timeout) found.close();
+    const isId = typeof timer === 'number' || typeof timer === 'string';
+    const timeout = isId ? this.#registry.timers.get(Number(timer)) : timer;
+    if (timeout instanceof Timeout) timeout.close();
   }
 
   /** The timer functions of the global scope and of `node:timers`. */
-  globals(): Record<string, unknown> {
-    const { setTimeout: wait, setImmediate: yieldNow } = this.promises();
-    const withPromisified = (timerFunction: Callback, promise: unknown) =>
-      Object.assign(timerFunction, { [promisify.custom]: promise });
+  createGlobals(): Record<string, unknown> {
+    const { setTimeout: wait, setImmediate: yieldNow } = this.getPromiseApi();
+    const withPromisified = (timerFunction: Callback, promisified: unknown) =>
+      Object.assign(timerFunction, { [promisify.custom]: promisified });
     const clear = (timer: unknown): void => this.clearTimeout(timer);
     return {
       setTimeout: withPromisified(this.setTimeout.bind(this), wait),
@@ -88,30 +88,30 @@ export class Clock {
   }
 
   /** The functions of `node:timers/promises`. */
-  promises(): Record<string, unknown> {
+  getPromiseApi(): Record<string, unknown> {
     const setTimeout = (ms?: number, value?: unknown, options?: unknown) =>
-      waitFor((done) => this.setTimeout(done, validateDelay(ms)), value, options);
+      waitForTimer((done) => this.setTimeout(done, validateDelay(ms)), value, options);
     const setImmediate = (value?: unknown, options?: unknown) =>
-      waitFor((done) => this.setImmediate(done), value, options);
-    this.#promises ??= {
+      waitForTimer((done) => this.setImmediate(done), value, options);
+    this.#promiseApi ??= {
       setTimeout,
       setImmediate,
-      setInterval: (ms?: number, value?: unknown, options?: unknown) => this.#ticks(ms, value, options),
+      setInterval: (ms?: number, value?: unknown, options?: unknown) => this.#iterateInterval(ms, value, options),
       scheduler: {
         wait: (ms: number, options?: object) => setTimeout(ms, undefined, options),
         yield: () => setImmediate(),
       },
     };
-    return this.#promises;
+    return this.#promiseApi;
   }
 
   /** The async iterator of `setInterval`. The timer keeps running while the consumer is busy, so no tick is lost. */
-  async *#ticks(ms: number | undefined, value: unknown, options: unknown): AsyncGenerator {
+  async *#iterateInterval(ms: number | undefined, value: unknown, options: unknown): AsyncGenerator {
     const signal = parseSignal(options);
-    let unread = 0;
+    let pendingTicks = 0;
     let wake = (): void => {};
     const timer = this.setInterval(() => {
-      unread++;
+      pendingTicks++;
       wake();
     }, validateDelay(ms));
     const abort = (): void => {
@@ -121,8 +121,8 @@ export class Clock {
     signal?.addEventListener('abort', abort, { once: true });
     try {
       while (!signal?.aborted) {
-        if (unread === 0) await new Promise<void>((resolve) => (wake = resolve));
-        for (; unread > 0; unread--) yield value;
+        if (pendingTicks === 0) await new Promise<void>((resolve) => (wake = resolve));
+        for (; pendingTicks > 0; pendingTicks--) yield value;
       }
       throw abortError(signal);
     } finally {
@@ -132,7 +132,7 @@ export class Clock {
   }
 }
 
-function waitFor<T>(start: (done: () => void) => Timer, value: T, options: unknown): Promise<T> {
+function waitForTimer<T>(start: (done: () => void) => Timer, value: T, options: unknown): Promise<T> {
   return new Promise((resolve, reject) => {
     const signal = parseSignal(options);
     if (signal?.aborted) throw abortError(signal);
@@ -291,8 +291,8 @@ class Timeout extends Timer {
 
 /** Node waits for a whole number of milliseconds, and at least one. */
 function toDelayUs(ms: number | undefined): number {
-  const whole = Math.trunc(Number(ms));
-  return 1_000 * (whole >= 1 && whole < 2 ** 31 ? whole : 1);
+  const wholeMs = Math.trunc(Number(ms));
+  return 1_000 * (wholeMs >= 1 && wholeMs < 2 ** 31 ? wholeMs : 1);
 }
 
 /** All simulated processes share these classes, so the simulator must track modifications to them. */

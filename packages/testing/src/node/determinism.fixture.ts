@@ -1,9 +1,9 @@
 /** Prints the hash of a run whose members use the network, the disk, timers and randomness, under faults. */
-import { crash, direct, network, partition, scenario, seconds } from '@polder/core/simulator';
+import { crash, directWorkload, network, partition, scenario, seconds } from '@polder/core/simulator';
 import { record } from '../runner/run.ts';
 import { program } from './program.ts';
 
-export async function hashOf(file: string, seed: number): Promise<string> {
+export async function fingerprintRun(file: string, seed: number): Promise<string> {
   const replicas = await program(file, {
     members: 3,
     operation: async (_operation, { fetch }) => {
@@ -13,11 +13,11 @@ export async function hashOf(file: string, seed: number): Promise<string> {
     },
   });
   const faultyScenario = scenario({ replicas, faultPhaseUs: seconds(2) })
-    .workload(direct('calls', 'none', () => ({ f: 'call', key: '', value: null })))
+    .workload(directWorkload('calls', 'none', () => ({ f: 'call', key: '', value: null })))
     .faults(partition(), network.any(), crash());
   const { hash, history, violation } = await record(faultyScenario, seed);
   return JSON.stringify({ hash, violation, answers: history.map(({ value }) => value) });
 }
 
 const [file] = process.argv.slice(2);
-if (file?.endsWith('service.ts')) process.stdout.write(await hashOf(file, 3));
+if (file?.endsWith('service.ts')) process.stdout.write(await fingerprintRun(file, 3));

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { hashOf } from './determinism.fixture.ts';
+import { fingerprintRun } from './determinism.fixture.ts';
 
 const SERVICE = `
   import { randomUUID } from 'node:crypto';
@@ -23,9 +23,9 @@ it('the same seed gives the same run, both in this process and in a new one', as
   const folder = temporaryDirectory();
   const file = join(folder, 'service.ts');
   await writeFile(file, SERVICE);
-  const first = await hashOf(file, 3);
-  expect(await hashOf(file, 3)).toBe(first);
-  expect(await hashOf(file, 4)).not.toBe(first);
+  const first = await fingerprintRun(file, 3);
+  expect(await fingerprintRun(file, 3)).toBe(first);
+  expect(await fingerprintRun(file, 4)).not.toBe(first);
   const fixture = fileURLToPath(new URL('determinism.fixture.ts', import.meta.url));
   const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types'];
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, fixture, file]);

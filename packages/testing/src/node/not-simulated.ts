@@ -1,5 +1,5 @@
 import { currentRealm } from './realm/realm.ts';
-import { watch } from './realm/snapshots.ts';
+import { watchObject } from './realm/snapshots.ts';
 
 /** Thrown by APIs that only work in a real process. */
 export class NotSimulated extends Error {
@@ -22,14 +22,14 @@ export type Exports = Readonly<Record<string, unknown>>;
  * The exports of modules that must never be loaded: `domain` would patch all real event emitters, and `repl` loads
  * `domain`.
  */
-const NEVER_LOADED: Readonly<Record<string, readonly string[]>> = {
+const UNSAFE_MODULE_EXPORTS: Readonly<Record<string, readonly string[]>> = {
   'node:domain': ['Domain', 'create', 'createDomain'],
   'node:repl': ['REPLServer', 'Recoverable', 'start'],
 };
 
 /** Returns one of Node's real modules, or stubs of its functions if loading it has side effects. */
 export function getRealModule(name: string): object {
-  const functions = NEVER_LOADED[name]?.map((each) => [each, notSimulated(`${name}.${each}`)]);
+  const functions = UNSAFE_MODULE_EXPORTS[name]?.map((each) => [each, notSimulated(`${name}.${each}`)]);
   return functions === undefined ? (process.getBuiltinModule(name) ?? {}) : Object.fromEntries(functions);
 }
 
@@ -59,7 +59,7 @@ function stubExports(name: string, realObject: object, seen: Set<unknown>): Expo
     else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
     else if (!seen.has(value)) exports[key] = stubExports(apiName, value, seen);
     // Nested objects are shared by all processes, so changes to them must be tracked.
-    if (typeof exports[key] === 'object') watch(exports[key]);
+    if (typeof exports[key] === 'object') watchObject(exports[key]);
   }
   return exports;
 }

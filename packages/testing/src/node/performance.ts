@@ -115,8 +115,8 @@ function createUserTiming(
   timeline: Timeline,
   Mark: new (name: string, options?: object) => PerformanceEntry,
 ) {
-  const list = (): PerformanceObserverEntryList => new PerformanceObserverEntryList(timeline.entries);
-  const clear = (type: string) => (name?: string) => {
+  const createEntryList = (): PerformanceObserverEntryList => new PerformanceObserverEntryList(timeline.entries);
+  const createClear = (type: string) => (name?: string) => {
     timeline.entries = timeline.entries.filter((each) => each.entryType !== type || (name ?? each.name) !== each.name);
   };
   const resolveMark = (mark: string | number | undefined): number | undefined => {
@@ -127,21 +127,22 @@ function createUserTiming(
   };
   return {
     mark: (name: string, options?: object) => publish(timeline, new Mark(name, options)),
-    measure: (name: string, first?: string | MeasureOptions, last?: string) => {
-      const options: MeasureOptions = typeof first === 'object' ? { ...first } : { start: first };
+    measure: (name: string, startOrOptions?: string | MeasureOptions, endMark?: string) => {
+      const options: MeasureOptions =
+        typeof startOrOptions === 'object' ? { ...startOrOptions } : { start: startOrOptions };
       const { duration, detail } = options;
-      const from = resolveMark(options.start);
+      const explicitStart = resolveMark(options.start);
       const end =
-        resolveMark(last ?? options.end) ??
-        (from === undefined || duration === undefined ? clock.now() : from + duration);
-      const start = from ?? (duration === undefined ? 0 : end - duration);
+        resolveMark(endMark ?? options.end) ??
+        (explicitStart === undefined || duration === undefined ? clock.now() : explicitStart + duration);
+      const start = explicitStart ?? (duration === undefined ? 0 : end - duration);
       return publish(timeline, new PerformanceMeasure(name, 'measure', start, end - start, structuredClone(detail)));
     },
-    clearMarks: clear('mark'),
-    clearMeasures: clear('measure'),
-    getEntries: () => list().getEntries(),
-    getEntriesByName: (name: string, type?: string) => list().getEntriesByName(name, type),
-    getEntriesByType: (type: string) => list().getEntriesByType(type),
+    clearMarks: createClear('mark'),
+    clearMeasures: createClear('measure'),
+    getEntries: () => createEntryList().getEntries(),
+    getEntriesByName: (name: string, type?: string) => createEntryList().getEntriesByName(name, type),
+    getEntriesByType: (type: string) => createEntryList().getEntriesByType(type),
   };
 }
 

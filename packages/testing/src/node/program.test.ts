@@ -3,8 +3,8 @@ import { createRequire } from 'node:module';
 import type * as net from 'node:net';
 import { crash, restartAll, seconds, vacuityWarnings } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
-import { runProgram } from './lines.test-support.ts';
 import type { HostService } from './program.ts';
+import { runProgram } from './run-program.test-support.ts';
 
 it('lets a program call an external API, and sends clients only to the members of the program', async () => {
   const contactedMembers = new Set<number>();

@@ -1,5 +1,5 @@
 import { nextTick } from 'node:process';
-import type { Answer, Control, Intent, Json } from '@polder/core/simulator';
+import type { ClientOperation, ClientResponse, Control, Json } from '@polder/core/simulator';
 import { createGlobalsRunner, withRealGlobals } from '../runtime/globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../runtime/protocol.ts';
@@ -16,7 +16,7 @@ import { HostNames, isLoopback } from './network/host-names.ts';
 import { Network } from './network/network.ts';
 import { getFirstLine } from './network/segment.ts';
 import { NotSimulated } from './not-simulated.ts';
-import { type Code, Machine } from './processes/machine.ts';
+import { type Executable, Machine } from './processes/machine.ts';
 import { createSimulatorGlobal } from './simulator-global.ts';
 
 /** The API of a simulated client. */
@@ -69,7 +69,7 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
    * Performs one client operation and returns its value. If it throws, the outcome is unknown, unless the connection
    * was refused.
    */
-  readonly operation: (operation: Intent, client: Client) => Promise<Json> | Json;
+  readonly operation: (operation: ClientOperation, client: Client) => Promise<Json> | Json;
   /** The name of the protocol in traces. Default: the name of the file. */
   readonly name?: string;
   /** The arguments of a member's process, which it finds in `process.argv` after the file. */
@@ -81,7 +81,7 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
   /** Additional hosts by name, each with its own program. Their member numbers follow those of `members`. */
   readonly hosts?: Readonly<Record<string, string | URL | HostFile | HostService>>;
   /** Invariants over the exposed states, checked after every event. Each returns true or describes the violation. */
-  readonly always?: NonNullable<ProgramsOptions<Intent, State>['always']>;
+  readonly always?: NonNullable<ProgramsOptions<ClientOperation, State>['always']>;
   /**
    * The convergence check for `eventually`. Returns null if the exposed states show that the members are idle and
    * agree. Otherwise describes why they have not converged.
@@ -94,14 +94,14 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
 }
 
 /** The `process` event that delivers the commands of the `control` fault to a service. */
-const CONTROL = Symbol('control');
+const CONTROL_EVENT = Symbol('control');
 /**
  * Event-loop iterations to wait for after each event. Node's HTTP/2 may be idle for two iterations before it continues.
  */
 const HTTP2_TICKS = 4;
 
 /** What one member runs. */
-interface Role extends HostOptions {
+interface MemberSpec extends HostOptions {
   readonly application: Application;
   readonly args: () => readonly string[] | undefined;
   readonly env: () => Readonly<Record<string, string>> | undefined;
@@ -127,43 +127,44 @@ export async function programWithHarness<State>(
   const memberNumbers = Array.from({ length: members }, (_, index) => index + 1);
   const names = new HostNames([...memberNumbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);
   const application = await loadApplication(file, options, harness);
-  const roles: Role[] = [
+  const memberSpecs: MemberSpec[] = [
     ...memberNumbers.map((member) => ({
       application,
       args: () => options.args?.(member),
       env: () => options.env?.(member),
     })),
-    ...(await Promise.all(Object.entries(hosts).map((host, index) => loadRole(host, members + 1 + index)))),
+    ...(await Promise.all(Object.entries(hosts).map((host, index) => loadHostSpec(host, members + 1 + index)))),
   ];
-  const applications = [...new Set(roles.map((role) => role.application))];
-  return programs<Intent, State>({
+  const applications = [...new Set(memberSpecs.map((spec) => spec.application))];
+  return programs<ClientOperation, State>({
     ...options,
     name: options.name ?? application.main.file.replace(/.*\/|\.\w+$/g, ''),
-    members: roles.length,
+    members: memberSpecs.length,
     stopsGracefully: true,
     askedMembers: members,
-    reliable: roles.flatMap(({ reliable }, index) => (reliable === true ? [index + 1] : [])),
+    reliable: memberSpecs.flatMap(({ reliable }, index) => (reliable === true ? [index + 1] : [])),
     blindSpots: [...new Set(Object.values(hosts).flatMap((host) => (host as HostService).blindSpots ?? []))],
     whereOf: (error) =>
       applications.reduce<string | null>((found, { locateError }) => found ?? locateError(error), null),
     hostname: (member) => (member > members ? Object.keys(hosts)[member - members - 1] : options.hostname?.(member)),
     readable: getFirstLine,
-    start: (host) => start(host, roles[host.member - 1] as Role, names, options),
+    start: (host) => startMember(host, memberSpecs[host.member - 1] as MemberSpec, names, options),
   });
 }
 
-async function loadRole(
-  [name, hostSpec]: readonly [string, string | URL | HostFile | HostService],
+async function loadHostSpec(
+  [name, hostOption]: readonly [string, string | URL | HostFile | HostService],
   member: number,
-): Promise<Role> {
-  const host = typeof hostSpec === 'string' || hostSpec instanceof URL ? ({ file: hostSpec } as HostFile) : hostSpec;
+): Promise<MemberSpec> {
+  const host =
+    typeof hostOption === 'string' || hostOption instanceof URL ? ({ file: hostOption } as HostFile) : hostOption;
   const { reliable = false } = host;
   if ('start' in host) {
     await host.prepare?.(member);
-    const code: Code = {
+    const code: Executable = {
       file: name,
       run: ({ load, process }, processHost) =>
-        host.start({ host: processHost, load, onControl: (listener) => void process.on(CONTROL, listener) }),
+        host.start({ host: processHost, load, onControl: (listener) => void process.on(CONTROL_EVENT, listener) }),
     };
     const getCode = (file: string): never => {
       throw new NotSimulated(`Starting ${file}`, `the host ${name} has no files`);
@@ -173,7 +174,12 @@ async function loadRole(
   return { application: await loadApplication(host.file, host), reliable, args: () => host.args, env: () => host.env };
 }
 
-function start<State>(simulatorHost: Host, role: Role, names: HostNames, options: ProgramOptions<State>): Program {
+function startMember<State>(
+  simulatorHost: Host,
+  spec: MemberSpec,
+  names: HostNames,
+  options: ProgramOptions<State>,
+): Program {
   const { member } = simulatorHost;
   // The simulator fires timers inside a microtask. Defer them with `nextTick`, so that, as in Node, the `nextTick`
   // callbacks that a timer schedules run before its promise callbacks.
@@ -183,13 +189,13 @@ function start<State>(simulatorHost: Host, role: Role, names: HostNames, options
   };
   const network = new Network(host, names);
   const { polder, state } = createSimulatorGlobal(host);
-  const env = { MEMBER: String(member), MEMBERS: String(options.members), ...role.env() };
+  const env = { MEMBER: String(member), MEMBERS: String(options.members), ...spec.env() };
   const machine = new Machine({
     host,
     network,
     polder,
-    main: { code: role.application.main, args: role.args() ?? [], env },
-    getCode: role.application.getCode,
+    main: { code: spec.application.main, args: spec.args() ?? [], env },
+    getCode: spec.application.getCode,
     print: (line) => {
       host.here()?.({ type: 'print', data: line });
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);
@@ -198,8 +204,8 @@ function start<State>(simulatorHost: Host, role: Role, names: HostNames, options
   // The client is part of the scenario, not of the program, so it uses Node's real globals and outlives a process that
   // gets SIGTERM.
   const handles = new Set<Handle>();
-  const enter = (): void => void (machine.current = null);
-  const simulatedFetch = createFetch({ host, network, handles, enter, isClient: true });
+  const enterClient = (): void => void (machine.current = null);
+  const simulatedFetch = createFetch({ host, network, handles, enterProcess: enterClient, isClient: true });
   const fetch: Client['fetch'] = async (...args) => {
     const response = await withRealGlobals(() => simulatedFetch(...args));
     host.countResponse(getRouteName(...args), response.status);
@@ -212,25 +218,25 @@ function start<State>(simulatorHost: Host, role: Role, names: HostNames, options
     onFrame: (from, frame) => onFrame(from, frame),
     abandon: (send) => {
       onFrame = (from, frame) => network.onFrame(from, frame);
-      network.abandon(send);
+      network.closeAfterKill(send);
     },
     end: () => {
       machine.releasedHandles.push(...handles);
       handles.clear();
-      machine.end();
+      machine.dispose();
     },
-    onTerminate: (graceMs) => machine.terminate(graceMs),
+    onTerminate: (graceMs) => machine.restartGracefully(graceMs),
     onControl: (command) => {
-      for (const { process } of machine.processes) process.emit(CONTROL, command);
+      for (const { process } of machine.processes) process.emit(CONTROL_EVENT, command);
     },
     isReady: () => machine.isReady,
     turns: () => (network.hasHttp2 ? HTTP2_TICKS : 1),
     onError: (error, event) => machine.onError(error, event),
     onOperation: (id, operation) => {
-      enter();
+      enterClient();
       withClientGlobals(() => {
         const client = { member, fetch, fail, ports: () => network.listeningPorts() };
-        void perform(operation, client, options).then((result) => host.answer(id, result));
+        void performOperation(operation, client, options).then((result) => host.answer(id, result));
       });
     },
   };
@@ -245,7 +251,11 @@ function getRouteName(...[input, init]: Parameters<typeof fetch>): string {
   return `${(init?.method ?? method).toUpperCase()} ${segments.join('/')}`;
 }
 
-async function perform<State>(operation: Intent, client: Client, options: ProgramOptions<State>): Promise<Answer> {
+async function performOperation<State>(
+  operation: ClientOperation,
+  client: Client,
+  options: ProgramOptions<State>,
+): Promise<ClientResponse> {
   try {
     return { completion: 'ok', value: await options.operation(operation, client) };
   } catch (error) {

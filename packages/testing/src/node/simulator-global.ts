@@ -10,7 +10,7 @@ export interface Simulator {
    */
   expose(state: () => unknown): void;
   /**
-   * Records that the code reached a named coverage point. With `sometimes(name, counted(name))`, a search fails if no
+   * Records that the code reached a named coverage point. With `sometimes(name, hasOccurred(name))`, a search fails if no
    * seed reaches it.
    */
   reached(name: string): void;

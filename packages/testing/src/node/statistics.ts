@@ -92,7 +92,7 @@ export function createProcessReport(
 
 export function createV8Module(): Exports {
   const { DefaultDeserializer, DefaultSerializer, Deserializer, Serializer, deserialize, serialize } = v8;
-  const space = (name: string, size: number, used: number) => ({
+  const createSpaceStats = (name: string, size: number, used: number) => ({
     space_name: name,
     space_size: size,
     space_used_size: used,
@@ -103,7 +103,10 @@ export function createV8Module(): Exports {
     ...{ DefaultDeserializer, DefaultSerializer, Deserializer, Serializer, deserialize, serialize },
     cachedDataVersionTag: () => 0,
     getHeapCodeStatistics: () => zeroNumbers(v8.getHeapCodeStatistics()),
-    getHeapSpaceStatistics: () => [space('new_space', 0, 0), space('old_space', MEMORY.heapTotal, MEMORY.heapUsed)],
+    getHeapSpaceStatistics: () => [
+      createSpaceStats('new_space', 0, 0),
+      createSpaceStats('old_space', MEMORY.heapTotal, MEMORY.heapUsed),
+    ],
     getHeapStatistics: () => ({
       ...zeroNumbers(v8.getHeapStatistics()),
       total_heap_size: MEMORY.heapTotal,

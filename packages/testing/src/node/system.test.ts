@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from './lines.test-support.ts';
+import { runProgram } from './run-program.test-support.ts';
 
 const sorted = (lines: readonly string[]): string[] => [...lines].sort();
 
@@ -85,9 +85,9 @@ it('derives random numbers from the seed, with different values for each member'
     console.log(Math.random(), crypto.randomUUID(), randomBytes(3).toString('hex'), randomInt(5, 1_000_000));
   `;
   const first = await runProgram(source, { members: 2 });
-  const [one = '', two = ''] = first.lines.map((line) => line.slice(3));
-  expect(one).toMatch(/^0\.\d+ \w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12} \w{6} \d+$/);
-  expect(one).not.toBe(two);
+  const [firstMemberOutput = '', secondMemberOutput = ''] = first.lines.map((line) => line.slice(3));
+  expect(firstMemberOutput).toMatch(/^0\.\d+ \w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12} \w{6} \d+$/);
+  expect(firstMemberOutput).not.toBe(secondMemberOutput);
   expect((await runProgram(source, { members: 2 })).lines).toEqual(first.lines);
   expect((await runProgram(source, { members: 2, seed: 2 })).lines).not.toEqual(first.lines);
 });

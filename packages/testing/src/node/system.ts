@@ -24,7 +24,7 @@ import { GlobalScope } from './realm/global-object.ts';
 import { createAsyncHooksModule, createDiagnosticsChannelModule } from './realm/hooks.ts';
 import { createIntrinsics, createOverlay, INTRINSICS, interceptBuiltins } from './realm/intrinsics.ts';
 import { Realm, watchBuiltins } from './realm/realm.ts';
-import { watch, watchMembers } from './realm/snapshots.ts';
+import { watchMembers, watchObject } from './realm/snapshots.ts';
 import type { Simulator } from './simulator-global.ts';
 import { createNavigator, createOsFunctions, createV8Module } from './statistics.ts';
 import { ThreadPool } from './thread-pool.ts';
@@ -59,7 +59,7 @@ const PERF_HOOKS_GLOBALS = [
 const UNSUPPORTED_GLOBALS = ['BroadcastChannel', 'EventSource'];
 
 /** Waiting would block the simulator's own thread, or take real time. */
-const BLOCKING = { wait: notSimulated('Atomics.wait'), waitAsync: notSimulated('Atomics.waitAsync') };
+const ATOMICS_WAIT_STUBS = { wait: notSimulated('Atomics.wait'), waitAsync: notSimulated('Atomics.waitAsync') };
 
 /** The modules whose classes are watched for changes. */
 const watchedModules = new Set<string>();
@@ -72,15 +72,15 @@ export interface System {
   /** Returns the simulated version of a built-in module. */
   readonly load: (name: string) => unknown;
   /** Overrides a built-in module. It must be called before that module is loaded. */
-  readonly provide: (name: string, exports: unknown) => void;
+  readonly overrideModule: (name: string, exports: unknown) => void;
   /** Registers a listener that gets the new `globals` whenever the program replaces one of them on its `globalThis`. */
   readonly onGlobalsChange: (listener: (globals: readonly unknown[]) => void) => void;
   /** Returns the text of a file that the member has written or changed, or null. */
-  readonly readWrittenFile: (path: string) => string | null;
+  readonly readFromSimulatedDisk: (path: string) => string | null;
   /** The host, for the stubs of native addons. */
   readonly host: Host;
   readonly pool: ThreadPool;
-  readonly sqlite: Opener;
+  readonly sqliteOpener: Opener;
   readonly process: EventEmitter;
   /** Must be entered before each event of the process. */
   readonly realm: Realm;
@@ -120,18 +120,18 @@ export const GLOBALS = [
   'globalThis',
 ];
 
-export function createSystem(context: Context, start: StartOptions, machineApis: MachineApis): System {
+export function createSystem(context: Context, options: StartOptions, machineApis: MachineApis): System {
   const { host } = context;
   const clock = new Clock(host);
   const realm = createRealm(context, clock);
-  const files = new Files(host, start.programFiles ?? noProgramFiles(), (bytes) => process.stdout.write(bytes));
-  const process = createProcess(clock, files, start);
+  const files = new Files(host, options.programFiles ?? noProgramFiles(), (bytes) => process.stdout.write(bytes));
+  const process = createProcess(clock, files, options);
   const pool = new ThreadPool(host);
   const crypto = createWebCrypto(host, pool);
   const compressionStreams = createCompressionStreams(pool);
-  const timers = clock.globals();
-  const sqlite = createOpener(context, files.kernel);
-  const simulated: Record<string, () => unknown> = {
+  const timers = clock.createGlobals();
+  const sqliteOpener = createOpener(context, files.kernel);
+  const factories: Record<string, () => unknown> = {
     ...createNetworkModuleFactories(context, (name) => load(name)),
     async_hooks: () => createAsyncHooksModule(realm),
     console: () => createConsole(clock, process),
@@ -147,11 +147,11 @@ export function createSystem(context: Context, start: StartOptions, machineApis:
     'path/posix': () => load('path'),
     perf_hooks: () => createPerfHooks(clock),
     process: () => process,
-    sqlite: () => createNodeSqlite(sqlite),
+    sqlite: () => createNodeSqlite(sqliteOpener),
     'stream/web': () => ({ ...globalThis.process.getBuiltinModule('node:stream/web'), ...compressionStreams }),
     sys: () => load('util'),
     timers: () => ({ ...timers, promises: load('timers/promises') }),
-    'timers/promises': () => clock.promises(),
+    'timers/promises': () => clock.getPromiseApi(),
     tty: () => withStubs('node:tty', { isatty: () => false }),
     url: () => createUrlModule(() => files.kernel.cwd()),
     util: () => createUtilModule(process),
@@ -159,7 +159,7 @@ export function createSystem(context: Context, start: StartOptions, machineApis:
     zlib: () => createZlibModule(pool),
     ...machineApis.modules,
   };
-  const load = createBuiltinLoader(simulated);
+  const load = createBuiltinLoader(factories);
   Object.assign(process, { getBuiltinModule: (name: string) => (isBuiltin(name) ? load(name) : undefined) });
   const scope: GlobalScope = new GlobalScope(realm, GLOBALS, {
     ...machineApis.globals,
@@ -168,24 +168,24 @@ export function createSystem(context: Context, start: StartOptions, machineApis:
     ...createIntrinsics(host, realm, () => scope.bindings().byName),
     ...Object.fromEntries(PERF_HOOKS_GLOBALS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
     ...Object.fromEntries(UNSUPPORTED_GLOBALS.map((name) => [name, notSimulated(name)])),
-    Atomics: createOverlay(Atomics, BLOCKING),
+    Atomics: createOverlay(Atomics, ATOMICS_WAIT_STUBS),
     WebAssembly: createWebAssembly(pool),
     WebSocket: createWebSocketClass(context),
     console: load('console'),
     crypto,
     fetch: createFetch(context),
     navigator: createNavigator(),
-    polder: bindToRealm(realm, start.polder),
+    polder: bindToRealm(realm, options.polder),
     process,
   });
   return {
     load,
-    ...{ host, pool, process, realm, sqlite },
-    provide: (name, exports) => void (simulated[name] = () => exports),
+    ...{ host, pool, process, realm, sqliteOpener },
+    overrideModule: (name, exports) => void (factories[name] = () => exports),
     onGlobalsChange: (listener) => scope.onChange(listener),
-    readWrittenFile: (path) => files.readWrittenFile(path),
+    readFromSimulatedDisk: (path) => files.readFromSimulatedDisk(path),
     get globals() {
-      realm.onLoad();
+      realm.beforeModuleLoad();
       return scope.bindings().values;
     },
   };
@@ -197,14 +197,14 @@ function createRealm({ handles, host }: Context, clock: Clock): Realm {
     routeGlobals();
     interceptBuiltins();
     watchBuiltins();
-    for (const shared of TIMER_CLASSES) watch(shared);
+    for (const timerClass of TIMER_CLASSES) watchObject(timerClass);
   }
-  const realm = new Realm(clock, (apiName) => host.countRejection(apiName));
+  const realm = new Realm(clock, (apiName) => host.countUnsupportedCall(apiName));
   handles.add(realm);
   return realm;
 }
 
-function createBuiltinLoader(simulated: Readonly<Record<string, () => unknown>>): System['load'] {
+function createBuiltinLoader(factories: Readonly<Record<string, () => unknown>>): System['load'] {
   const loaded = new Map<string, unknown>();
   return (name) => {
     const bareName = name.replace(/^node:/, '');
@@ -212,11 +212,11 @@ function createBuiltinLoader(simulated: Readonly<Record<string, () => unknown>>)
     const loadReal = (): object => getRealModule(`node:${bareName}`);
     const exports = PURE_MODULES.has(bareName)
       ? loadReal()
-      : (simulated[bareName]?.() ?? withStubs(`node:${bareName}`, {}));
+      : (factories[bareName]?.() ?? withStubs(`node:${bareName}`, {}));
     loaded.set(bareName, exports);
     if (!watchedModules.has(bareName)) {
       watchedModules.add(bareName);
-      if (PURE_MODULES.has(bareName)) watch(exports);
+      if (PURE_MODULES.has(bareName)) watchObject(exports);
       watchMembers(exports as object, loadReal());
     }
     return exports;
@@ -230,7 +230,7 @@ function createBuiltinLoader(simulated: Readonly<Record<string, () => unknown>>)
 function bindToRealm(realm: Realm, polder: Simulator): Simulator {
   return {
     ...polder,
-    expose: (state) => polder.expose(typeof state === 'function' ? () => realm.inspect(state) : state),
+    expose: (state) => polder.expose(typeof state === 'function' ? () => realm.runReadOnly(state) : state),
   };
 }
 

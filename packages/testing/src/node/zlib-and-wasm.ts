@@ -12,7 +12,7 @@ const CHUNK_BYTES = 16_384;
 type AnyFunction = (...args: unknown[]) => unknown;
 
 /** The internals of Node's zlib streams. Packages such as minizlib rely on them, too. */
-interface Engine extends Transform {
+interface ZlibStream extends Transform {
   bytesWritten: number;
   /** The free output space and the unconsumed input after the last write, in bytes. */
   readonly _writeState: Uint32Array;
@@ -20,26 +20,26 @@ interface Engine extends Transform {
 }
 
 /** Patches a zlib stream to do its work in this thread, scheduled by the simulated thread pool. */
-function useSimulatedPool(pool: ThreadPool, engine: Engine): Engine {
-  const handle = engine._handle;
-  if (handle === null) return engine;
+function useSimulatedPool(pool: ThreadPool, stream: ZlibStream): ZlibStream {
+  const handle = stream._handle;
+  if (handle === null) return stream;
   const processChunk = (flush: unknown, chunk: Uint8Array): void => {
     let [availableOut, availableIn] = [0, chunk.length];
-    while (availableOut === 0 && !engine.destroyed) {
+    while (availableOut === 0 && !stream.destroyed) {
       const output = Buffer.allocUnsafe(CHUNK_BYTES);
       const inputBefore = availableIn;
       handle.writeSync(flush, chunk, chunk.length - availableIn, availableIn, output, 0, CHUNK_BYTES);
-      if (engine.destroyed) break;
-      [availableOut = 0, availableIn = 0] = engine._writeState;
-      engine.bytesWritten += inputBefore - availableIn;
-      if (availableOut < CHUNK_BYTES) engine.push(output.subarray(0, CHUNK_BYTES - availableOut));
+      if (stream.destroyed) break;
+      [availableOut = 0, availableIn = 0] = stream._writeState;
+      stream.bytesWritten += inputBefore - availableIn;
+      if (availableOut < CHUNK_BYTES) stream.push(output.subarray(0, CHUNK_BYTES - availableOut));
     }
     // Bytes after the end of the compressed data are ignored.
-    if (availableIn > 0 && !engine.destroyed) engine.push(null);
+    if (availableIn > 0 && !stream.destroyed) stream.push(null);
     handle.cb();
   };
   handle.write = (flush, chunk) => pool.submit(() => processChunk(flush, chunk as Uint8Array));
-  return engine;
+  return stream;
 }
 
 function withCallback(pool: ThreadPool, compute: AnyFunction): AnyFunction {
@@ -76,15 +76,17 @@ export function createZlibModule(pool: ThreadPool): Exports {
 }
 
 /** Creates a web stream class. `factories` maps each format to the Node function that creates its zlib stream. */
-function createWebStreamClass(pool: ThreadPool, engines: Readonly<Record<string, () => unknown>>) {
+function createWebStreamClass(pool: ThreadPool, factories: Readonly<Record<string, () => unknown>>) {
   return class {
     readonly readable: unknown;
     readonly writable: unknown;
 
     constructor(format: string) {
-      const create = Object.hasOwn(engines, format) ? engines[format] : undefined;
+      const create = Object.hasOwn(factories, format) ? factories[format] : undefined;
       if (create === undefined) throw nodeError('ERR_INVALID_ARG_VALUE', `The format ${format} is unknown.`, TypeError);
-      ({ readable: this.readable, writable: this.writable } = Duplex.toWeb(useSimulatedPool(pool, create() as Engine)));
+      ({ readable: this.readable, writable: this.writable } = Duplex.toWeb(
+        useSimulatedPool(pool, create() as ZlibStream),
+      ));
     }
   };
 }

@@ -1,7 +1,7 @@
 /** Turns the trace of a violation into a minimal trace and a story (a readable report of the steps that caused it). */
 import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulator';
 import { record, shrink } from './run.ts';
-import { type RunStory, tellRun } from './story.ts';
+import { narrateRun, type RunStory } from './story.ts';
 
 /** A violation with its story. */
 export interface Finding extends RunStory {
@@ -48,12 +48,12 @@ export async function investigate<Types extends ProtocolTypes>(
       isOver: () => realTimeMs() >= deadlineMs || signal?.aborted === true,
       onError: () => {},
     });
-    const runStory = await tellRun(scenario, shrunk.trace.seed, shrunk.trace);
+    const runStory = await narrateRun(scenario, shrunk.trace.seed, shrunk.trace);
     return { ...shrunk, ...runStory, size: minimal ? 'minimal' : 'smaller' };
   } catch (error) {
     // Does not use `instanceof`, because the scenario's module may import another copy of @polder/core.
     if (!(error instanceof Error && 'code' in error && error.code === 'NothingToShrink')) throw error;
     const report = await record(scenario, trace.seed);
-    return { trace, report, ...(await tellRun(scenario, trace.seed)), runs: 1, size: 'whole' };
+    return { trace, report, ...(await narrateRun(scenario, trace.seed)), runs: 1, size: 'whole' };
   }
 }

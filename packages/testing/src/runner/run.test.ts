@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import {
   causalSlice,
   check,
-  direct,
+  directWorkload,
   generalRaft,
   type ProtocolTypes,
   type Run,
@@ -30,10 +30,10 @@ describe('asynchronous members', () => {
 
   test('a seed gives the same run, in the same process and in a new one', async () => {
     const hashes = [(await record(correctShop, 7)).hash, (await record(correctShop, 7)).hash];
-    const module = (name: string): string => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
+    const quotePath = (name: string): string => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
     const program = `
-      import { record } from ${module('./run.ts')};
-      import { createBookingScenario, createTicketShop } from ${module('./ticket-shop.test-support.ts')};
+      import { record } from ${quotePath('./run.ts')};
+      import { createBookingScenario, createTicketShop } from ${quotePath('./ticket-shop.test-support.ts')};
       process.stdout.write((await record(createBookingScenario(createTicketShop(false)), 7)).hash);
     `;
     const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types', '--input-type=module', '-e'];
@@ -82,7 +82,13 @@ describe('asynchronous members', () => {
       replicas: nodes({ name: 'notes', members: 2, program: counter }),
       faultPhaseUs: 100_000,
     })
-      .workload(direct('notes', 'none', ({ draw }) => ({ f: draw(2) === 0 ? 'add' : 'read', key: '', value: null })))
+      .workload(
+        directWorkload('notes', 'none', ({ draw }) => ({
+          f: draw(2) === 0 ? 'add' : 'read',
+          key: '',
+          value: null,
+        })),
+      )
       .check(fewNotes);
     let recorder: StoryRecorder<ProtocolTypes> | null = null;
     const onBegin = (startedRun: unknown): void =>
@@ -105,8 +111,8 @@ describe('asynchronous members', () => {
   test.each(['run', 'record', 'timeline', 'explore'] as const)(
     'the synchronous method %s rejects asynchronous members, and names the alternative',
     (method) => {
-      const arguments_ = { run: { seeds: 1 }, record: 1, timeline: 1, explore: {} };
-      const call = (): unknown => (correctShop[method] as (argument: unknown) => unknown)(arguments_[method]);
+      const argumentByMethod = { run: { seeds: 1 }, record: 1, timeline: 1, explore: {} };
+      const call = (): unknown => (correctShop[method] as (argument: unknown) => unknown)(argumentByMethod[method]);
       expect(call).toThrow('await run(scenario, { seeds })');
     },
   );

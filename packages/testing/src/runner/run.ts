@@ -25,7 +25,7 @@ export async function run<Types extends ProtocolTypes>(
   options: CampaignOptions,
 ): Promise<CampaignReport> {
   if (!isAsynchronous(scenario)) return scenario.run(options);
-  const trials = campaign(toDrivenSpec(scenario.spec), options);
+  const trials = campaign(toAsyncSpec(scenario.spec), options);
   let next = trials.next();
   while (next.done !== true) {
     next = await drive(next.value).then(
@@ -93,7 +93,7 @@ export async function play<Types extends ProtocolTypes>(
     return newRun.play();
   }
   const begin = (): Run<Types> => {
-    const newRun = new Run(toDrivenSpec(spec, options.trace), seed, options);
+    const newRun = new Run(toAsyncSpec(spec, options.trace), seed, options);
     onBegin?.(newRun);
     return newRun;
   };
@@ -101,10 +101,10 @@ export async function play<Types extends ProtocolTypes>(
 }
 
 /** Returns the spec with a protocol whose members `drive` can run. */
-function toDrivenSpec<Types extends ProtocolTypes>(spec: Spec<Types>, trace?: Trace): Spec<Types> {
-  const kinds = trace?.frames.map(({ kind }) => kind) ?? [];
+function toAsyncSpec<Types extends ProtocolTypes>(spec: Spec<Types>, trace?: Trace): Spec<Types> {
+  const frameKinds = trace?.frames.map(({ kind }) => kind) ?? [];
   const replicas = (seed: number, members?: number): Protocol<Types> =>
-    (resolveProtocol(spec.options.replicas, seed, members) as AsyncProtocol<Types>).asynchronous(kinds);
+    (resolveProtocol(spec.options.replicas, seed, members) as AsyncProtocol<Types>).asynchronous(frameKinds);
   return { ...spec, options: { ...spec.options, replicas } };
 }
 

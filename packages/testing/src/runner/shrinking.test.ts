@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { check, direct, type RunReport, scenario, seconds, type Trace } from '@polder/core/simulation';
+import { check, directWorkload, type RunReport, scenario, seconds, type Trace } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { program } from '../node/program.ts';
@@ -34,7 +34,7 @@ test('shrinking does not turn completed operations into timeouts', async () => {
     operation: async (_, { fetch }) => (await (await fetch('http://localhost/')).json()) as boolean,
   });
   const toggleScenario = scenario({ replicas, faultPhaseUs: seconds(0.15) })
-    .workload(direct('toggles', 'none', () => ({ f: 'toggle', key: '', value: null })))
+    .workload(directWorkload('toggles', 'none', () => ({ f: 'toggle', key: '', value: null })))
     .check(alternationCheck);
   const reports: RunReport[] = [];
   for (let seed = 1; seed <= 12; seed++) reports.push(await record(toggleScenario, seed));

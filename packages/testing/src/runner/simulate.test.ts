@@ -76,13 +76,13 @@ test('a POLDER_SEED rerun pauses the debugger before the last reported step, or 
   const message = await getFailureMessage(failingTest(VITEST_CONTEXT));
   const times = [...message.matchAll(/^ *([\d.]+) ms {2}(?:Member|Client)/gm)].map(([, ms]) => Number(ms));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(message)?.[1]);
-  const stops: { stepMs: number; isBefore: boolean }[] = [];
+  const pauses: { stepMs: number; isBefore: boolean }[] = [];
   const session = new Session();
   session.connect();
   session.on('Debugger.paused', ({ params }) => {
     const callFrameId = params.callFrames[0]?.callFrameId ?? '';
     session.post('Debugger.evaluateOnCallFrame', { callFrameId, expression: '_step.atUs' }, (_, { result }) => {
-      stops.push({ stepMs: Number((result.value / 1_000).toFixed(1)), isBefore: nowUs < result.value });
+      pauses.push({ stepMs: Number((result.value / 1_000).toFixed(1)), isBefore: nowUs < result.value });
     });
   });
   session.post('Debugger.enable');
@@ -93,7 +93,7 @@ test('a POLDER_SEED rerun pauses the debugger before the last reported step, or 
   } finally {
     session.disconnect();
   }
-  expect(stops).toEqual([times.at(-1), times.at(-2)].map((stepMs) => ({ stepMs, isBefore: true })));
+  expect(pauses).toEqual([times.at(-1), times.at(-2)].map((stepMs) => ({ stepMs, isBefore: true })));
 });
 
 test('fails if the test times out, or if every seed is inconclusive', async () => {

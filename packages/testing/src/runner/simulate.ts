@@ -6,9 +6,9 @@ import {
   type CampaignReport,
   describeViolation,
   type FoundViolation,
+  findUnfiredFaultSources,
   formatStory,
   formatTrace,
-  idleFaults,
   type ProtocolTypes,
   parseTrace,
   type Run,
@@ -67,7 +67,7 @@ interface FailedTest {
 }
 
 /** The running test, independent of the test runner. */
-interface Test {
+interface TestInfo {
   readonly name: string;
   readonly file: string;
   /** The command that runs only this test, or null if the runner is unknown. */
@@ -82,7 +82,7 @@ interface Test {
 type Settings = Required<SimulateOptions<ProtocolTypes>>;
 
 const DEFAULTS = { seeds: 10, from: 1, shrinkForMs: 30_000, out: 'polder-traces' } as const;
-const BODY_SEEDS = 100;
+const DEFAULT_BODY_SEEDS = 100;
 /** With fewer seeds, an unreached coverage point is only a warning. `polder hunt` uses the same threshold. */
 const MIN_SEEDS_FOR_COVERAGE = 100;
 const WIDTH_COLUMNS = 120;
@@ -104,8 +104,8 @@ export function simulate(body: () => unknown, options?: SimulateBodyOptions): Te
  * last reported step, or before the step at the time in `POLDER_STOP` (in milliseconds).
  */
 export function simulate<Types extends ProtocolTypes>(options: SimulateOptions<Types>): TestFunction;
-export function simulate(first: object, second: SimulateBodyOptions = {}): TestFunction {
-  const start = typeof first === 'function' ? createBodyTest(second) : createScenarioTest(first);
+export function simulate(bodyOrOptions: object, bodyOptions: SimulateBodyOptions = {}): TestFunction {
+  const start = typeof bodyOrOptions === 'function' ? createBodyTest(bodyOptions) : createScenarioTest(bodyOrOptions);
   // Vitest reads fixture names from this destructuring pattern. The default value keeps runners from treating the
   // parameter as a `done` callback.
   return ({ signal, task, name, fullName, filePath, onTestFailed } = {}) => {
@@ -123,16 +123,16 @@ function createScenarioTest(options: object): (context: TestContext) => Promise<
     );
   }
   const settings = { ...parseSettings(options, ['scenario']), scenario };
-  return (context) => runTest(settings, describeTest(context, scenario.name));
+  return (context) => runTest(settings, getTestInfo(context, scenario.name));
 }
 
 function createBodyTest(options: SimulateBodyOptions): (context: TestContext) => Promise<void> {
-  const settings = parseSettings({ ...options, seeds: options.seeds ?? BODY_SEEDS }, BODY_OPTIONS);
+  const settings = parseSettings({ ...options, seeds: options.seeds ?? DEFAULT_BODY_SEEDS }, BODY_OPTIONS);
   const { timeoutUs = 1 } = options;
   if (!Number.isSafeInteger(timeoutUs) || timeoutUs < 1)
     throwInvalidOptions(`\`timeoutUs\` is ${timeoutUs}. Use a positive integer, such as seconds(60)`);
   return async (context) => {
-    const test = describeTest(context, '');
+    const test = getTestInfo(context, '');
     await runTest({ ...settings, scenario: await createBodyScenario(getTestLocation(context), options) }, test);
   };
 }
@@ -156,11 +156,11 @@ async function reportLateError({ task: { result } }: FailedTest, outcome: Promis
   });
 }
 
-function parseSettings(options: object, otherNames: readonly string[]): Required<SearchOptions> {
+function parseSettings(options: object, extraOptionNames: readonly string[]): Required<SearchOptions> {
   const definedOptions = Object.entries(options ?? {}).filter(([, value]) => value !== undefined);
   const settings = { ...DEFAULTS, ...Object.fromEntries(definedOptions) } as Settings;
   const { seeds, from, shrinkForMs, out } = settings;
-  const names = [...otherNames, ...Object.keys(DEFAULTS)];
+  const names = [...extraOptionNames, ...Object.keys(DEFAULTS)];
   const [unknownOption] = definedOptions.find(([name]) => !names.includes(name)) ?? [];
   if (unknownOption !== undefined)
     throwInvalidOptions(`\`simulate\` has no option "${unknownOption}". It has ${names.join(', ')}`);
@@ -172,16 +172,16 @@ function parseSettings(options: object, otherNames: readonly string[]): Required
   return settings;
 }
 
-function describeTest(
+function getTestInfo(
   { signal = new AbortController().signal, task, name, filePath }: TestContext,
-  scenario: string,
-): Test {
-  const title = task?.name ?? name ?? scenario;
+  defaultName: string,
+): TestInfo {
+  const title = task?.name ?? name ?? defaultName;
   const path = task?.file.filepath ?? filePath;
   const file = path === undefined ? '' : relative('', path);
   const pattern = title.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
   // The real time at which Vitest times out. A timeout of 0 means no timeout.
-  const endMs = realTimeMs() + (task?.timeout || Number.POSITIVE_INFINITY);
+  const deadlineMs = realTimeMs() + (task?.timeout || Number.POSITIVE_INFINITY);
   const [command, debugFlags] =
     task === undefined
       ? [
@@ -195,7 +195,7 @@ function describeTest(
     command: file === '' ? null : command,
     debugFlags,
     signal,
-    remainingMs: () => endMs - realTimeMs(),
+    remainingMs: () => deadlineMs - realTimeMs(),
   };
 }
 
@@ -208,9 +208,9 @@ function nodeFlags(): string {
   return flags.map((flag) => `${shellQuote(flag)} `).join('');
 }
 
-async function runTest(settings: Settings, test: Test): Promise<void> {
+async function runTest(settings: Settings, test: TestInfo): Promise<void> {
   const seed = numberFromEnv('POLDER_SEED', /^\d{1,15}$/, 'a seed number');
-  if (seed === null) return search(settings, test);
+  if (seed === null) return searchSeeds(settings, test);
   const stopMs = numberFromEnv(
     'POLDER_STOP',
     /^\d+(?:\.\d+)?$/,
@@ -219,11 +219,11 @@ async function runTest(settings: Settings, test: Test): Promise<void> {
   const finding = await reproduceSeed(settings, test, seed);
   if (finding === null) return;
   const error = createFailureError(finding, settings, test);
-  await playForDebugger(settings.scenario, finding, stopMs, error.message);
+  await replayForDebugger(settings.scenario, finding, stopMs, error.message);
   throw error;
 }
 
-async function search(settings: Settings, test: Test): Promise<void> {
+async function searchSeeds(settings: Settings, test: TestInfo): Promise<void> {
   const { scenario, seeds, from } = settings;
   const startedMs = realTimeMs();
   const report = await run(scenario, {
@@ -252,9 +252,9 @@ async function search(settings: Settings, test: Test): Promise<void> {
 }
 
 /** Throws if the runs are all inconclusive or miss a required coverage point, and warns about other coverage gaps. */
-function checkCoverage(report: CampaignReport, { name }: Test): void {
+function checkCoverage(report: CampaignReport, { name }: TestInfo): void {
   const { seeds, undecided, firstUndecided } = report;
-  const [unreachedPoints, unusedFaults] = [unreachedConditions(report), idleFaults(report)];
+  const [unreachedPoints, unusedFaults] = [unreachedConditions(report), findUnfiredFaultSources(report)];
   const gaps = [
     ...(undecided === 0 ? [] : [`${undecided} of ${seeds} seeds are undecided. ${firstUndecided?.reason}.`]),
     ...(unreachedPoints.length === 0 ? [] : [`Never seen in ${seeds} seeds: ${unreachedPoints.join('; ')}.`]),
@@ -270,7 +270,7 @@ function checkCoverage(report: CampaignReport, { name }: Test): void {
 }
 
 /** Replays a seed's saved trace, or runs the seed if no saved trace fails. Returns null if there is no violation. */
-async function reproduceSeed(settings: Settings, test: Test, seed: number): Promise<Finding | null> {
+async function reproduceSeed(settings: Settings, test: TestInfo, seed: number): Promise<Finding | null> {
   const { scenario } = settings;
   const saved = await loadFailingTrace(scenario, getTracePath(settings, test, seed));
   if (saved !== null) return investigate(scenario, saved, { forMs: 0 });
@@ -290,7 +290,7 @@ async function loadFailingTrace(scenario: Settings['scenario'], path: string): P
 }
 
 /** Saves the trace of a violation, and overwrites it with each smaller trace that shrinking finds. */
-async function saveAndShrink(settings: Settings, test: Test, trace: Trace): Promise<Finding> {
+async function saveAndShrink(settings: Settings, test: TestInfo, trace: Trace): Promise<Finding> {
   const path = getTracePath(settings, test, trace.seed);
   let isWritable = true;
   const save = (best: Trace): void => {
@@ -313,7 +313,7 @@ async function saveAndShrink(settings: Settings, test: Test, trace: Trace): Prom
   return finding;
 }
 
-function createFailureError({ trace, report, story }: Finding, settings: Settings, test: Test): PolderError {
+function createFailureError({ trace, report, story }: Finding, settings: Settings, test: TestInfo): PolderError {
   const { seed, members } = trace;
   const path = getTracePath(settings, test, seed);
   const message = [
@@ -329,7 +329,7 @@ function createFailureError({ trace, report, story }: Finding, settings: Setting
 }
 
 /** Replays the run, and pauses an attached debugger just before a member takes a step of the story. */
-async function playForDebugger(
+async function replayForDebugger(
   scenario: Settings['scenario'],
   { trace, story, size }: Finding,
   stopMs: number | null,
@@ -365,7 +365,7 @@ function formatHeadline({ rule, seed, sentence }: FoundViolation): string {
   return `${describeViolation(rule, seed)}: ${sentence}`;
 }
 
-function getTracePath({ out }: Settings, { file, name }: Test, seed: number): string {
+function getTracePath({ out }: Settings, { file, name }: TestInfo, seed: number): string {
   const words = `${basename(file).replace(/\..*/, '')} ${name}`.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
   return join(out, `${words.join('-').slice(0, 60)}-${seed}.trace.json`);
 }

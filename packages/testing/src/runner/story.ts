@@ -11,9 +11,9 @@ import {
 import { play } from './run.ts';
 
 /** The story (failure report) of an unshrunk run can be as long as the run, so only its last steps are kept. */
-const MAX_STEPS = 2_000;
+const MAX_STORY_STEPS = 2_000;
 /** For runs with more steps, the HTML report contains only the story. */
-const MAX_STEPS_ON_PAGE = 20_000;
+const MAX_REPORT_STEPS = 20_000;
 
 /** What happened in a run. Its *story* is the part that explains a violation. */
 export interface RunStory {
@@ -24,7 +24,7 @@ export interface RunStory {
 }
 
 /** Reruns a seed or a trace and returns its story. */
-export async function tellRun<T extends ProtocolTypes>(
+export async function narrateRun<T extends ProtocolTypes>(
   scenario: Scenario<T>,
   seed: number,
   trace?: Trace,
@@ -40,8 +40,8 @@ export async function tellRun<T extends ProtocolTypes>(
   const { steps } = storyRecorder;
   // Simulated Node programs get a higher limit, because repeated steps are collapsed when printed, and the cause of an
   // endless loop is at its start.
-  const story = causalSlice(steps).slice(hasProgramActions(steps) ? -MAX_STEPS_ON_PAGE : -MAX_STEPS);
-  return { story, steps: steps.length > MAX_STEPS_ON_PAGE ? story : steps };
+  const story = causalSlice(steps).slice(hasProgramActions(steps) ? -MAX_REPORT_STEPS : -MAX_STORY_STEPS);
+  return { story, steps: steps.length > MAX_REPORT_STEPS ? story : steps };
 }
 
 /** @deprecated Use `RunStory`. */

@@ -1,7 +1,7 @@
 import {
   check,
   crash,
-  direct,
+  directWorkload,
   disk,
   network,
   type ProtocolTypes,
@@ -41,7 +41,7 @@ const soldOnceCheck = check('Once', (history) => {
 
 /** Returns a scenario in which clients book seats at this ticket shop, under random faults. */
 export function createBookingScenario(program: (node: Node) => void): Scenario<ProtocolTypes> {
-  const booking = direct('seats', 'none', ({ fresh }) => {
+  const booking = directWorkload('seats', 'none', ({ fresh }) => {
     const customer = fresh();
     return { f: 'book', key: `seat ${customer >> 2}`, value: customer };
   });

@@ -9,7 +9,8 @@ import type { UncaughtEvent } from './host.ts';
 import type { RunState } from './incarnation.ts';
 import type { AsyncRun } from './protocol.ts';
 
-const ADVICE = 'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it synchronously.';
+const REAL_IO_ADVICE =
+  'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it synchronously.';
 
 /**
  * The key of the global through which the command `polder hunt` finds the current simulation if a member blocks the
@@ -40,13 +41,13 @@ const settlePromises: Settle = () => new Promise((resolve) => process.nextTick(r
 let previousRun: Promise<unknown> = Promise.resolve();
 
 /** The run to play; see `Trial` in @polder/core. `begin` is called a second time if the run needs the slow path. */
-interface Plan<Types extends ProtocolTypes> {
+interface RunPlan<Types extends ProtocolTypes> {
   readonly begin: () => Run<Types>;
   readonly events?: number;
 }
 
 /** Plays a run to its end, or for at most `events` events. */
-export function drive<Types extends ProtocolTypes>({ begin, events }: Plan<Types>): Promise<Run<Types>> {
+export function drive<Types extends ProtocolTypes>({ begin, events }: RunPlan<Types>): Promise<Run<Types>> {
   const finishedRun = previousRun.then(async () => {
     const run = begin();
     if (!getRunState(run).onlyPromises) return play(run, events);
@@ -86,19 +87,19 @@ async function diagnose<Types extends ProtocolTypes>(run: Run<Types>, events?: n
   }
   if (awaitedResourceType === null || run.report().violation?.rule !== 'Liveness') return run;
   const message = `The members wait for something real (${awaitedResourceType}), which takes no virtual time`;
-  throw new PolderError('NotSimulated', `${message}. ${ADVICE}`);
+  throw new PolderError('NotSimulated', `${message}. ${REAL_IO_ADVICE}`);
 }
 
 async function play<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
-  const shared = getRunState(run);
-  const restoreListeners = catchErrors((error, event) => shared.active?.fail(error, event));
+  const runState = getRunState(run);
+  const restoreListeners = catchErrors((error, event) => runState.active?.fail(error, event));
   try {
     await runSteps(run, settleEventLoop, events);
   } finally {
-    shared.tracer?.end();
+    runState.tracer?.end();
     restoreListeners();
   }
-  if (shared.stray !== null) throw new PolderError('NotSimulated', `${shared.stray}. ${ADVICE}`);
+  if (runState.stray !== null) throw new PolderError('NotSimulated', `${runState.stray}. ${REAL_IO_ADVICE}`);
   return run;
 }
 
@@ -107,25 +108,29 @@ async function runSteps<Types extends ProtocolTypes>(
   settle: Settle,
   events = Number.POSITIVE_INFINITY,
 ): Promise<void> {
-  const shared = getRunState(run);
+  const runState = getRunState(run);
   Reflect.set(globalThis, CURRENT_SIMULATION, run.simulation);
   try {
-    while (shared.stray === null && run.simulation.events < events && run.step()) {
-      for (let incarnation = shared.waiting.shift(); incarnation !== undefined; incarnation = shared.waiting.shift()) {
-        shared.active = incarnation;
+    while (runState.stray === null && run.simulation.events < events && run.step()) {
+      for (
+        let incarnation = runState.waiting.shift();
+        incarnation !== undefined;
+        incarnation = runState.waiting.shift()
+      ) {
+        runState.active = incarnation;
         while (incarnation.next()) {
           for (let idleTicks = 0; idleTicks < incarnation.turns; idleTicks++) {
-            const { hostCalls: hostCallsBefore } = shared;
+            const { hostCalls: hostCallsBefore } = runState;
             await settle();
-            if (shared.hostCalls !== hostCallsBefore) idleTicks = 0;
+            if (runState.hostCalls !== hostCallsBefore) idleTicks = 0;
           }
           if (!run.complete(() => incarnation?.flush(run as unknown as Run<never>))) break;
         }
-        shared.active = null;
+        runState.active = null;
       }
     }
   } finally {
-    for (const incarnation of shared.incarnations) incarnation?.end();
+    for (const incarnation of runState.incarnations) incarnation?.end();
     Reflect.deleteProperty(globalThis, CURRENT_SIMULATION);
   }
 }

@@ -40,14 +40,14 @@ function createSimulatedGlobals(host: Host) {
   const clock = new Clock(host);
   let crypto: Functions | null = null;
   return {
-    timers: clock.globals(),
-    promises: clock.promises(),
+    timers: clock.createGlobals(),
+    promises: clock.getPromiseApi(),
     now: () => clock.now(),
     wallMs: () => clock.wallMs(),
     hrtime: clock.hrtime.bind(clock),
     hrtimeBigint: () => clock.hrtimeBigint(),
     uptime: () => clock.now() / 1_000,
-    abortAfter: (ms: number) => clock.abortAfter(ms),
+    abortAfter: (ms: number) => clock.createTimeoutSignal(ms),
     random: () => host.draw(2 ** 32) / 2 ** 32,
     // Created lazily, because it is slow and few members need it.
     crypto: () => (crypto ??= createCryptoModule(host, new ThreadPool(host))),

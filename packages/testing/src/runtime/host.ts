@@ -4,7 +4,15 @@
  * file.
  */
 import type { DiskOperation, DiskResult } from '@polder/core';
-import type { Activity, Answer, Control, Intent, Json, ProgramAction, SimulatedDisk } from '@polder/core/simulator';
+import type {
+  Activity,
+  ClientOperation,
+  ClientResponse,
+  Control,
+  Json,
+  ProgramAction,
+  SimulatedDisk,
+} from '@polder/core/simulator';
 
 /**
  * Adds an action to the story (the report of a failed run), attributed to the line that called `Host.here`. May be
@@ -48,7 +56,7 @@ export interface Host {
    */
   step(onCrash: () => void, release?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */
-  answer(id: number, answer: Answer): void;
+  answer(id: number, answer: ClientResponse): void;
   /** Records an activity for reports, such as the start of a write. It does not affect the run. */
   note(activity: Activity): void;
   /**
@@ -64,12 +72,12 @@ export interface Host {
    */
   here(): ReportAction | null;
   /**
-   * Counts a visit to a named coverage point. With `sometimes(name, counted(name))`, a campaign (a run over many seeds)
+   * Counts a visit to a named coverage point. With `sometimes(name, hasOccurred(name))`, a campaign (a run over many seeds)
    * must reach it.
    */
   mark(name: string): void;
   /** Counts a call to an unsupported API, for the campaign summary. */
-  countRejection(apiName: string): void;
+  countUnsupportedCall(apiName: string): void;
   /** Counts an HTTP response that a client got, for the campaign summary. */
   countResponse(route: string, status: number): void;
   /**
@@ -87,7 +95,7 @@ export interface Host {
 export type UncaughtEvent = 'uncaughtException' | 'unhandledRejection';
 
 /** The code that runs on a host. An uncaught exception or unhandled rejection violates `No crash`. */
-export interface Program<Request = Intent> {
+export interface Program<Request = ClientOperation> {
   onFrame(from: number, frame: Uint8Array): void;
   /** Called when a client sends an operation. Respond with `host.answer`, now, later or never. */
   onOperation(id: number, operation: Request): void;

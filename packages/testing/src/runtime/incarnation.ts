@@ -1,8 +1,8 @@
 import type { DiskResult } from '@polder/core';
 import { assert, text, utf8 } from '@polder/core/base';
 import {
-  type Answer,
   addResponses,
+  type ClientResponse,
   type Control,
   type Environment,
   type Json,
@@ -62,40 +62,40 @@ export interface RunState {
 
 const RANDOM_STREAM = 1;
 /** V8 keeps arrays up to this size in its heap, where a copy is much cheaper than a view. */
-const SMALL_BYTES = 64;
+const MAX_ON_HEAP_BYTES = 64;
 /** Limits the number of distinct coverage points, because reports list them all. */
-const MAX_MARKS = 200;
+const MAX_COVERAGE_POINTS = 200;
 
 /**
  * One incarnation of a member that runs asynchronous code. The simulation only queues events. The code itself runs
  * between two simulation steps, one event at a time, so that its promises can settle.
  */
 export class Incarnation<Request, State> implements Process<ProgramStatus> {
-  readonly #environment: Environment<Answer>;
+  readonly #environment: Environment<ClientResponse>;
   readonly #options: ProgramsOptions<Request, State>;
-  readonly #shared: RunState;
-  readonly #traced: TracedIncarnation;
+  readonly #runState: RunState;
+  readonly #traceTarget: TracedIncarnation;
   #program: Program<Request> | null = null;
   #hasEnded = false;
   #tasks: (() => void)[] = [];
   #timers = new Map<number, Timer>();
   #lastTimerId = 0;
-  #lastToken = 0;
+  #lastDiskToken = 0;
   /** The number of crash points (`Host.step` calls) passed in the current event. */
   #crashPointCount = 0;
   readonly #diskCallbacks = new Map<number, (result: DiskResult) => void>();
-  #answers: { readonly id: number; readonly answer: Answer }[] = [];
+  #pendingResponses: { readonly id: number; readonly answer: ClientResponse }[] = [];
   #failure: { readonly error: unknown; readonly rule: string } | null = null;
   #stopError: Error | null = null;
   /** Set together with `#stopError` if an injected fault ended this incarnation. `power` is true for a power loss. */
   #interruption: { readonly power: boolean } | null = null;
 
-  constructor(environment: Environment<Answer>, options: ProgramsOptions<Request, State>, shared: RunState) {
+  constructor(environment: Environment<ClientResponse>, options: ProgramsOptions<Request, State>, runState: RunState) {
     this.#environment = environment;
     this.#options = options;
-    this.#shared = shared;
+    this.#runState = runState;
     const hostname = options.hostname?.(environment.member);
-    this.#traced = {
+    this.#traceTarget = {
       name: `member ${environment.member}${hostname === undefined ? '' : ` (${hostname})`}`,
       report: (activity) => {
         if (!this.#hasEnded && this.#stopError === null) environment.onActivity?.(activity);
@@ -115,7 +115,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   /** The number of idle iterations of the event loop after which an event is over. */
   get turns(): number {
-    return Math.max(this.#shared.turns, this.#program?.turns?.() ?? 0);
+    return Math.max(this.#runState.turns, this.#program?.turns?.() ?? 0);
   }
 
   onFrame(from: number, frame: Uint8Array): void {
@@ -136,8 +136,8 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   onWake(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
-    const due = [...this.#timers.values()].filter(({ atUs }) => atUs <= nowUs).sort((a, b) => a.atUs - b.atUs);
-    for (const { id } of due) {
+    const dueTimers = [...this.#timers.values()].filter(({ atUs }) => atUs <= nowUs).sort((a, b) => a.atUs - b.atUs);
+    for (const { id } of dueTimers) {
       this.#tasks.push(() => {
         const timer = this.#timers.get(id);
         this.#timers.delete(id);
@@ -150,9 +150,10 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#tasks.push(() => {
       const operation = JSON.parse(text(request));
       this.#environment.onActivity?.({ type: 'callback', name: 'onOperation', args: [id, operation] });
-      const { tracer } = this.#shared;
+      const { tracer } = this.#runState;
       tracer?.tasks.enterWith(tracer.newTask(id, true));
-      if (this.#program === null) this.#answers.push({ id, answer: { completion: 'fail', value: 'starting' } });
+      if (this.#program === null)
+        this.#pendingResponses.push({ id, answer: { completion: 'fail', value: 'starting' } });
       else this.#program.onOperation(id, operation);
     });
   }
@@ -165,7 +166,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   /** Queues this incarnation for the driver if it has pending tasks, and schedules its next wake-up. */
   turn(): void {
-    if (this.#tasks.length > 0) this.#shared.waiting.push(this);
+    if (this.#tasks.length > 0) this.#runState.waiting.push(this);
     this.#scheduleWakeUp();
   }
 
@@ -200,10 +201,10 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     if (task === undefined) return false;
     this.#crashPointCount = 0;
     const { whereOf } = this.#options;
-    if (whereOf !== undefined && this.#environment.isTold?.() === true) this.#shared.tracer ??= new Tracer(whereOf);
+    if (whereOf !== undefined && this.#environment.isTold?.() === true) this.#runState.tracer ??= new Tracer(whereOf);
     try {
-      if (this.#shared.tracer === undefined) task();
-      else this.#shared.tracer.onEvent(this.#traced, task);
+      if (this.#runState.tracer === undefined) task();
+      else this.#runState.tracer.onEvent(this.#traceTarget, task);
     } catch (error) {
       this.fail(error);
     }
@@ -217,7 +218,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   }
 
   #recordViolation(error: unknown, rule: string): void {
-    if (this.#failure === null) this.#shared.tracer?.onThrown(error);
+    if (this.#failure === null) this.#runState.tracer?.onThrown(error);
     this.#failure ??= { error, rule };
   }
 
@@ -225,7 +226,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   flush(run: Run<never>): void {
     const { simulation } = run;
     const { member, answer, stop } = this.#environment;
-    this.#shared.tracer?.onEventOver();
+    this.#runState.tracer?.onEventEnd();
     if (this.#failure !== null) {
       const { error, rule } = this.#failure;
       const location = (error instanceof Error && this.#options.whereOf?.(error)) || null;
@@ -238,8 +239,8 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       );
     }
     this.#environment.onActivity?.(null);
-    const answers = this.#answers;
-    this.#answers = [];
+    const answers = this.#pendingResponses;
+    this.#pendingResponses = [];
     for (const response of answers) answer(response.id, response.answer);
     this.#scheduleWakeUp();
     if (this.#stopError === null) return;
@@ -273,7 +274,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
    * If a fault is injected at this crash point, calls `onCrash` and `release`, and ends the incarnation by throwing.
    */
   #passCrashPoint(onCrash: () => void, release?: () => void): void {
-    const interruption = this.#mayAct('used its disk')
+    const interruption = this.#mayUseHost('used its disk')
       ? (this.#environment.files?.onStep(++this.#crashPointCount) ?? null)
       : null;
     if (interruption === null) return;
@@ -285,15 +286,17 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     throw this.#stopError;
   }
 
-  #mark(name: string): void {
-    const { marks, tracer } = this.#shared;
-    if (!marks.has(name) && marks.size === MAX_MARKS) {
+  #countCoveragePoint(name: string): void {
+    const { marks, tracer } = this.#runState;
+    if (!marks.has(name) && marks.size === MAX_COVERAGE_POINTS) {
       return this.fail(
-        new RangeError(`a run marks at most ${MAX_MARKS} coverage points; leave values out of names such as "${name}"`),
+        new RangeError(
+          `a run marks at most ${MAX_COVERAGE_POINTS} coverage points; leave values out of names such as "${name}"`,
+        ),
       );
     }
     marks.set(name, (marks.get(name) ?? 0) + 1);
-    tracer?.here()?.({ type: 'mark', name });
+    tracer?.createCallSiteReporter()?.({ type: 'mark', name });
   }
 
   #scheduleWakeUp(): void {
@@ -306,20 +309,20 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
    * Whether this incarnation may use its host now. Also detects code that was woken by something other than the
    * simulator.
    */
-  #mayAct(action: string): boolean {
+  #mayUseHost(action: string): boolean {
     if (this.#hasEnded || this.#stopError !== null) return false;
-    this.#shared.hostCalls++;
-    if (this.#shared.active === (this as Incarnation<never, never>)) return true;
+    this.#runState.hostCalls++;
+    if (this.#runState.active === (this as Incarnation<never, never>)) return true;
     const message = `Member ${this.#environment.member} ${action} while it had no event to handle`;
-    this.#shared.stray ??= `${message}, so it waits for something real or shares a promise with another member`;
+    this.#runState.stray ??= `${message}, so it waits for something real or shares a promise with another member`;
     return false;
   }
 
   #send(to: number, frame: Uint8Array, kind = 'frame'): void {
-    const tagged = new Uint8Array(1 + frame.length);
-    tagged[0] = this.#shared.kinds.add(kind);
-    tagged.set(frame, 1);
-    this.#environment.world.network.send(to, tagged);
+    const taggedFrame = new Uint8Array(1 + frame.length);
+    taggedFrame[0] = this.#runState.kinds.add(kind);
+    taggedFrame.set(frame, 1);
+    this.#environment.world.network.send(to, taggedFrame);
   }
 
   #createHost(): Host {
@@ -330,55 +333,63 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       members,
       nowUs: () => clock.monotonicUs(),
       wallMs: () => clock.wallMs(),
-      draw: (bound) => (this.#mayAct('drew a random number') ? random.below(RANDOM_STREAM, bound) : 0),
+      draw: (bound) => (this.#mayUseHost('drew a random number') ? random.below(RANDOM_STREAM, bound) : 0),
       setTimer: (afterUs, callback) => {
         assert(Number.isSafeInteger(afterUs) && afterUs >= 0, 'the timer delay must be a whole number of microseconds');
         const id = ++this.#lastTimerId;
-        if (this.#mayAct('set a timer')) this.#timers.set(id, { id, atUs: clock.monotonicUs() + afterUs, callback });
+        if (this.#mayUseHost('set a timer'))
+          this.#timers.set(id, { id, atUs: clock.monotonicUs() + afterUs, callback });
         return () => this.#timers.delete(id);
       },
       send: (to, frame, kind) => {
-        if (this.#mayAct('sent a message')) this.#send(to, frame, kind);
+        if (this.#mayUseHost('sent a message')) this.#send(to, frame, kind);
       },
       submit: (operation) =>
         new Promise((done) => {
-          if (!this.#mayAct('used its disk')) return;
+          if (!this.#mayUseHost('used its disk')) return;
           if (operation.type === 'sync') {
-            this.#shared.tracer?.here()?.({ type: 'file', action: 'begin to sync', path: operation.file });
+            this.#runState.tracer?.createCallSiteReporter()?.({
+              type: 'file',
+              action: 'begin to sync',
+              path: operation.file,
+            });
           }
-          const token = ++this.#lastToken;
+          const token = ++this.#lastDiskToken;
           this.#diskCallbacks.set(token, done);
           world.disk.submit(token, operation);
         }),
       disk: () => {
         const { files } = this.#environment;
-        if (files === undefined || !this.#mayAct('used its disk')) throw new Error('The member has no disk now.');
+        if (files === undefined || !this.#mayUseHost('used its disk')) throw new Error('The member has no disk now.');
         return files;
       },
       step: (onCrash, release) => this.#passCrashPoint(onCrash, release),
       answer: (id, answer) => {
-        if (!this.#mayAct('answered a client')) return;
+        if (!this.#mayUseHost('answered a client')) return;
         // Copy the value, so that later mutations by the program do not change the history.
-        this.#answers.push({ id, answer: { ...answer, value: JSON.parse(JSON.stringify(answer.value ?? null)) } });
+        this.#pendingResponses.push({
+          id,
+          answer: { ...answer, value: JSON.parse(JSON.stringify(answer.value ?? null)) },
+        });
       },
       note: (activity) => {
-        if (this.#mayAct('did something')) this.#environment.onActivity?.(activity);
+        if (this.#mayUseHost('did something')) this.#environment.onActivity?.(activity);
       },
-      here: () => this.#shared.tracer?.here() ?? null,
+      here: () => this.#runState.tracer?.createCallSiteReporter() ?? null,
       mark: (name) => {
-        if (!this.#hasEnded && this.#interruption === null) this.#mark(name);
+        if (!this.#hasEnded && this.#interruption === null) this.#countCoveragePoint(name);
       },
-      countRejection: (apiName) => {
-        const [{ marks }, name] = [this.#shared, REJECTED_CALL + apiName];
+      countUnsupportedCall: (apiName) => {
+        const [{ marks }, name] = [this.#runState, REJECTED_CALL + apiName];
         // Half of the coverage points are reserved for the program.
-        if (marks.has(name) || marks.size < MAX_MARKS / 2) marks.set(name, (marks.get(name) ?? 0) + 1);
+        if (marks.has(name) || marks.size < MAX_COVERAGE_POINTS / 2) marks.set(name, (marks.get(name) ?? 0) + 1);
       },
       countResponse: (route, status) => {
-        this.#shared.responses = addResponses(this.#shared.responses ?? {}, { [route]: { [status]: 1 } });
+        this.#runState.responses = addResponses(this.#runState.responses ?? {}, { [route]: { [status]: 1 } });
       },
       fail: (error, rule) => (rule === undefined ? this.fail(error) : this.#recordViolation(error, rule)),
       stop: (error) => {
-        if (this.#mayAct('stopped')) this.#stopError ??= error;
+        if (this.#mayUseHost('stopped')) this.#stopError ??= error;
       },
     };
   }
@@ -386,5 +397,5 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
 /** Removes the leading byte, which holds the frame's kind. */
 function stripKind(frame: Uint8Array): Uint8Array {
-  return frame.length <= SMALL_BYTES ? frame.slice(1) : frame.subarray(1);
+  return frame.length <= MAX_ON_HEAP_BYTES ? frame.slice(1) : frame.subarray(1);
 }

@@ -1,4 +1,4 @@
-const KINDS_MAX = 63;
+const MAX_KINDS = 63;
 
 /**
  * Maps message type names to numbers by hashing. A name must have the same number in every run and every version of a
@@ -8,7 +8,7 @@ export class MessageKinds {
   readonly names: string[];
 
   constructor(names: readonly string[]) {
-    this.names = Array.from({ length: KINDS_MAX }, () => '');
+    this.names = Array.from({ length: MAX_KINDS }, () => '');
     for (const name of names) this.add(name);
   }
 
@@ -16,7 +16,7 @@ export class MessageKinds {
   add(name: string): number {
     let hash = 0;
     for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 31) + name.charCodeAt(i)) >>> 0;
-    const number = hash % KINDS_MAX;
+    const number = hash % MAX_KINDS;
     if (this.names[number] === '') this.names[number] = name;
     return number;
   }

@@ -4,12 +4,12 @@ import { scheduler, setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { deflate } from 'node:zlib';
 import {
+  type ClientOperation,
   check,
   crash,
-  direct,
+  directWorkload,
   done,
   type FaultSource,
-  type Intent,
   type Json,
   network,
   type ProtocolTypes,
@@ -73,20 +73,20 @@ const idsAreUnique = check('Unique', (history) => {
   return { result: sentence === '' ? 'valid' : 'invalid', sentence };
 });
 
-function threeNodes(
+function createThreeNodeScenario(
   program: NodeProgram,
-  workload: Workload<Intent | Body>,
+  workload: Workload<ClientOperation | Body>,
   ...faults: FaultSource[]
 ): Scenario<ProtocolTypes> {
   const baseScenario = scenario({ replicas: nodes({ name: 'three', members: 3, program }), faultPhaseUs: seconds(6) });
   return baseScenario.workload(workload).faults(...faults) as unknown as Scenario<ProtocolTypes>;
 }
 
-const askWorkload = direct('asking', 'none', () => ({ f: 'ask', key: 'k', value: 7 }));
+const askWorkload = directWorkload('asking', 'none', () => ({ f: 'ask', key: 'k', value: 7 }));
 
 /** Runs one seed in which clients send only `ask` operations. */
 function runAskWorkload(program: NodeProgram, ...faults: FaultSource[]): Promise<RunReport> {
-  return record(threeNodes(program, askWorkload, ...faults), 1);
+  return record(createThreeNodeScenario(program, askWorkload, ...faults), 1);
 }
 
 describe('the examples for Maelstrom run unchanged', () => {
@@ -94,19 +94,21 @@ describe('the examples for Maelstrom run unchanged', () => {
     ['broadcast', broadcast, createSetWorkload('broadcast', 'message', 'messages')],
     ['g-set', growOnlySet, createSetWorkload('add', 'element', 'value')],
   ])('%s reaches every node despite message loss', async (_name, program, workload) => {
-    const report = await run(threeNodes(program, workload, network.lossy()).check(containsOldElements), { seeds: 2 });
+    const report = await run(createThreeNodeScenario(program, workload, network.lossy()).check(containsOldElements), {
+      seeds: 2,
+    });
     expect(report.violations).toEqual([]);
     expect(report.operations.ok).toBeGreaterThan(1_000);
     expect(report.frames.lost).toBeGreaterThan(0);
   });
 
   test('unique-ids generates no duplicates, unless a node crashes and forgets its count', async () => {
-    const ids = threeNodes(
+    const idScenario = createThreeNodeScenario(
       uniqueIds,
-      direct('ids', 'none', () => ({ f: 'generate', key: '', value: null })),
+      directWorkload('ids', 'none', () => ({ f: 'generate', key: '', value: null })),
     );
-    expect((await run(ids.check(idsAreUnique), { seeds: 2 })).violations).toEqual([]);
-    const { violations } = await run(ids.faults(crash()).check(idsAreUnique), { seeds: 1 });
+    expect((await run(idScenario.check(idsAreUnique), { seeds: 2 })).violations).toEqual([]);
+    const { violations } = await run(idScenario.faults(crash()).check(idsAreUnique), { seeds: 1 });
     expect(violations).toMatchObject([{ rule: 'Unique' }]);
   });
 });
@@ -164,28 +166,30 @@ describe('a simulated node', () => {
   });
 
   test('keeps only saved state across a crash, and its earlier incarnations never act again', async () => {
-    const actions: { readonly node: string; readonly start: number; readonly life: number }[] = [];
-    let starts = 0;
+    const actions: { readonly node: string; readonly startIndex: number; readonly incarnation: number }[] = [];
+    let startCount = 0;
     await runAskWorkload((node) => {
-      const start = ++starts;
-      const life = Number(node.stored['life'] ?? 0) + 1;
+      const startIndex = ++startCount;
+      const incarnation = Number(node.stored['life'] ?? 0) + 1;
       node.on('ask', () => ({}));
       void (async () => {
-        await node.save('life', life);
+        await node.save('life', incarnation);
         for (;;) {
           await node.sleep(5);
-          actions.push({ node: node.id, start, life });
+          actions.push({ node: node.id, startIndex, incarnation });
         }
       })();
     }, crash());
-    expect(starts).toBeGreaterThan(6);
+    expect(startCount).toBeGreaterThan(6);
     for (const id of ['n1', 'n2', 'n3']) {
       const nodeActions = actions.filter(({ node }) => node === id);
-      expect(nodeActions.map(({ start }) => start)).toEqual(
-        nodeActions.map(({ start }) => start).toSorted((a, b) => a - b),
+      expect(nodeActions.map(({ startIndex }) => startIndex)).toEqual(
+        nodeActions.map(({ startIndex }) => startIndex).toSorted((a, b) => a - b),
       );
       // A node saves its incarnation number before it acts, so the number is higher after each restart.
-      const incarnations = [...new Map(nodeActions.map(({ start, life }) => [start, life])).values()];
+      const incarnations = [
+        ...new Map(nodeActions.map(({ startIndex, incarnation }) => [startIndex, incarnation])).values(),
+      ];
       expect(incarnations.length).toBeGreaterThan(1);
       expect(incarnations).toEqual([...new Set(incarnations)].toSorted((a, b) => a - b));
     }
@@ -217,15 +221,15 @@ describe('a simulated node', () => {
   });
 
   test('gets virtual timers, clocks and randomness as globals, while the test keeps the real ones', async () => {
-    const seen: unknown[] = [];
+    const observations: unknown[] = [];
     const program: NodeProgram = (node) =>
       node.on('ask', async () => {
-        const [start, startMs, earlier] = [new Date(), performance.now(), process.hrtime()];
+        const [start, startMs, startHrtime] = [new Date(), performance.now(), process.hrtime()];
         await wait(1_000);
         await promisify(setTimeout)(500);
         await scheduler.wait(250);
         await new Promise((resolve) => AbortSignal.timeout(250).addEventListener('abort', resolve));
-        const elapsed = [performance.now() - startMs, process.hrtime(earlier)[0]];
+        const elapsed = [performance.now() - startMs, process.hrtime(startHrtime)[0]];
         const [hash] = new Uint8Array(await crypto.subtle.digest('SHA-256', Buffer.from('a')));
         const random = [
           Math.random(),
@@ -233,16 +237,16 @@ describe('a simulated node', () => {
           await promisify(randomInt)(99),
           await promisify(randomFill)(Buffer.alloc(4)),
         ];
-        seen.push([start.getUTCFullYear(), ...elapsed, hash, Date.now(), process.uptime(), ...random]);
+        observations.push([start.getUTCFullYear(), ...elapsed, hash, Date.now(), process.uptime(), ...random]);
         return {};
       });
     const startedAtMs = Date.now();
     await runAskWorkload(program);
-    const first = seen.splice(0);
+    const firstRunObservations = observations.splice(0);
     await runAskWorkload(program);
-    expect(first.length).toBeGreaterThan(0);
-    expect(seen).toEqual(first);
-    expect((first[0] as unknown[]).slice(0, 4)).toEqual([2024, expect.closeTo(2_000, -1), 2, 0xca]);
+    expect(firstRunObservations.length).toBeGreaterThan(0);
+    expect(observations).toEqual(firstRunObservations);
+    expect((firstRunObservations[0] as unknown[]).slice(0, 4)).toEqual([2024, expect.closeTo(2_000, -1), 2, 0xca]);
     expect(Date.now() - startedAtMs).toBeLessThan(60_000);
     expect([new Date() instanceof Date, new Date().constructor]).toEqual([true, Date]);
   });
@@ -252,13 +256,13 @@ describe('a simulated node', () => {
       node.on('ask', async () => ({ value: (await readFile('/dev/null')).length })),
     );
     expect(violation?.sentence).toContain('fs/promises.readFile is not simulated');
-    const compressing = runAskWorkload((node) =>
+    const runWithZlib = runAskWorkload((node) =>
       node.on('ask', async () => {
         await promisify(deflate)(Buffer.alloc(1_000));
         return {};
       }),
     );
-    await expect(compressing).rejects.toThrow(/something real/);
+    await expect(runWithZlib).rejects.toThrow(/something real/);
   });
 
   test('cannot send to a node that does not exist', async () => {

@@ -1,6 +1,6 @@
 /** Runs nodes that use the message protocol of Maelstrom (Jepsen's workbench) in the simulator. */
 import { text, utf8 } from '@polder/core/base';
-import { type Intent, type Json, ParticipantStorage } from '@polder/core/simulator';
+import { type ClientOperation, type Json, ParticipantStorage } from '@polder/core/simulator';
 import { type Body, isDefinite } from '../maelstrom/message.ts';
 import { MessageNode, type NodeProgram } from '../maelstrom/node.ts';
 import { createGlobalsRunner } from './globals.ts';
@@ -18,7 +18,7 @@ export interface NodesOptions<State>
  * A raw message or a client operation. The node receives an operation as a request whose type is the operation's `f`,
  * with the fields `key` and `value`.
  */
-type Request = Intent | Body;
+type Request = ClientOperation | Body;
 
 /** Creates a protocol whose members run this program, for `scenario`. */
 export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
@@ -35,14 +35,14 @@ export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): Async
       const { type: _type, msg_id: _id, in_reply_to: _to, ...content }: Body = JSON.parse(text(frame));
       return content;
     },
-    start: (host) => start(host, program),
+    start: (host) => startNode(host, program),
   });
 }
 
-async function start(host: Host, program: NodeProgram): Promise<Program<Request>> {
+async function startNode(host: Host, program: NodeProgram): Promise<Program<Request>> {
   const { stored, save } = await openStorage(host);
   const pendingValues = new Map<number, Json>();
-  let state: () => Json = () => null;
+  let readState: () => Json = () => null;
   const node = new MessageNode({
     stored,
     save,
@@ -57,7 +57,7 @@ async function start(host: Host, program: NodeProgram): Promise<Program<Request>
     nowMs: () => host.nowUs() / 1_000,
     wallMs: () => host.wallMs(),
     draw: (bound) => host.draw(bound),
-    expose: (getState) => (state = getState),
+    expose: (getState) => (readState = getState),
   });
   const withNodeGlobals = createGlobalsRunner(host);
   const receive = (src: string, body: Body): void => withNodeGlobals(() => node.receive(src, body));
@@ -65,12 +65,12 @@ async function start(host: Host, program: NodeProgram): Promise<Program<Request>
   withNodeGlobals(() => program(node));
   receive('', { type: 'init', node_id: node.id, node_ids: node.ids });
   return {
-    state: () => state(),
+    state: () => readState(),
     onFrame: (from, frame) => receive(toNodeId(from), JSON.parse(text(frame))),
     onOperation: (id, operation) => {
       const isBody = 'type' in operation;
-      pendingValues.set(id, isBody ? null : (operation as Intent).value);
-      receive(CLIENT, { ...(isBody ? operation : toBody(operation as Intent)), msg_id: id });
+      pendingValues.set(id, isBody ? null : (operation as ClientOperation).value);
+      receive(CLIENT, { ...(isBody ? operation : toBody(operation as ClientOperation)), msg_id: id });
     },
   };
 }
@@ -91,7 +91,7 @@ function toNodeId(member: number): string {
   return `n${member}`;
 }
 
-function toBody({ f, key, value }: Intent): Body {
+function toBody({ f, key, value }: ClientOperation): Body {
   return { type: f, key, value };
 }
 

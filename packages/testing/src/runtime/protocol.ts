@@ -1,15 +1,22 @@
 import { argumentChecks, PolderError, utf8 } from '@polder/core/base';
-import type { Answer, Intent, Process, Protocol, ProtocolRun, ProtocolTypes } from '@polder/core/simulator';
+import type {
+  ClientOperation,
+  ClientResponse,
+  Process,
+  Protocol,
+  ProtocolRun,
+  ProtocolTypes,
+} from '@polder/core/simulator';
 import type { ProgramsOptions, States } from './host.ts';
 import { Incarnation, type ProgramStatus, type RunState } from './incarnation.ts';
 import { MessageKinds } from './message-kinds.ts';
 
-const { checkArgument, FUNCTION, openFields, POSITIVE } = argumentChecks;
+const { checkArgument, FUNCTION, looseFields, POSITIVE } = argumentChecks;
 
 /** Throws `InvalidArgument` unless the options have a positive `members` and a function under the key `codeOption`. */
 export function checkProtocolOptions(options: unknown, codeOption: string, usage: string): void {
   checkArgument(
-    openFields({ members: POSITIVE, [codeOption]: FUNCTION }, 'members', codeOption),
+    looseFields({ members: POSITIVE, [codeOption]: FUNCTION }, 'members', codeOption),
     options,
     'options',
     usage,
@@ -17,9 +24,9 @@ export function checkProtocolOptions(options: unknown, codeOption: string, usage
 }
 
 /** The types of requests, outcomes and status of asynchronous members. */
-export interface ProgramTypes<Request = Intent> {
+export interface ProgramTypes<Request = ClientOperation> {
   readonly request: Request;
-  readonly outcome: Answer;
+  readonly outcome: ClientResponse;
   readonly status: ProgramStatus;
 }
 
@@ -38,12 +45,12 @@ export interface AsyncRun<Types extends ProtocolTypes> extends ProtocolRun<Types
 }
 
 /** Creates a protocol whose members run asynchronous code, for `scenario`. */
-export function programs<Request = Intent, State = unknown>(
+export function programs<Request = ClientOperation, State = unknown>(
   options: ProgramsOptions<Request, State>,
 ): AsyncProtocol<ProgramTypes<Request>> {
   checkProtocolOptions(options, 'start', "programs({ name: 'echo', members: 3, start: async (host) => … })");
   const { name, members, askedMembers = members, reliable = [] } = options;
-  const throwAsynchronous = (): never => {
+  const rejectSynchronousUse = (): never => {
     const problem = `"${name}" runs asynchronous code, and this function cannot wait for promises`;
     const advice =
       'use `run`, `record`, `replay` or `shrink` of @polder/testing, such as `await run(scenario, { seeds })`';
@@ -75,8 +82,8 @@ export function programs<Request = Intent, State = unknown>(
       message: (frame) => options.readable?.(frame.subarray(1)) ?? null,
       state: ({ state }) => state,
     },
-    explore: throwAsynchronous,
-    begin: throwAsynchronous,
+    explore: rejectSynchronousUse,
+    begin: rejectSynchronousUse,
   };
   return {
     ...protocol,
@@ -95,7 +102,7 @@ export function programs<Request = Intent, State = unknown>(
         stray: null,
         marks: new Map(),
       };
-      return { ...protocol, frameKinds: kinds.names, begin: () => newRun(options, shared) };
+      return { ...protocol, frameKinds: kinds.names, begin: () => createRun(options, shared) };
     },
   };
 }
@@ -106,7 +113,7 @@ function toStates<State>(members: number, statuses: readonly (ProgramStatus | nu
   return states;
 }
 
-function newRun<Request, State>(
+function createRun<Request, State>(
   options: ProgramsOptions<Request, State>,
   shared: RunState,
 ): AsyncRun<ProgramTypes<Request>> {

@@ -10,16 +10,16 @@ interface Exchange {
   /**
    * The client's address and port, once connected. They are saved here because an aborted socket no longer has them.
    */
-  from: { readonly address: string | undefined; readonly port: number | undefined } | null;
+  clientAddress: { readonly address: string | undefined; readonly port: number | undefined } | null;
   readonly callSite: CallSite;
   /** The request's method and path. */
   readonly requestLine: string;
-  readonly request: Message;
-  response: Message | null;
+  readonly request: TrackedMessage;
+  response: TrackedMessage | null;
 }
 
 /** A request or response that is being written. */
-interface Message {
+interface TrackedMessage {
   readonly body: () => Uint8Array;
   /** Reports the message if it has not been reported yet, and returns its action number. */
   readonly report: () => number;
@@ -31,15 +31,15 @@ export function watchHttp(tracer: Tracer): () => void {
   const inFlight: Exchange[] = [];
   const listeners = {
     'http.client.request.created': (message: unknown) => {
-      const callSite = tracer.callSite();
+      const callSite = tracer.captureCallSite();
       if (callSite !== null)
-        inFlight.push(onSending(tracer, callSite, (message as { request: ClientRequest }).request));
+        inFlight.push(traceClientRequest(tracer, callSite, (message as { request: ClientRequest }).request));
     },
     'http.server.request.start': (message: unknown) => {
       const { request, response } = message as { request: IncomingMessage; response: ServerResponse };
-      const callSite = tracer.callSite();
+      const callSite = tracer.captureCallSite();
       if (callSite !== null)
-        onReceived(tracer, callSite, request, response, takeMatchingRequest(inFlight, request, callSite));
+        traceServerRequest(tracer, callSite, request, response, takeMatchingRequest(inFlight, request, callSite));
     },
   };
   for (const [name, listener] of Object.entries(listeners)) subscribe(name, listener);
@@ -48,13 +48,13 @@ export function watchHttp(tracer: Tracer): () => void {
   };
 }
 
-function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): Exchange {
+function traceClientRequest(tracer: Tracer, callSite: CallSite, request: ClientRequest): Exchange {
   const requestLine = `${request.method} ${request.path}`;
   const peer = String(request.getHeader('host') ?? request.host);
   const outgoingRequest = trackOutgoing(request, (data) =>
     tracer.report(callSite, { type: 'request', action: 'send', peer, line: requestLine, data }, { isFollowed: true }),
   );
-  const exchange: Exchange = { from: null, callSite, requestLine, request: outgoingRequest, response: null };
+  const exchange: Exchange = { clientAddress: null, callSite, requestLine, request: outgoingRequest, response: null };
   const receiveAction = { type: 'response', action: 'receive', peer, line: requestLine } as const;
   let isFinished = false;
   const onError = ({ code, name }: { readonly code?: unknown; readonly name?: unknown }): void => {
@@ -81,20 +81,20 @@ function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): 
   interceptEvents(request, (event, value, emit) => {
     const [socket, response] = [value as Socket, value as IncomingMessage];
     const onOpen = (): void => {
-      exchange.from = { address: socket.localAddress, port: socket.localPort };
+      exchange.clientAddress = { address: socket.localAddress, port: socket.localPort };
     };
     if (event === 'socket' && socket.connecting) socket.once('connect', onOpen);
     else if (event === 'socket') onOpen();
     else if (event === 'error') onError(Object(value));
     else if (event === 'upgrade') onResponse(response, '');
-    else if (event === 'response') onArrival(response, callSite.task, (data) => onResponse(response, data));
+    else if (event === 'response') reportOnArrival(response, callSite.task, (data) => onResponse(response, data));
     isFinished ||= event === 'upgrade' || event === 'response';
     return tracer.tasks.run(callSite.task, emit);
   });
   return exchange;
 }
 
-function onReceived(
+function traceServerRequest(
   tracer: Tracer,
   { incarnation }: CallSite,
   request: IncomingMessage,
@@ -108,7 +108,7 @@ function onReceived(
       ? 'the client'
       : (senderSite?.incarnation.name ?? String(request.socket.remoteAddress));
   const task = tracer.newTask(senderSite?.task.operation);
-  onArrival(request, task, (body) => {
+  reportOnArrival(request, task, (body) => {
     const action = { type: 'request', action: 'receive', peer, line, data: exchange?.request.body() ?? body } as const;
     tracer.report({ incarnation, task, lines: [] }, action, { sent: exchange?.request.report() });
   });
@@ -117,7 +117,7 @@ function onReceived(
   interceptEvents(request, (_event, _value, emit) => tracer.tasks.run(task, emit));
   const outgoingResponse = trackOutgoing(response, (body) => {
     // The program may respond from another task's context.
-    const { lines = [] } = tracer.callSite() ?? {};
+    const { lines = [] } = tracer.captureCallSite() ?? {};
     const status = response.statusCode;
     return tracer.report(
       { incarnation, task, lines },
@@ -135,23 +135,23 @@ function takeMatchingRequest(
   { incarnation }: CallSite,
 ): Exchange | undefined {
   const isLocal = /^(?:::ffff:)?127\.|^::1$/.test(socket.remoteAddress ?? '');
-  const index = inFlight.findLastIndex(({ requestLine, from, callSite }) => {
+  const index = inFlight.findLastIndex(({ requestLine, clientAddress, callSite }) => {
     const isSameSource = isLocal
       ? callSite.incarnation === incarnation
-      : socket.remoteAddress?.endsWith(String(from?.address));
-    return requestLine === `${method} ${url}` && from?.port === socket.remotePort && isSameSource === true;
+      : socket.remoteAddress?.endsWith(String(clientAddress?.address));
+    return requestLine === `${method} ${url}` && clientAddress?.port === socket.remotePort && isSameSource === true;
   });
   return index < 0 ? undefined : inFlight.splice(index, 1)[0];
 }
 
 /** Calls `report` once: when the whole message has arrived, or before the task does anything else. */
-function onArrival(message: IncomingMessage, task: Task, report: (body: Uint8Array) => void): void {
+function reportOnArrival(message: IncomingMessage, task: Task, report: (body: Uint8Array) => void): void {
   const chunks: Uint8Array[] = [];
   let isReported = false;
-  const reportOnce = (rest = '…'): void => {
+  const reportOnce = (suffix = '…'): void => {
     if (isReported) return;
     isReported = true;
-    report(Buffer.concat([...chunks, Buffer.from(rest)]));
+    report(Buffer.concat([...chunks, Buffer.from(suffix)]));
   };
   const { 'content-length': length, 'transfer-encoding': encoding } = message.headers;
   const isEmptyRequest = Boolean(message.method) && encoding === undefined && Number(length ?? 0) === 0;
@@ -164,10 +164,10 @@ function onArrival(message: IncomingMessage, task: Task, report: (body: Uint8Arr
 }
 
 /** Collects the body of a message, and reports the message when it ends. */
-function trackOutgoing(message: OutgoingMessage, report: (body: Uint8Array) => number): Message {
+function trackOutgoing(message: OutgoingMessage, report: (body: Uint8Array) => number): TrackedMessage {
   const chunks: Uint8Array[] = [];
   let actionNumber: number | null = null;
-  const tracked: Message = {
+  const tracked: TrackedMessage = {
     body: () => Buffer.concat(chunks),
     report: () => (actionNumber ??= report(tracked.body())),
   };

@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs';
 import type { SourceLine } from '@polder/core/simulator';
 
 /** The stack depth to capture. Frameworks put dozens of calls between the program and Node. */
-const STACK_FRAMES = 80;
+const MAX_STACK_FRAMES = 80;
 /** The maximum number of the program's frames to report: the call site and its callers. */
-const MAX_LINES = 3;
+const MAX_REPORTED_FRAMES = 3;
 const MAX_LINE_CHARACTERS = 160;
-const MAX_CODE_LINES = 8;
+const MAX_EXCERPT_LINES = 8;
 /** The number of leading words used to find an SQL statement in the source. */
 const STATEMENT_WORDS = 8;
-const PACKAGE = /(?:^|[\\/])node_modules[\\/]/;
+const NODE_MODULES_PATTERN = /(?:^|[\\/])node_modules[\\/]/;
 
 /** The program's own lines on a stack, innermost first. */
 export interface StackInfo {
@@ -26,8 +26,8 @@ type Frame = SourceLine | 'foreign' | 'simulator';
 
 export class SourceLines {
   readonly #locateError: (error: Error) => string | null;
-  readonly #frames = new Map<string, Frame>();
-  readonly #files = new Map<string, readonly string[]>();
+  readonly #framesByPosition = new Map<string, Frame>();
+  readonly #linesByFile = new Map<string, readonly string[]>();
 
   /** `locateError` returns `file:line` of the first frame of an error that belongs to the program or its packages. */
   constructor(locateError: (error: Error) => string | null) {
@@ -37,14 +37,14 @@ export class SourceLines {
   /** Inspects the current stack, including async frames. `callers` are appended as the outermost frames. */
   captureStack(callers: readonly SourceLine[]): StackInfo {
     const { stackTraceLimit } = Error;
-    const prepare = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
+    const originalDescriptor = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
     // Override `prepareStackTrace`, which programs and test runners may have replaced.
     Error.prepareStackTrace = (_error, sites) => sites;
-    Error.stackTraceLimit = STACK_FRAMES;
+    Error.stackTraceLimit = MAX_STACK_FRAMES;
     const sites = new Error('here').stack as unknown as readonly NodeJS.CallSite[];
     Error.stackTraceLimit = stackTraceLimit;
-    if (prepare === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace');
-    else Object.defineProperty(Error, 'prepareStackTrace', prepare);
+    if (originalDescriptor === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace');
+    else Object.defineProperty(Error, 'prepareStackTrace', originalDescriptor);
     // V8 returns a string instead while it is preparing another error's stack.
     const callSites: readonly NodeJS.CallSite[] = Array.isArray(sites) ? sites : [];
     const positions = callSites.map(
@@ -53,7 +53,7 @@ export class SourceLines {
     return this.#analyze(positions, callSites.filter((site) => !site.isAsync()).length, callers);
   }
 
-  fromError({ stack }: Error): StackInfo {
+  parseErrorStack({ stack }: Error): StackInfo {
     const frames = String(stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+:\d+)\)?$/gm);
     return this.#analyze([...frames].map(([, position = '']) => position));
   }
@@ -67,11 +67,11 @@ export class SourceLines {
     const words = statement.trim().split(/\s+/).slice(0, STATEMENT_WORDS);
     const escaped = words.map((word) => word.replace(/\W/g, '\\$&')).join('\\s+');
     // In a tagged template, an expression stands for each parameter.
-    const text = escaped.replace(/\\\$\d+/g, () => '\\$(?:\\d+|\\{.*?\\})');
-    const call = new RegExp(`(?:\\(\\s*|\\w|text:\\s*)['"\`]\\s*${text}`, 'g');
-    if (senderLines.some(({ code }) => code.search(call) >= 0)) return senderLines;
-    const [match, ...others] = [...this.#files].flatMap(([file, lines]) =>
-      [...lines.join('\n').matchAll(call)].map(({ input, index }) =>
+    const statementPattern = escaped.replace(/\\\$\d+/g, () => '\\$(?:\\d+|\\{.*?\\})');
+    const callPattern = new RegExp(`(?:\\(\\s*|\\w|text:\\s*)['"\`]\\s*${statementPattern}`, 'g');
+    if (senderLines.some(({ code }) => code.search(callPattern) >= 0)) return senderLines;
+    const [match, ...others] = [...this.#linesByFile].flatMap(([file, lines]) =>
+      [...lines.join('\n').matchAll(callPattern)].map(({ input, index }) =>
         this.#readLine(file, input.slice(0, index).split('\n').length),
       ),
     );
@@ -90,37 +90,37 @@ export class SourceLines {
     );
     const isRunning = frames.slice(0, syncFrameCount).some((frame) => typeof frame === 'object');
     const isDirect = isRunning && typeof frames.find((frame) => frame !== 'simulator') === 'object';
-    return { lines: lines.slice(0, MAX_LINES), isDirect, isRunning };
+    return { lines: lines.slice(0, MAX_REPORTED_FRAMES), isDirect, isRunning };
   }
 
   #frameAt(position: string): Frame {
-    let frame = this.#frames.get(position);
+    let frame = this.#framesByPosition.get(position);
     if (frame !== undefined) return frame;
     const location = this.#locateError({ name: 'Error', message: '', stack: `Error\n    at ${position}` });
     const [, file, line] = /^(.+):(\d+)$/.exec(location ?? '') ?? [];
     if (file === undefined) frame = position.startsWith('node:') ? 'foreign' : 'simulator';
-    else frame = (PACKAGE.test(file) ? null : this.#readLine(file, Number(line))) ?? 'foreign';
-    this.#frames.set(position, frame);
+    else frame = (NODE_MODULES_PATTERN.test(file) ? null : this.#readLine(file, Number(line))) ?? 'foreign';
+    this.#framesByPosition.set(position, frame);
     return frame;
   }
 
   /** Returns null for code that is not in any file, such as compiler helpers. */
   #readLine(file: string, line: number): SourceLine | null {
-    if (!this.#files.has(file)) this.#files.set(file, readLines(file));
-    const following = this.#files.get(file)?.slice(line - 1, line - 1 + MAX_CODE_LINES) ?? [];
-    return following.length === 0 ? null : { file, line, code: extractCode(following) };
+    if (!this.#linesByFile.has(file)) this.#linesByFile.set(file, readLines(file));
+    const candidateLines = this.#linesByFile.get(file)?.slice(line - 1, line - 1 + MAX_EXCERPT_LINES) ?? [];
+    return candidateLines.length === 0 ? null : { file, line, code: extractCode(candidateLines) };
   }
 }
 
 /** Returns the lines up to the one that closes the first line's brackets, or only the first line if they stay open. */
 function extractCode(lines: readonly string[]): string {
   let bracketDepth = 0;
-  const last = lines.findIndex((line) => {
+  const closingLineIndex = lines.findIndex((line) => {
     bracketDepth += line.split(/[([{]/).length - line.split(/[)\]}]/).length;
     return bracketDepth <= 0;
   });
   const indent = new RegExp(`^\\s{0,${Math.max(0, lines[0]?.search(/\S/) ?? 0)}}`);
-  const statementLines = lines.slice(0, Math.max(0, last) + 1);
+  const statementLines = lines.slice(0, Math.max(0, closingLineIndex) + 1);
   return statementLines.map((line) => line.replace(indent, '').trimEnd().slice(0, MAX_LINE_CHARACTERS)).join('\n');
 }
 

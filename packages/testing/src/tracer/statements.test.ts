@@ -2,12 +2,12 @@
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { type CheckResult, check, direct, type StoryStep, scenario, seconds } from '@polder/core/simulation';
+import { type CheckResult, check, directWorkload, type StoryStep, scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, expect, it } from 'vitest';
 import { postgres } from '../databases/postgres/postgres.ts';
 import { program } from '../node/program.ts';
-import { tellRun } from '../runner/story.ts';
+import { narrateRun } from '../runner/story.ts';
 
 const { resolve } = createRequire(import.meta.url);
 const [drizzle, pgCore] = ['drizzle-orm/node-postgres', 'drizzle-orm/pg-core'].map((name) =>
@@ -24,7 +24,7 @@ const SERVICE = `import { createServer } from 'node:http'; import { drizzle } fr
   }).listen(80);`;
 
 let getStory: (
-  operations?: (history: readonly { index: number; type: string }[]) => CheckResult['operations'],
+  selectBlamed?: (history: readonly { index: number; type: string }[]) => CheckResult['operations'],
 ) => Promise<readonly StoryStep[]>;
 
 beforeAll(async () => {
@@ -36,18 +36,18 @@ beforeAll(async () => {
     operation: async ({ value }, { fetch }) => (await fetch(`http://localhost/${Number(value)}`)).status,
   });
   const busyScenario = scenario({ replicas, clients: 4, thinkUs: 2_000, faultPhaseUs: seconds(0.04) }).workload(
-    direct('adding', 'none', ({ fresh }) => ({ f: 'add', key: '', value: fresh() })),
+    directWorkload('adding', 'none', ({ fresh }) => ({ f: 'add', key: '', value: fresh() })),
   );
-  getStory = async (operations = () => []) => {
+  getStory = async (selectBlamed = () => []) => {
     const operationLimitCheck = check('Few', (history) => {
       const completions = history.filter(({ type }) => type === 'ok');
       return {
         result: completions.length > 10 ? 'invalid' : 'valid',
         sentence: '',
-        operations: operations(completions) ?? [],
+        operations: selectBlamed(completions) ?? [],
       };
     });
-    return (await tellRun(busyScenario.check(operationLimitCheck), 1)).story;
+    return (await narrateRun(busyScenario.check(operationLimitCheck), 1)).story;
   };
 }, 120_000);
 

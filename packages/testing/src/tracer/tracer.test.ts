@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import {
   causalSlice,
   check,
-  counted,
   crash,
-  direct,
+  directWorkload,
   formatStory,
+  hasOccurred,
   network,
   type ProtocolTypes,
   type Scenario,
@@ -21,7 +21,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, vi } from 'vitest';
 import { type ProgramOptions, program } from '../node/program.ts';
 import { play, run } from '../runner/run.ts';
-import { tellRun } from '../runner/story.ts';
+import { narrateRun } from '../runner/story.ts';
 import { SourceLines } from './source-lines.ts';
 
 const folder = temporaryDirectory();
@@ -33,7 +33,11 @@ async function createScenario<State>(source: string, options: Partial<ProgramOpt
   await writeFile(file, source);
   const replicas = await program<State>(file, { members: 1, operation: () => null, ...options });
   const baseScenario = scenario({ replicas, clients: 1, faultPhaseUs: seconds(0.2), thinkUs: 30_000 });
-  const askWorkload = direct('asking', 'none', ({ fresh }) => ({ f: 'ask', key: '', value: `needle-${fresh()}` }));
+  const askWorkload = directWorkload('asking', 'none', ({ fresh }) => ({
+    f: 'ask',
+    key: '',
+    value: `needle-${fresh()}`,
+  }));
   return (options.operation === undefined
     ? baseScenario
     : baseScenario.workload(askWorkload)) as unknown as Scenario<ProtocolTypes>;
@@ -44,17 +48,21 @@ async function createScenario<State>(source: string, options: Partial<ProgramOpt
  * shortened to `p`.
  */
 async function findStory(failingScenario: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
-  const [found] = (await run(failingScenario, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
-  const { story } = await tellRun(failingScenario, found?.seed ?? 0);
-  return `seed ${found?.seed}\n${formatStory(story, { members: 2, widthColumns })}`.replace(/[^\s(]*\/\d+\.mjs/g, 'p');
+  const [firstViolation] = (await run(failingScenario, { seeds: 50, onSeed: ({ violation }) => violation === null }))
+    .violations;
+  const { story } = await narrateRun(failingScenario, firstViolation?.seed ?? 0);
+  return `seed ${firstViolation?.seed}\n${formatStory(story, { members: 2, widthColumns })}`.replace(
+    /[^\s(]*\/\d+\.mjs/g,
+    'p',
+  );
 }
 
-const noSuccess = check('Never', (history) => ({
+const failOnAnySuccess = check('Never', (history) => ({
   result: history.some(({ type }) => type === 'ok') ? 'invalid' : 'valid',
   sentence: 'an operation succeeded',
 }));
 
-const TICKETS = `
+const TICKET_SERVICE = `
   import { readFile, writeFile } from 'node:fs/promises';
   import { createServer } from 'node:http';
   let last = Number(await readFile('last', 'utf8').catch(() => 0)) || 0;
@@ -66,15 +74,18 @@ const TICKETS = `
   }).listen(80);`;
 
 const createTicketScenario = (members: number) =>
-  createScenario(TICKETS, { members, operation: async (_, { fetch }) => (await fetch('http://member-1/next')).text() });
+  createScenario(TICKET_SERVICE, {
+    members,
+    operation: async (_, { fetch }) => (await fetch('http://member-1/next')).text(),
+  });
 
 describe('the failure report of a program', () => {
   it('lists requests, files, timers, output and lost writes, each with its source line', async () => {
-    const unique = check('Unique', (history) => {
+    const uniqueTicketsCheck = check('Unique', (history) => {
       const issuedTickets = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
       return { result: new Set(issuedTickets).size < issuedTickets.length ? 'invalid' : 'valid', sentence: 'twice' };
     });
-    const story = await findStory((await createTicketScenario(1)).faults(crash()).check(unique));
+    const story = await findStory((await createTicketScenario(1)).faults(crash()).check(uniqueTicketsCheck));
     expect(story).toContain('Member 1 finds no file last (p:4).');
     expect(story).toMatch(/For p\d, member 1 receives GET \/next from the client/);
     expect(story).toContain('writes `1` to last (p:7)');
@@ -89,11 +100,11 @@ describe('the failure report of a program', () => {
     const stackSpy = vi.spyOn(SourceLines.prototype, 'captureStack');
     for (const seed of [1, 2, 3]) {
       stackSpy.mockClear();
-      const plain = await play(scenarioWithFaults, seed);
+      const untraced = await play(scenarioWithFaults, seed);
       expect(stackSpy, `seed ${seed}`).not.toHaveBeenCalled();
       const traced = await play(scenarioWithFaults, seed, { onBegin: (startedRun) => new StoryRecorder(startedRun) });
       expect(stackSpy, `seed ${seed}`).toHaveBeenCalled();
-      expect(traced, `seed ${seed}`).toEqual(plain);
+      expect(traced, `seed ${seed}`).toEqual(untraced);
     }
     stackSpy.mockRestore();
   });
@@ -107,7 +118,7 @@ describe('the failure report of a program', () => {
       operation: async ({ value }, { fetch }) =>
         (await (await fetch(`http://localhost/${value as string}`)).text()).length,
     });
-    const story = (await findStory(testScenario.check(noSuccess), 60)).replace(/\s/g, '');
+    const story = (await findStory(testScenario.check(failOnAnySuccess), 60)).replace(/\s/g, '');
     expect(story).toMatch(/`\[\["x0",[^`]*…[^`]*"x899"\],"needle-\d+",\["x0"[^`]*…[^`]*"x899"\]\]`/);
     expect(story).not.toContain('x450');
   });
@@ -162,7 +173,7 @@ describe('the failure report of a program', () => {
     const testScenario = await createScenario(source, {
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
     });
-    const story = await findStory(testScenario.check(noSuccess));
+    const story = await findStory(testScenario.check(failOnAnySuccess));
     expect(story).toContain('from the client, sets a timer of 60 s (p:5) and answers with 200 (p:6).');
   });
 
@@ -177,7 +188,7 @@ describe('the failure report of a program', () => {
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
     });
     let recorder: StoryRecorder<ProtocolTypes> | undefined;
-    await play(testScenario.check(noSuccess), 1, {
+    await play(testScenario.check(failOnAnySuccess), 1, {
       onBegin: (startedRun) => (recorder = new StoryRecorder(startedRun)),
     });
     recorder?.observe();
@@ -211,13 +222,13 @@ describe('a program that exposes its state and marks coverage points', () => {
     ).eventually('all agree', { withinUs: seconds(1) });
 
   it('is checked for convergence, and checks see its final state', async () => {
-    const seen: unknown[] = [];
+    const observedStates: unknown[] = [];
     const recordingCheck = check('Looking', (_history, _model, states) => {
-      seen.push(states);
+      observedStates.push(states);
       return { result: 'valid', sentence: '' };
     });
     expect((await play((await createGossipScenario({})).check(recordingCheck), 1)).violation).toBeNull();
-    expect(JSON.stringify(seen.at(-1))).toBe('[["1","2"],["1","2"]]');
+    expect(JSON.stringify(observedStates.at(-1))).toBe('[["1","2"],["1","2"]]');
     const { violation } = await play(await createGossipScenario({ env: () => ({ FORGETS: '2' }) }), 1);
     expect(violation?.sentence).toContain('member 1 knows 1,2, and member 2 2');
   });
@@ -231,8 +242,8 @@ describe('a program that exposes its state and marks coverage points', () => {
 
   it('a campaign reports the coverage points that it never reached', async () => {
     const withCoverage = (await createGossipScenario({}))
-      .sometimes('start', counted('a start'))
-      .sometimes('end', counted('an end'));
+      .sometimes('start', hasOccurred('a start'))
+      .sometimes('end', hasOccurred('an end'));
     const report = await run(withCoverage, { seeds: 2 });
     expect([report.counts, unreachedConditions(report)]).toEqual([{ 'a start': 4 }, ['end']]);
   });

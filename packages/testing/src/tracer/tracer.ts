@@ -5,7 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
 import type { Activity, ProgramAction, SourceLine } from '@polder/core/simulator';
-import { RespDecoder } from '../databases/redis/story.ts';
+import { RespDecoder } from '../databases/redis/resp-decoder.ts';
 import type { ReportAction } from '../runtime/host.ts';
 import { watchHttp } from './http.ts';
 import { SourceLines, type StackInfo } from './source-lines.ts';
@@ -28,12 +28,12 @@ export interface Task {
    * Whether the task began with a PostgreSQL response. A connection pool may use such a task to send a statement that
    * another task queued.
    */
-  isBorrowed?: boolean;
+  maySendForOthers?: boolean;
   /**
    * Collects the statements whose real sender is not known yet, because the task that sent them has `maySendForOthers`
    * set.
    */
-  orphans?: UnattributedStatement[];
+  unattributed?: UnattributedStatement[];
 }
 
 /** The tracer's view of an incarnation. */
@@ -58,7 +58,7 @@ interface PromiseInfo {
   readonly callers: readonly SourceLine[];
   /** The promise that this one is chained to, unless the program itself chained it. */
   readonly parent: PromiseInfo | undefined;
-  settledAt?: readonly SourceLine[];
+  settlingLines?: readonly SourceLine[];
 }
 
 /** A write to a socket. */
@@ -69,7 +69,7 @@ interface SocketWrite {
   readonly actionNumber: number;
   readonly operation: number;
   readonly lines: readonly SourceLine[];
-  readonly isBorrowed: boolean;
+  readonly maySendForOthers: boolean;
 }
 
 interface UnattributedStatement {
@@ -79,7 +79,7 @@ interface UnattributedStatement {
 
 export class Tracer {
   readonly tasks = new AsyncLocalStorage<Task>();
-  readonly #lines: SourceLines;
+  readonly #sourceLines: SourceLines;
   readonly #cleanups: (() => void)[];
   /** The incarnation that is handling an event. */
   #incarnation: TracedIncarnation | null = null;
@@ -90,7 +90,7 @@ export class Tracer {
    * Reports the timer that started the current event, if a package set that timer. The report is deferred, and made
    * only if the program then acts.
    */
-  #reportTimer: (() => void) | null = null;
+  #deferredTimerReport: (() => void) | null = null;
   /** The writes on each route (one direction of a connection), oldest first. Datagrams are keyed by their content. */
   readonly #writes = new Map<string, SocketWrite[]>();
   /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
@@ -102,18 +102,22 @@ export class Tracer {
   readonly #pendingCauses = new Map<TracedIncarnation, number>();
   /** The last action of each incarnation. */
   readonly #lastActions = new Map<TracedIncarnation, number>();
-  readonly #redis = new RespDecoder();
+  readonly #redisDecoder = new RespDecoder();
   readonly #promises = new WeakMap<object, PromiseInfo>();
   /** The source lines that the running promise reaction continues from, or null outside reactions. */
   #reactionLines: readonly SourceLine[] | null = null;
-  #callers: readonly SourceLine[] = [];
+  #reactionCallers: readonly SourceLine[] = [];
   /** Statements with unknown senders, by the route on which their responses arrive. */
-  readonly #orphans = new Map<string, UnattributedStatement[]>();
+  readonly #unattributedByRoute = new Map<string, UnattributedStatement[]>();
   /** The response being read, its unattributed statements, and the last promise that it settled. */
-  #response: { readonly task: Task; readonly orphans: UnattributedStatement[]; waiter?: PromiseInfo } | null = null;
+  #currentResponse: {
+    readonly task: Task;
+    readonly unattributed: UnattributedStatement[];
+    waiter?: PromiseInfo;
+  } | null = null;
 
-  constructor(whereOf: (error: Error) => string | null) {
-    this.#lines = new SourceLines(whereOf);
+  constructor(locateError: (error: Error) => string | null) {
+    this.#sourceLines = new SourceLines(locateError);
     this.#cleanups = [watchHttp(this), this.#watchPromises()];
   }
 
@@ -124,7 +128,7 @@ export class Tracer {
   #watchPromises(): () => void {
     return promiseHooks.createHook({
       init: (promise, parent) => {
-        const callSite = this.callSite();
+        const callSite = this.captureCallSite();
         if (callSite === null) return;
         const { task, lines, isRunning } = callSite;
         const callers = isRunning ? lines.slice(1) : [];
@@ -136,16 +140,16 @@ export class Tracer {
         });
       },
       settled: (promise) => {
-        const [callSite, info] = [this.callSite(), this.#promises.get(promise)];
-        if (info !== undefined && callSite?.isRunning === true) info.settledAt = callSite.lines;
-        const response = this.#response;
+        const [callSite, info] = [this.captureCallSite(), this.#promises.get(promise)];
+        if (info !== undefined && callSite?.isRunning === true) info.settlingLines = callSite.lines;
+        const response = this.#currentResponse;
         if (info !== undefined && response !== null && callSite?.task === response.task && info.task !== response.task)
           response.waiter = info;
       },
       before: (promise) => {
         const info = this.#promises.get(promise);
-        this.#reactionLines = info?.parent?.settledAt ?? info?.lines ?? [];
-        this.#callers = info?.callers ?? [];
+        this.#reactionLines = info?.parent?.settlingLines ?? info?.lines ?? [];
+        this.#reactionCallers = info?.callers ?? [];
       },
       after: () => this.#leaveReaction(),
     }) as () => void;
@@ -153,7 +157,7 @@ export class Tracer {
 
   #leaveReaction(): void {
     this.#reactionLines = null;
-    this.#callers = [];
+    this.#reactionCallers = [];
   }
 
   newTask(operation = -1, byClient = false): Task {
@@ -166,19 +170,19 @@ export class Tracer {
     this.tasks.disable();
   }
 
-  /** Runs the first callback of an event. The event lasts until `onEventOver`. */
-  onEvent(incarnation: TracedIncarnation, task: () => void): void {
+  /** Runs the first callback of an event. The event lasts until `onEventEnd`. */
+  onEvent(incarnation: TracedIncarnation, callback: () => void): void {
     this.#incarnation = incarnation;
     // The event is delivered inside one of the driver's promise reactions, which must not count as the program's.
     this.#leaveReaction();
     this.#fallbackTask = this.newTask();
-    this.tasks.run(this.#fallbackTask, task);
+    this.tasks.run(this.#fallbackTask, callback);
   }
 
-  onEventOver(): void {
+  onEventEnd(): void {
     this.#attributeResponse();
     this.#incarnation = null;
-    this.#reportTimer = null;
+    this.#deferredTimerReport = null;
   }
 
   /**
@@ -186,22 +190,22 @@ export class Tracer {
    * the result, so that task's promise is the last one that the response settles.
    */
   #attributeResponse(): void {
-    const { orphans = [], waiter } = this.#response ?? {};
-    this.#response = null;
+    const { unattributed = [], waiter } = this.#currentResponse ?? {};
+    this.#currentResponse = null;
     if (waiter === undefined) return;
     // Only the last statement is reattributed. Earlier ones were pipelined or used callbacks, and stay with their
     // sender.
-    for (const { number, statement } of orphans.splice(0).slice(-1)) {
-      const lines = this.#lines.locateStatement(statement, waiter.lines);
+    for (const { number, statement } of unattributed.splice(0).slice(-1)) {
+      const lines = this.#sourceLines.locateStatement(statement, waiter.lines);
       this.#incarnation?.report({ type: 'attributed', number, operation: waiter.task.operation, lines });
     }
   }
 
   /** Returns the program's current call site, or null outside an event. */
-  callSite(): (CallSite & StackInfo) | null {
+  captureCallSite(): (CallSite & StackInfo) | null {
     if (this.#incarnation === null) return null;
     const task = this.tasks.getStore() ?? this.#fallbackTask;
-    const stack = this.#lines.captureStack(this.#callers);
+    const stack = this.#sourceLines.captureStack(this.#reactionCallers);
     if (stack.isRunning) task.lines = stack.lines;
     if (stack.isRunning && this.#reactionLines !== null) this.#reactionLines = stack.lines;
     const lines = [this.#reactionLines ?? [], stack.lines].find(({ length }) => length > 0) ?? task.lines;
@@ -209,8 +213,8 @@ export class Tracer {
   }
 
   /** Returns a function that reports actions at the program's current call site, or null outside an event. */
-  here(): ReportAction | null {
-    const callSite = this.callSite();
+  createCallSiteReporter(): ReportAction | null {
+    const callSite = this.captureCallSite();
     if (callSite === null) return null;
     return (action) => {
       if (action.type === 'timer') this.#onTimer(callSite, callSite.isDirect, action);
@@ -222,14 +226,17 @@ export class Tracer {
 
   #onStatement(callSite: CallSite, command: Extract<RawAction, { type: 'command' }>): void {
     const { statement = Buffer.from(command.data).toString(), ...action } = command;
-    const number = this.report({ ...callSite, lines: this.#lines.locateStatement(statement, callSite.lines) }, action);
-    callSite.task.orphans?.push({ number, statement });
+    const number = this.report(
+      { ...callSite, lines: this.#sourceLines.locateStatement(statement, callSite.lines) },
+      action,
+    );
+    callSite.task.unattributed?.push({ number, statement });
   }
 
   /** Reports an uncaught error. */
   onThrown(error: unknown): void {
-    const callSite = this.callSite();
-    const lines = error instanceof Error ? this.#lines.fromError(error).lines : [];
+    const callSite = this.captureCallSite();
+    const lines = error instanceof Error ? this.#sourceLines.parseErrorStack(error).lines : [];
     const data = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     if (callSite !== null) this.report(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
   }
@@ -238,8 +245,8 @@ export class Tracer {
    * Adds an action to the failure report and returns its number. For the options, see `ActionReport` in @polder/core.
    */
   report({ incarnation, task, lines }: CallSite, action: RawAction, { sent = -1, isFollowed = false } = {}): number {
-    const reportTimer = this.#reportTimer;
-    this.#reportTimer = null;
+    const reportTimer = this.#deferredTimerReport;
+    this.#deferredTimerReport = null;
     reportTimer?.();
     for (const reportArrival of task.arriving.splice(0)) reportArrival();
     const { operation, byClient } = task;
@@ -269,7 +276,7 @@ export class Tracer {
     }
     if (isDirect && timerAction.isLimit !== true) this.report(callSite, timerAction);
     else if (timerAction.action === 'expire' && callSite.lines.length > 0)
-      this.#reportTimer = () => this.report(callSite, timerAction);
+      this.#deferredTimerReport = () => this.report(callSite, timerAction);
   }
 
   #onSocket(callSite: CallSite, socketAction: Extract<RawAction, { type: 'socket' }>): void {
@@ -279,23 +286,23 @@ export class Tracer {
     const writes = this.#writes.get(key) ?? [];
     if (action === 'send' && route !== undefined && isPostgresStartup(data)) {
       this.#postgresRoutes.set(route, 'to server').set(reverseRoute(route), 'from server');
-      this.#orphans.set(reverseRoute(route), []);
+      this.#unattributedByRoute.set(reverseRoute(route), []);
     }
     const postgresDirection = action === 'close' ? undefined : this.#postgresRoutes.get(key);
-    const decoded = postgresDirection === undefined ? this.#redis.decode(socketAction) : null;
+    const decoded = postgresDirection === undefined ? this.#redisDecoder.decode(socketAction) : null;
     if (action !== 'receive') {
       const { task, lines, incarnation } = callSite;
       const actionNumber =
         decoded === null ? (this.#lastActions.get(incarnation) ?? -1) : this.report(callSite, decoded);
       if (action !== 'send') return;
-      const { operation, isBorrowed = false } = task;
+      const { operation, maySendForOthers = false } = task;
       writes.push({
         startOffset: offset,
         endOffset: offset + Math.max(data.length, 1),
         actionNumber,
         operation,
         lines,
-        isBorrowed,
+        maySendForOthers,
       });
       this.#writes.set(key, writes);
       return;
@@ -311,12 +318,12 @@ export class Tracer {
     else if (postgresDirection === 'from server') {
       this.#pendingCauses.set(callSite.incarnation, matchingWrite?.actionNumber ?? -1);
       this.#attributeResponse();
-      this.#response = { task, orphans: this.#orphans.get(key) ?? [] };
-      task.isBorrowed = true;
+      this.#currentResponse = { task, unattributed: this.#unattributedByRoute.get(key) ?? [] };
+      task.maySendForOthers = true;
     } else if (postgresDirection === 'to server') {
       Object.assign(task, { last: matchingWrite?.actionNumber ?? -1, lines: matchingWrite?.lines ?? [] });
-      if (matchingWrite?.isBorrowed === true)
-        task.orphans = this.#orphans.get(reverseRoute(key)) as UnattributedStatement[];
+      if (matchingWrite?.maySendForOthers === true)
+        task.unattributed = this.#unattributedByRoute.get(reverseRoute(key)) as UnattributedStatement[];
     }
   }
 }

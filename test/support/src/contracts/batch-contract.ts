@@ -22,17 +22,17 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
 
     it('calls made in one tick share a transaction, and each gets its own response', async () => {
       await store.put('old', '1');
-      const [first, second, deleted, found, all] = await Promise.all([
+      const [firstPut, secondPut, deleteResult, getResult, rangeResult] = await Promise.all([
         store.put('a', '1'),
         store.put('b', '2'),
         store.delete('old'),
         store.get('a'),
         store.range({ prefix: '' }),
       ]);
-      expect(second).toEqual(first);
-      expect(deleted).toEqual({ ...first, deleted: 1 });
-      expect(found).toMatchObject({ ...first, entry: { text: '1' } });
-      expect(all.entries.map(({ key }) => key)).toEqual(['a', 'b']);
+      expect(secondPut).toEqual(firstPut);
+      expect(deleteResult).toEqual({ ...firstPut, deleted: 1 });
+      expect(getResult).toMatchObject({ ...firstPut, entry: { text: '1' } });
+      expect(rangeResult.entries.map(({ key }) => key)).toEqual(['a', 'b']);
     });
 
     it('a call may have a timeout above the maximum delay of setTimeout', async () => {

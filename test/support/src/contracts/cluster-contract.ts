@@ -49,9 +49,9 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await using store = await connectTo(cluster, { onConnection: (event) => events.push(event) });
       await store.put('faults', 'before', LONG_TIMEOUT);
       const changes = store.watch('faults')[Symbol.asyncIterator]();
-      const first = changes.next();
+      const firstChange = changes.next();
       await store.put('faults', 'watched', LONG_TIMEOUT);
-      await first;
+      await firstChange;
       await expect.poll(() => events[0]?.endpoint).toBeTruthy();
       const usedMember = cluster.members.find(({ address }) => address === events[0]?.endpoint);
       if (usedMember === undefined) throw new Error(`No member has the address ${events[0]?.endpoint}.`);
@@ -114,12 +114,12 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await cluster.leader();
       await using store = await connectTo(cluster);
       const { revision } = await store.get('history');
-      const watchedValues = collectHistory(store, revision + 1);
+      const pendingHistory = collectHistory(store, revision + 1);
       const outcomes = new Map<string, string>();
       const writers = await Promise.all([1, 2, 3].map(() => connectTo(cluster)));
-      let isOver = false;
-      const writing = writers.map(async (writer, index) => {
-        for (let sequence = 0; !isOver; sequence++) {
+      let shouldStop = false;
+      const writerLoops = writers.map(async (writer, index) => {
+        for (let sequence = 0; !shouldStop; sequence++) {
           const value = `${index}/${sequence}`;
           const outcome = await writer.put('history', value, { timeout: '3s' }).then(
             () => 'applied',
@@ -134,15 +134,17 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
         await sleep(3_000);
         await cluster.repair();
       }
-      isOver = true;
-      await Promise.all(writing);
+      shouldStop = true;
+      await Promise.all(writerLoops);
       await store.put('history', 'end', LONG_TIMEOUT);
-      const seen = await watchedValues;
+      const history = await pendingHistory;
       await Promise.all(writers.map((writer) => writer.close()));
-      expect(new Set(seen).size).toBe(seen.length);
-      expect(seen).toEqual(await collectHistory(store, revision + 1));
+      expect(new Set(history).size).toBe(history.length);
+      expect(history).toEqual(await collectHistory(store, revision + 1));
       const contradictedOutcomes = [...outcomes].filter(([value, outcome]) => {
-        return (outcome === 'applied' && !seen.includes(value)) || (outcome === 'notApplied' && seen.includes(value));
+        return (
+          (outcome === 'applied' && !history.includes(value)) || (outcome === 'notApplied' && history.includes(value))
+        );
       });
       expect(contradictedOutcomes).toEqual([]);
       expect([...outcomes.values()].filter((outcome) => outcome === 'applied').length).toBeGreaterThan(10);
@@ -156,11 +158,11 @@ function connectTo(cluster: ProcessCluster, options: ConnectOptions = {}): Promi
 
 /** Returns the values written to the key `history`, from revision `from` until the value `end`. */
 async function collectHistory(store: Store, from: number): Promise<string[]> {
-  const seen: string[] = [];
+  const values: string[] = [];
   for await (const change of store.watch('history', { from }) as AsyncIterable<Change>) {
     const value = change.type === 'put' ? change.entry.text : 'deleted';
     if (value === 'end') break;
-    seen.push(value);
+    values.push(value);
   }
-  return seen;
+  return values;
 }

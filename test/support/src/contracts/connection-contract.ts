@@ -49,10 +49,10 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
 
     it('runs a transaction if its conditions hold', async () => {
       await using store = await openStore({ prefix: 'txn/' });
-      const found = await store.get('x');
+      const initialRead = await store.get('x');
       const first = await store.txn([key('x').isAbsent()], [put('x', '1'), get('x')]);
       expect(first).toMatchObject({ succeeded: true, read: [{ entries: [{ text: '1' }] }] });
-      const second = await store.txn([key('x').unchangedSince(found)], [put('x', '2')], [get({ prefix: '' })]);
+      const second = await store.txn([key('x').unchangedSince(initialRead)], [put('x', '2')], [get({ prefix: '' })]);
       expect(second).toMatchObject({ succeeded: false, read: [{ entries: [{ key: 'x', text: '1' }] }] });
       expect(await store.txn([key('x').is('1'), key('x').exists()], [])).toMatchObject({ succeeded: true });
     });
@@ -147,14 +147,14 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     it('closing the store frees every socket, and closing twice is safe', async () => {
       const store = await openStore();
       const lease = await store.lease({ ttl: '10s' });
-      const before = server.proxy.connections;
+      const connectionsBefore = server.proxy.connections;
       const watchFailure = failureOf(store.watch('a')[Symbol.asyncIterator]().next());
       await store.put('b', '1');
       await Promise.all([store.close(), store.close()]);
       expect(lease.lost.aborted).toBe(true);
       expect((await watchFailure).code).toBe('Closed');
       expect(await failureOf(store.get('a'))).toMatchObject({ code: 'Closed', outcome: 'notApplied' });
-      await expect.poll(() => server.proxy.connections).toBeLessThanOrEqual(before - 2);
+      await expect.poll(() => server.proxy.connections).toBeLessThanOrEqual(connectionsBefore - 2);
     });
 
     it("lists the cluster's members and their status", async () => {

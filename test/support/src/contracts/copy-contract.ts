@@ -2,18 +2,18 @@
 
 import { type BasicStore, connect, type Entry, type Lease, type Operation } from '@polder/client';
 import { copy } from '@polder/client/migration';
-import { draw } from '@polder/core';
+import { randomAt } from '@polder/core';
 import { expect, test } from 'vitest';
 import type { ProxiedServer } from '../proxied-server.ts';
 import { deleteBinary, putBinary } from './binary-keys.ts';
 
-type Start = () => Promise<ProxiedServer>;
+type StartServer = () => Promise<ProxiedServer>;
 
-const BATCH = 100;
+const BATCH_SIZE = 100;
 
 export function copyContract(
   title: string,
-  [startSource, startTarget]: readonly [Start, Start],
+  [startSource, startTarget]: readonly [StartServer, StartServer],
   keyCount: number,
 ): void {
   test(`${title}: ${keyCount} keys are copied despite an interruption, writes, deletions and compactions`, async () => {
@@ -36,38 +36,42 @@ const open = ({ proxy }: ProxiedServer): Promise<BasicStore> => connect([proxy.a
 
 async function migrate(
   random: RandomOperations,
-  [server]: readonly ProxiedServer[],
+  [sourceServer]: readonly ProxiedServer[],
   [source, target]: readonly [BasicStore, BasicStore],
   keyCount: number,
 ): Promise<void> {
   const lease = await source.lease({ ttl: '1h' });
-  for (let first = 0; first < keyCount; first += BATCH) {
-    const steps = Array.from({ length: BATCH }, (_, index) => random.put(first + index, index === 0 ? lease : null));
+  for (let first = 0; first < keyCount; first += BATCH_SIZE) {
+    const steps = Array.from({ length: BATCH_SIZE }, (_, index) =>
+      random.put(first + index, index === 0 ? lease : null),
+    );
     await source.txn([], steps, [], { timeout: '60s' });
   }
 
   const stop = new AbortController();
-  const interrupted = copy(source, target, {
+  const interruptedCopy = copy(source, target, {
     signal: stop.signal,
     onProgress: ({ written }) => written >= keyCount / 2 && stop.abort(new Error('interrupted')),
   });
-  await expect(interrupted).rejects.toThrow('interrupted');
+  await expect(interruptedCopy).rejects.toThrow('interrupted');
 
   const cutover = new AbortController();
-  const copying = copy(source, target, { until: cutover.signal });
+  const resumedCopy = copy(source, target, { until: cutover.signal });
   for (let round = 0; round < 100; round++) {
-    const changed = new Set(Array.from({ length: 20 }, () => random.below(keyCount)));
-    const steps = [...changed].map((index) => (random.below(3) === 0 ? random.delete(index) : random.put(index, null)));
+    const changedIndexes = new Set(Array.from({ length: 20 }, () => random.nextInt(keyCount)));
+    const steps = [...changedIndexes].map((index) =>
+      random.nextInt(3) === 0 ? random.delete(index) : random.put(index, null),
+    );
     const { revision } = await source.txn([], steps, [], { timeout: '60s' });
-    if (round % 20 === 19) await server?.compact(revision);
+    if (round % 20 === 19) await sourceServer?.compact(revision);
   }
   cutover.abort();
-  const result = await copying;
+  const result = await resumedCopy;
 
   expect(result).toMatchObject({ isQuiet: true, leased: expect.any(Number) });
   expect(result.leased).toBeGreaterThan(0);
   expect(result.targetRevision).toBeGreaterThan(result.sourceRevision);
-  let compared = 0;
+  let comparedCount = 0;
   for (let from = new Uint8Array(0), more = true; more; ) {
     const page = await source.range({ from }, { limit: 5_000 });
     const last = page.entries.at(-1) as Entry;
@@ -76,9 +80,9 @@ async function migrate(
     const unleasedEntries = page.entries.filter((entry) => entry.lease === 0n);
     const targetPage = await target.range({ from: (page.entries[0] as Entry).keyBytes, to: from });
     expect(Buffer.compare(serializeEntries(targetPage.entries), serializeEntries(unleasedEntries))).toBe(0);
-    compared += unleasedEntries.length;
+    comparedCount += unleasedEntries.length;
   }
-  expect(result.keys).toBe(compared);
+  expect(result.keys).toBe(comparedCount);
 }
 
 function serializeEntries(entries: readonly Entry[]): Buffer {
@@ -88,18 +92,18 @@ function serializeEntries(entries: readonly Entry[]): Buffer {
 /** A seeded generator of operations with arbitrary binary keys and values. */
 class RandomOperations {
   readonly #seed: number;
-  #draws = 0;
+  #counter = 0;
 
   constructor(seed: number) {
     this.#seed = seed;
   }
 
-  below(limit: number): number {
-    return draw(this.#seed, 0, 0, this.#draws++) % limit;
+  nextInt(limit: number): number {
+    return randomAt(this.#seed, 0, 0, this.#counter++) % limit;
   }
 
   put(index: number, lease: Lease | null): Operation {
-    const value = Uint8Array.from({ length: this.below(200) }, () => this.below(256));
+    const value = Uint8Array.from({ length: this.nextInt(200) }, () => this.nextInt(256));
     return putBinary(binaryKey(index), value, lease ?? undefined);
   }
 

@@ -39,23 +39,23 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
       const pendingLock = store.lock('index');
       await stopEtcdctl(etcdctl);
       const lock = await pendingLock;
-      const next = startEtcdctl('lock', 'shop/index');
+      const waitingEtcdctl = startEtcdctl('lock', 'shop/index');
       await expect.poll(async () => (await store.range({ prefix: 'index/' })).entries.length).toBe(2);
       expect((await store.txn([lock.held], [])).succeeded).toBe(true);
       await lock.release();
-      await stopEtcdctl(await next);
+      await stopEtcdctl(await waitingEtcdctl);
     });
 
     it('an election has one leader, which both etcdctl and the client observe', async () => {
       await using store = await connect([server.proxy.address], { ...LONG_TIMEOUT, prefix: 'shop/' });
       const etcdctl = await startEtcdctl('elect', 'shop/cron', 'go');
-      const seen: (string | undefined)[] = [];
+      const observedLeaders: (string | undefined)[] = [];
       const stop = new AbortController();
-      const watching = (async () => {
-        for await (const leader of store.leader('cron', { signal: stop.signal })) seen.push(leader?.value);
+      const observerLoop = (async () => {
+        for await (const leader of store.leader('cron', { signal: stop.signal })) observedLeaders.push(leader?.value);
       })();
-      await expect.poll(() => seen).toEqual(['go']);
-      const leading = store.lead(
+      await expect.poll(() => observedLeaders).toEqual(['go']);
+      const campaign = store.lead(
         'cron',
         async () => {
           const observer = await startEtcdctl('elect', '--listen', 'shop/cron');
@@ -65,10 +65,10 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
       );
       await expect.poll(async () => (await store.range({ prefix: 'cron/' })).entries.length).toBe(2);
       await stopEtcdctl(etcdctl);
-      await leading;
-      await expect.poll(() => seen).toEqual(['go', 'node', undefined]);
+      await campaign;
+      await expect.poll(() => observedLeaders).toEqual(['go', 'node', undefined]);
       stop.abort();
-      await watching;
+      await observerLoop;
     });
   });
 }

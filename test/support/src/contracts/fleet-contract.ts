@@ -1,6 +1,6 @@
 /** Contract tests of state that many processes share: semaphores, rate limits, schedules and circuit breakers. */
 
-import type { Held } from '@polder/client';
+import type { LockHandle } from '@polder/client';
 import { sharedBreaker } from '@polder/resilience';
 import { expect } from 'vitest';
 import { createTestFunction, type StartWorld } from './world.ts';
@@ -10,18 +10,18 @@ export function fleetContract(start: StartWorld): void {
 
   it('up to `holders` processes hold a lock concurrently', async (context) => {
     const stores = [await context.open(), await context.open(), await context.open(), await context.open()];
-    let [active, maxActive, done] = [0, 0, 0];
-    const use = async (lock: Held): Promise<void> => {
+    let [active, maxActive, finishedCount] = [0, 0, 0];
+    const holdLock = async (lock: LockHandle): Promise<void> => {
       maxActive = Math.max(maxActive, ++active);
       // Keep the lock until three holders have it concurrently.
       await context.until(() => maxActive === 3);
       active--;
-      done++;
+      finishedCount++;
       await lock.release();
     };
-    const all = [...stores, ...stores].map((store) => store.lock('imports', { holders: 3 }).then(use));
-    await Promise.all(all);
-    expect([maxActive, done]).toEqual([3, 8]);
+    const holders = [...stores, ...stores].map((store) => store.lock('imports', { holders: 3 }).then(holdLock));
+    await Promise.all(holders);
+    expect([maxActive, finishedCount]).toEqual([3, 8]);
   });
 
   it('a rate limit counts the calls of all processes', async (context) => {
@@ -34,8 +34,10 @@ export function fleetContract(start: StartWorld): void {
     });
     await Promise.all(acquisitions);
     expect(grantTimes).toHaveLength(9);
-    for (const begin of grantTimes) {
-      expect(grantTimes.filter((time) => time >= begin && time < begin + 1_000).length).toBeLessThanOrEqual(4);
+    for (const windowStartMs of grantTimes) {
+      expect(
+        grantTimes.filter((time) => time >= windowStartMs && time < windowStartMs + 1_000).length,
+      ).toBeLessThanOrEqual(4);
     }
     const limit = stores[0]?.rateLimit('mail-api', { limit: 1, per: '1m' });
     await expect(limit?.take({ timeout: 50 })).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
@@ -44,21 +46,21 @@ export function fleetContract(start: StartWorld): void {
   it('scheduled work runs in one process at a time, and fails over when that process stops', async (context) => {
     const stores = [await context.open(), await context.open()];
     const runs: { readonly store: number; readonly token: number }[] = [];
-    const stops = stores.map(() => new AbortController());
+    const controllers = stores.map(() => new AbortController());
     const schedules = stores.map((store, index) =>
       store.schedule('report', ({ token }) => void runs.push({ store: index, token }), {
         every: '200ms',
-        signal: stops[index]?.signal,
+        signal: controllers[index]?.signal,
       }),
     );
     await context.until(() => runs.length === 2);
     const firstRunner = runs[0]?.store ?? 0;
     expect(runs[1]).toEqual(runs[0]);
-    stops[firstRunner]?.abort();
+    controllers[firstRunner]?.abort();
     await schedules[firstRunner];
     await context.until(() => runs.at(-1)?.store === 1 - firstRunner);
     expect(runs.at(-1)?.token).toBeGreaterThan(runs[0]?.token ?? 0);
-    stops[1 - firstRunner]?.abort();
+    controllers[1 - firstRunner]?.abort();
     await schedules[1 - firstRunner];
   });
 

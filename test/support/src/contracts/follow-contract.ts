@@ -76,9 +76,9 @@ export function followContract(start: StartWorld): void {
     const store = await context.open();
     const controller = new AbortController();
     for await (const _ of store.follow({ prefix: 'a/' }, { signal: controller.signal })) controller.abort();
-    const endless = (async () => {
+    const followLoop = (async () => {
       for await (const _ of store.follow({ prefix: 'a/' })) void store.close();
     })();
-    await expect(endless).rejects.toMatchObject({ code: 'Closed' });
+    await expect(followLoop).rejects.toMatchObject({ code: 'Closed' });
   });
 }

@@ -1,6 +1,6 @@
 /** Contract tests of job options: priorities, limits, delays, progress and batches. */
 
-import type { Job, JobEnd } from '@polder/client';
+import type { AttemptResult, Job } from '@polder/client';
 import { expect } from 'vitest';
 import { isEmpty, runWorkerUntil } from './queue-contract.ts';
 import { createTestFunction, SkippingClock, type StartWorld } from './world.ts';
@@ -34,13 +34,13 @@ export function jobContract(start: StartWorld): void {
     const queue = store.queue<string>('mail');
     await queue.addAll(Array.from({ length: 400 }, () => ({ value: 'x' })));
     let isUrgentDone = false;
-    let isAdded = false;
-    const perform = async ({ id }: Job<unknown>): Promise<void> => {
+    let isUrgentAdded = false;
+    const handler = async ({ id }: Job<unknown>): Promise<void> => {
       isUrgentDone ||= id === 'urgent';
-      if (!isAdded) isAdded = (await queue.add('x', { id: 'urgent', key: 'ann', priority: 'high' })).isNew;
+      if (!isUrgentAdded) isUrgentAdded = (await queue.add('x', { id: 'urgent', key: 'ann', priority: 'high' })).isNew;
       await context.world.clock.sleep(20);
     };
-    expect((await runWorkerUntil(context, store, perform, () => isUrgentDone)).indexOf('urgent')).toBeLessThan(200);
+    expect((await runWorkerUntil(context, store, handler, () => isUrgentDone)).indexOf('urgent')).toBeLessThan(200);
   });
 
   it('a job keeps its priority after a failed attempt, and after failing permanently', async (context) => {
@@ -64,7 +64,7 @@ export function jobContract(start: StartWorld): void {
     await queue.addAll(Array.from({ length: 12 }, (_, value) => ({ value, key: 'ann', concurrency: 3 })));
     let [active, maxActive] = [0, 0];
     const finishedValues: unknown[] = [];
-    const perform = async ({ value }: Job<unknown>): Promise<void> => {
+    const handler = async ({ value }: Job<unknown>): Promise<void> => {
       maxActive = Math.max(maxActive, ++active);
       await context.until(() => maxActive >= 3 && (value !== 0 || finishedValues.length === 11));
       await context.world.clock.sleep(10);
@@ -72,7 +72,7 @@ export function jobContract(start: StartWorld): void {
       finishedValues.push(value);
     };
     await Promise.all(
-      [a, b].map((store) => runWorkerUntil(context, store, perform, () => isEmpty(a), { concurrency: 8 })),
+      [a, b].map((store) => runWorkerUntil(context, store, handler, () => isEmpty(a), { concurrency: 8 })),
     );
     expect([maxActive, new Set(finishedValues).size, finishedValues.length, finishedValues.at(-1)]).toEqual([
       3, 12, 12, 0,
@@ -120,9 +120,9 @@ export function jobContract(start: StartWorld): void {
       throw new Error(id, { cause: new RangeError('the reason') });
     };
     const retry = (error: unknown) => ((error as Error).message === 'invalid' ? null : '2h');
-    const isOver = async () => (await queue.failed()).length === 1 && (await queue.waiting())[0]?.attempt === 1;
+    const haveBothFailed = async () => (await queue.failed()).length === 1 && (await queue.waiting())[0]?.attempt === 1;
     const startedMs = context.world.clock.wallMs();
-    expect(await runWorkerUntil(context, store, fail, isOver, { retry })).toEqual(['invalid', 'busy']);
+    expect(await runWorkerUntil(context, store, fail, haveBothFailed, { retry })).toEqual(['invalid', 'busy']);
     const details = expect.stringMatching(/^Error: invalid\n +at [^]*\nCaused by: RangeError: the reason/);
     expect(await queue.failed()).toMatchObject([{ id: 'invalid', error: 'invalid', attempts: 1, details }]);
     expect((await queue.waiting())[0]?.dueMs).toBeGreaterThanOrEqual(startedMs + 7_200_000);
@@ -145,27 +145,29 @@ export function jobContract(start: StartWorld): void {
     const [worker, observer] = [await context.open(), await context.open()];
     const queue = observer.queue<string>('mail');
     await queue.add('x', { id: 'A' });
-    const seen: unknown[] = [];
-    const perform = async ({ report }: Job<unknown>): Promise<void> => {
+    const observedProgress: unknown[] = [];
+    const handler = async ({ report }: Job<unknown>): Promise<void> => {
       for (const progress of [{ rows: 1 }, 0.5]) {
         await report(progress);
-        seen.push((await queue.running())[0]?.progress);
+        observedProgress.push((await queue.running())[0]?.progress);
       }
     };
-    await runWorkerUntil(context, worker, perform, () => isEmpty(observer));
-    expect(seen).toEqual([{ rows: 1 }, 0.5]);
+    await runWorkerUntil(context, worker, handler, () => isEmpty(observer));
+    expect(observedProgress).toEqual([{ rows: 1 }, 0.5]);
   });
 
   it('`onEnd` is called after each attempt with its outcome', async (context) => {
     const store = await context.open();
     await store.queue<number>('mail').addAll([2, 3].map((value) => ({ value, id: `needs ${value}` })));
-    const ends: JobEnd<unknown>[] = [];
-    const perform = ({ value, attempt }: Job<unknown>): void => {
+    const endEvents: AttemptResult<unknown>[] = [];
+    const handler = ({ value, attempt }: Job<unknown>): void => {
       if (value !== attempt) throw new Error('no');
     };
-    const options = { attempts: 2, retry: () => 0, onEnd: (end: JobEnd<unknown>) => void ends.push(end) };
-    await runWorkerUntil(context, store, perform, () => isEmpty(store), options);
-    expect(ends.map(({ id, attempt, outcome, error }) => `${id}: ${attempt} ${outcome} ${error}`).toSorted()).toEqual([
+    const options = { attempts: 2, retry: () => 0, onEnd: (end: AttemptResult<unknown>) => void endEvents.push(end) };
+    await runWorkerUntil(context, store, handler, () => isEmpty(store), options);
+    expect(
+      endEvents.map(({ id, attempt, outcome, error }) => `${id}: ${attempt} ${outcome} ${error}`).toSorted(),
+    ).toEqual([
       'needs 2: 1 again Error: no',
       'needs 2: 2 done undefined',
       'needs 3: 1 again Error: no',
@@ -188,15 +190,15 @@ export function jobContract(start: StartWorld): void {
   it('`addAll` stops reading jobs after an error, and says that some may have been added', async (context) => {
     const queue = (await context.open()).queue<number>('mail');
     const stop = new AbortController();
-    function* jobs(onJob: (index: number) => object | undefined) {
+    function* generateJobs(onJob: (index: number) => object | undefined) {
       for (let index = 0; ; index++) yield { value: index, ...onJob(index) };
     }
-    const invalidAdd = queue.addAll(jobs((index) => (index === 1 ? { id: '' } : undefined)));
+    const invalidAdd = queue.addAll(generateJobs((index) => (index === 1 ? { id: '' } : undefined)));
     await expect(invalidAdd).rejects.toMatchObject({ code: 'Misused', outcome: 'unknown' });
-    const aborted = queue.addAll(
-      jobs((index) => void (index === 3 && stop.abort())),
+    const abortedAdd = queue.addAll(
+      generateJobs((index) => void (index === 3 && stop.abort())),
       { signal: stop.signal },
     );
-    await expect(aborted).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
+    await expect(abortedAdd).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
   });
 }

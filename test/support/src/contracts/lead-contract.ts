@@ -1,4 +1,4 @@
-import type { Held } from '@polder/client';
+import type { LockHandle } from '@polder/client';
 import { expect } from 'vitest';
 import { createTestFunction, SkippingClock, type StartWorld } from './world.ts';
 
@@ -14,35 +14,38 @@ export function leadContract(start: StartWorld): void {
     const [a, b, c] = [await context.open(), await context.open(), await context.open()];
     const leaders: (string | null)[] = [];
     const stopWatching = new AbortController();
-    const observing = (async () => {
+    const observerLoop = (async () => {
       for await (const leader of c.leader('cron', { signal: stopWatching.signal })) leaders.push(leader?.value ?? null);
     })();
     await context.until(() => leaders.length === 1);
     const stop = new AbortController();
-    let terms = 0;
-    const first = a.lead('cron', ({ signal }) => (terms++, untilAborted(signal)), { value: 'a', signal: stop.signal });
+    let termCount = 0;
+    const campaignA = a.lead('cron', ({ signal }) => (termCount++, untilAborted(signal)), {
+      value: 'a',
+      signal: stop.signal,
+    });
     await context.until(() => leaders.at(-1) === 'a');
-    const second = b.lead('cron', () => context.until(() => leaders.at(-1) === 'b'), { value: 'b' });
+    const campaignB = b.lead('cron', () => context.until(() => leaders.at(-1) === 'b'), { value: 'b' });
     await context.until(async () => (await c.range({ prefix: 'cron/' })).entries.length === 2);
     stop.abort();
-    await Promise.all([first, second]);
+    await Promise.all([campaignA, campaignB]);
     await context.until(() => leaders.at(-1) === null);
     stopWatching.abort();
-    await observing;
-    expect([terms, leaders]).toEqual([1, [null, 'a', 'b', null]]);
+    await observerLoop;
+    expect([termCount, leaders]).toEqual([1, [null, 'a', 'b', null]]);
   });
 
   it('an error while leading reaches the caller, and the next candidate takes over', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
-    const failed = a.lead('cron', () => Promise.reject(new Error('disk full')));
-    await expect(failed).rejects.toThrow('disk full');
+    const campaign = a.lead('cron', () => Promise.reject(new Error('disk full')));
+    await expect(campaign).rejects.toThrow('disk full');
     await b.lead('cron', () => undefined);
   });
 
   it('after a lost lease, the next term begins only once the callback has returned', async (context) => {
     const clock = new SkippingClock(context.world.clock);
     const store = await context.open({ clock });
-    const terms: Held[] = [];
+    const terms: LockHandle[] = [];
     let running = 0;
     await store.lead('cron', async (term) => {
       expect(++running).toBe(1);
@@ -63,7 +66,7 @@ export function leadContract(start: StartWorld): void {
   it('closing the store ends the term, and waits for the callback', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
     let [hasBegun, hasEnded] = [false, false];
-    const leading = a.lead('cron', async ({ signal }) => {
+    const campaign = a.lead('cron', async ({ signal }) => {
       hasBegun = true;
       await untilAborted(signal);
       await a.put('last', 'words');
@@ -72,7 +75,7 @@ export function leadContract(start: StartWorld): void {
     await context.until(() => hasBegun);
     await a.close();
     expect(hasEnded).toBe(true);
-    await leading;
+    await campaign;
     await b.lead('cron', () => undefined);
     expect((await b.get('last')).entry?.text).toBe('words');
   });

@@ -1,4 +1,4 @@
-import { type Held, put, type Store } from '@polder/client';
+import { type LockHandle, put, type Store } from '@polder/client';
 import { expect } from 'vitest';
 import {
   type ContractContext,
@@ -19,7 +19,7 @@ async function enqueueWaiter(context: ContractContext, store: Store, ...input: P
   const span = { prefix: `${input[0]}/` };
   const existingKeys = new Set((await store.range(span)).entries.map(({ key }) => key));
   const lock = store.lock(...input);
-  const state: { held: Held | null } = { held: null };
+  const state: { held: LockHandle | null } = { held: null };
   lock.then(
     (held) => {
       state.held = held;
@@ -75,8 +75,8 @@ export function lockContract(start: StartWorld): void {
     const second = await enqueueWaiter(context, b, 'index', { ttl: '6s' });
     const third = await enqueueWaiter(context, b, 'index');
     const { entries } = await a.range({ prefix: 'index/' });
-    const [, revoked] = entries.toSorted((x, y) => x.createRevision - y.createRevision);
-    await context.world.revoke(revoked?.lease ?? 0n);
+    const [, secondWaiter] = entries.toSorted((x, y) => x.createRevision - y.createRevision);
+    await context.world.revoke(secondWaiter?.lease ?? 0n);
     await context.until(async () => (await a.range({ prefix: 'index/' })).entries.length === 3);
     await first.release();
     await (await third.lock).release();
@@ -103,10 +103,10 @@ export function lockContract(start: StartWorld): void {
     expect(lock.signal.reason).toMatchObject({ code: 'LeaseLost' });
     // The server revokes the lease when it expires.
     await context.world.revoke(await getLease(other, 'index'));
-    const next = await other.lock('index');
-    expect(next.token).toBeGreaterThan(lock.token);
+    const nextLock = await other.lock('index');
+    expect(nextLock.token).toBeGreaterThan(lock.token);
     expect(await paused.txn([lock.held], [put('built', 'late')])).toMatchObject({ succeeded: false });
-    expect(await other.txn([next.held], [put('built', 'now')])).toMatchObject({ succeeded: true });
+    expect(await other.txn([nextLock.held], [put('built', 'now')])).toMatchObject({ succeeded: true });
   });
 
   const interferences = {
@@ -118,14 +118,14 @@ export function lockContract(start: StartWorld): void {
     it(`its signal is aborted when somebody ${description}`, async (context) => {
       const [a, b] = [await context.open(), await context.open()];
       const lock = await a.lock('index', { ttl: '1m' });
-      const next = b.lock('index');
+      const nextLock = b.lock('index');
       await interfere(context, a);
-      await next;
+      await nextLock;
       await context.until(() => lock.signal.aborted);
       expect(lock.signal.reason).toMatchObject({ code: 'LeaseLost' });
       await lock.release();
-      expect((await next).signal.aborted, 'a release never touches the key of a later holder').toBe(false);
-      expect((await a.txn([(await next).held], [])).succeeded).toBe(true);
+      expect((await nextLock).signal.aborted, 'a release never touches the key of a later holder').toBe(false);
+      expect((await a.txn([(await nextLock).held], [])).succeeded).toBe(true);
     });
   }
 

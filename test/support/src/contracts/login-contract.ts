@@ -40,8 +40,8 @@ export function loginContract(name: string, start: () => Promise<ProxiedServer>)
       await using store = await openStore({ user: ANN });
       expect(await failureOf(store.put('b', '1'))).toMatchObject({ code: 'PermissionDenied', outcome: 'notApplied' });
       expect((await failureOf(store.watch('b')[Symbol.asyncIterator]().next())).code).toBe('PermissionDenied');
-      const denied = store.watch('b', { from: 1 })[Symbol.asyncIterator]().next();
-      expect((await failureOf(denied)).code).toBe('PermissionDenied');
+      const watchFromRevision = store.watch('b', { from: 1 })[Symbol.asyncIterator]().next();
+      expect((await failureOf(watchFromRevision)).code).toBe('PermissionDenied');
     });
 
     it('calls, watches and leases log in again after their token is invalidated', async () => {

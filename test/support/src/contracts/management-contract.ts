@@ -1,5 +1,5 @@
 /** Contract tests of job management: lookup, bulk actions, replacing, postponing, cancelling and rate limits. */
-import type { Job, JobEnd, Queue, Store } from '@polder/client';
+import type { AttemptResult, Job, Queue, Store } from '@polder/client';
 import { describe, expect } from 'vitest';
 import { isEmpty, runWorkerUntil } from './queue-contract.ts';
 import {
@@ -16,7 +16,7 @@ const MISUSED = { code: 'Misused' };
 type JobOptions = NonNullable<Parameters<Queue<unknown>['add']>[1]>;
 type Test = ReturnType<typeof createTestFunction>;
 
-const KINDS: readonly (readonly [name: string, rules: JobOptions])[] = [
+const JOB_KINDS: readonly (readonly [name: string, rules: JobOptions])[] = [
   ['plain', {}],
   ['keyed', { key: 'ann/1' }],
   ['prioritized', { priority: 'high' }],
@@ -25,7 +25,7 @@ const KINDS: readonly (readonly [name: string, rules: JobOptions])[] = [
 
 export function managementContract(start: StartWorld): void {
   const it = createTestFunction(start);
-  for (const [kind, jobOptions] of KINDS) {
+  for (const [kind, jobOptions] of JOB_KINDS) {
     describe(kind, () => {
       lookUpContract(it, jobOptions);
       bulkContract(it, jobOptions);
@@ -47,7 +47,7 @@ export function openStoreWithClockBehind(context: ContractContext, lagMs: number
   return context.open({ clock });
 }
 
-function reject(): Promise<never> {
+function failJob(): Promise<never> {
   return Promise.reject(new Error('no'));
 }
 
@@ -60,7 +60,7 @@ async function addFailedJobs(
 ): Promise<void> {
   const queue = store.queue('mail');
   await queue.addAll(ids.map((id) => ({ ...jobOptions, id, value: id })));
-  await runWorkerUntil(context, store, reject, () => isEmpty(store), { attempts: 1, concurrency: 16 });
+  await runWorkerUntil(context, store, failJob, () => isEmpty(store), { attempts: 1, concurrency: 16 });
 }
 
 /** Runs a worker until the queue is empty, and returns the job values in start order. */
@@ -98,10 +98,10 @@ function lookUpContract(it: Test, jobOptions: JobOptions): void {
     await queue.reschedule('A/1', { after: 0 });
     expect(await queue.get('A/1')).toMatchObject({ ...job, state: 'waiting' });
 
-    const seen: { fetchedJob: Awaited<ReturnType<typeof queue.get>>; listedStartMs: number | undefined }[] = [];
-    const perform = async ({ report, attempt }: Job<unknown>): Promise<void> => {
+    const snapshots: { fetchedJob: Awaited<ReturnType<typeof queue.get>>; listedStartMs: number | undefined }[] = [];
+    const handler = async ({ report, attempt }: Job<unknown>): Promise<void> => {
       await report(attempt);
-      seen.push({ fetchedJob: await queue.get('A/1'), listedStartMs: (await queue.running())[0]?.startedMs });
+      snapshots.push({ fetchedJob: await queue.get('A/1'), listedStartMs: (await queue.running())[0]?.startedMs });
       throw new Error(`attempt ${attempt}`);
     };
     for (const [attempt, state] of [
@@ -109,8 +109,11 @@ function lookUpContract(it: Test, jobOptions: JobOptions): void {
       [2, 'failed'],
     ] as const) {
       const beforeMs = clock.wallMs();
-      await runWorkerUntil(context, store, perform, () => seen.length === attempt, { attempts: 2, retry: () => '1h' });
-      const { fetchedJob, listedStartMs } = seen.at(-1) ?? {};
+      await runWorkerUntil(context, store, handler, () => snapshots.length === attempt, {
+        attempts: 2,
+        retry: () => '1h',
+      });
+      const { fetchedJob, listedStartMs } = snapshots.at(-1) ?? {};
       expect(fetchedJob).toMatchObject({
         ...job,
         state: 'running',
@@ -123,7 +126,7 @@ function lookUpContract(it: Test, jobOptions: JobOptions): void {
       expect(await queue.reschedule('A/1', { after: 0 })).toBe(state === 'delayed');
     }
     const failedMs = (await queue.get('A/1'))?.failedMs;
-    expectBetween(failedMs, seen.at(-1)?.listedStartMs ?? Number.NaN, clock.wallMs());
+    expectBetween(failedMs, snapshots.at(-1)?.listedStartMs ?? Number.NaN, clock.wallMs());
     expect(await queue.failed()).toMatchObject([{ id: 'A/1', failedMs }]);
     await queue.retry('A/1');
     expect(await queue.get('A/1')).toMatchObject({ ...job, state: 'waiting', attempt: 0 });
@@ -139,13 +142,13 @@ function lookUpContract(it: Test, jobOptions: JobOptions): void {
     expect(await store.queue('mail/jobs').get(first.id)).toBeNull();
     await queue.cancel(first.id);
     expect(await queue.get(first.id)).toBeNull();
-    const seen: unknown[] = [];
-    const perform = async ({ id, held, done }: Job<unknown>): Promise<void> => {
+    const lookups: unknown[] = [];
+    const handler = async ({ id, held, done }: Job<unknown>): Promise<void> => {
       await store.txn([held], [done]);
-      seen.push(await queue.get(id));
+      lookups.push(await queue.get(id));
     };
-    await runWorkerUntil(context, store, perform, () => seen.length > 0);
-    expect(seen).toEqual([null]);
+    await runWorkerUntil(context, store, handler, () => lookups.length > 0);
+    expect(lookups).toEqual([null]);
   });
 }
 
@@ -166,7 +169,7 @@ function bulkContract(it: Test, jobOptions: JobOptions): void {
           priority: jobOptions.priority,
         });
       }
-      expect((await runWorkerUntil(context, store, reject, () => isEmpty(store), { attempts: 1 })).toSorted()).toEqual(
+      expect((await runWorkerUntil(context, store, failJob, () => isEmpty(store), { attempts: 1 })).toSorted()).toEqual(
         ids,
       );
     }
@@ -232,20 +235,20 @@ function largeBulkContract(it: Test): void {
       Array.from({ length: 150 }, (_, index) => `job ${index}`),
     );
     let hasEnded = false;
-    const working = runWorkerUntil(context, store, reject, () => hasEnded, { attempts: 1, concurrency: 16 });
+    const worker = runWorkerUntil(context, store, failJob, () => hasEnded, { attempts: 1, concurrency: 16 });
     const count = await store.queue('mail').retryAll();
     hasEnded = true;
-    await working;
+    await worker;
     expect(count).toBe(150);
   });
 
   it('Q1: `retryAll` can be called again after a lost response, and requeues no job twice', async (context) => {
     const store = await context.open();
     await addFailedJobs(context, store, ['A', 'B'], { key: 'ann' });
-    let losses = 1;
-    const lossy = await context.open({ wrapStore: (basic) => withLostResponses(basic, () => losses-- > 0) });
-    await Promise.allSettled([lossy.queue('mail').retryAll()]);
-    await lossy.queue('mail').retryAll();
+    let dropsLeft = 1;
+    const lossyStore = await context.open({ wrapStore: (basic) => withLostResponses(basic, () => dropsLeft-- > 0) });
+    await Promise.allSettled([lossyStore.queue('mail').retryAll()]);
+    await lossyStore.queue('mail').retryAll();
     expect(await drain(context, store)).toEqual(['A', 'B']);
   });
 }
@@ -271,14 +274,14 @@ function replaceContract(it: Test, jobOptions: JobOptions): void {
     const queue = store.queue('mail');
     const options = { ...jobOptions, id: 'A', replace: true };
     await queue.add(1, options);
-    const seen: unknown[] = [];
-    const perform = async ({ value }: Job<unknown>): Promise<void> => {
-      seen.push(value);
+    const observations: unknown[] = [];
+    const handler = async ({ value }: Job<unknown>): Promise<void> => {
+      observations.push(value);
       if (value !== 1) return;
-      seen.push((await queue.add(2, { ...options, after: '1h' })).isNew, (await queue.add(3, options)).isNew);
+      observations.push((await queue.add(2, { ...options, after: '1h' })).isNew, (await queue.add(3, options)).isNew);
     };
-    await runWorkerUntil(context, store, perform, () => isEmpty(store));
-    expect(seen).toEqual([1, true, false, 3]);
+    await runWorkerUntil(context, store, handler, () => isEmpty(store));
+    expect(observations).toEqual([1, true, false, 3]);
   });
 
   it('concurrent `replace` calls leave one job, even if responses are lost', async (context) => {
@@ -301,15 +304,15 @@ function postponeContract(it: Test, jobOptions: JobOptions): void {
     const store = await context.open();
     const queue = store.queue('mail');
     await queue.add(1, { ...jobOptions, id: 'A' });
-    const ends: JobEnd<unknown>[] = [];
-    const options = { attempts: 1, onEnd: (end: JobEnd<unknown>) => void ends.push(end) };
+    const endEvents: AttemptResult<unknown>[] = [];
+    const options = { attempts: 1, onEnd: (end: AttemptResult<unknown>) => void endEvents.push(end) };
     const delays = [0, 20, HOUR];
     const beforeMs = context.world.clock.wallMs();
     await runWorkerUntil(
       context,
       store,
       (job) => job.postpone(delays.shift() ?? 0),
-      () => ends.length === 3,
+      () => endEvents.length === 3,
       options,
     );
     const job = await queue.get('A');
@@ -326,10 +329,10 @@ function postponeContract(it: Test, jobOptions: JobOptions): void {
       context,
       store,
       () => undefined,
-      () => ends.length === 4,
+      () => endEvents.length === 4,
       options,
     );
-    expect(ends.map(({ attempt, outcome }) => `${attempt} ${outcome}`)).toEqual([
+    expect(endEvents.map(({ attempt, outcome }) => `${attempt} ${outcome}`)).toEqual([
       ...Array(3).fill('1 interrupted'),
       '1 done',
     ]);
@@ -338,11 +341,11 @@ function postponeContract(it: Test, jobOptions: JobOptions): void {
   it('Q2: `postpone` neither hides an error, nor revives a job whose `done` was committed', async (context) => {
     const store = await context.open();
     await store.queue('mail').addAll(['throws', 'commits'].map((id) => ({ ...jobOptions, id, value: 1 })));
-    const perform = async (job: Job<unknown>): Promise<void> => {
+    const handler = async (job: Job<unknown>): Promise<void> => {
       job.postpone(0);
-      await (job.id === 'throws' ? reject() : store.txn([job.held], [job.done]));
+      await (job.id === 'throws' ? failJob() : store.txn([job.held], [job.done]));
     };
-    expect(await runWorkerUntil(context, store, perform, () => isEmpty(store), { attempts: 1 })).toEqual([
+    expect(await runWorkerUntil(context, store, handler, () => isEmpty(store), { attempts: 1 })).toEqual([
       'throws',
       'commits',
     ]);
@@ -355,10 +358,10 @@ function cancelContract(it: Test, jobOptions: JobOptions): void {
     const [store, operator] = [await context.open(), await context.open()];
     const queue = operator.queue('mail');
     const ids = ['returns', 'throws', 'postpones'];
-    const [ends, commits]: [string[], boolean[]] = [[], []];
-    let running = '';
-    const perform = async (job: Job<unknown>): Promise<void> => {
-      running = job.id;
+    const [outcomes, commits]: [string[], boolean[]] = [[], []];
+    let runningId = '';
+    const handler = async (job: Job<unknown>): Promise<void> => {
+      runningId = job.id;
       if (job.id === 'last') return;
       await untilAborted(job);
       commits.push((await store.txn([job.held], [job.done])).succeeded);
@@ -366,16 +369,19 @@ function cancelContract(it: Test, jobOptions: JobOptions): void {
       if (job.id === 'throws') job.signal.throwIfAborted();
     };
     await queue.addAll([...ids, 'last'].map((id) => ({ ...jobOptions, id, value: 1 })));
-    const options = { retry: () => 0, onEnd: ({ id, outcome }: JobEnd<unknown>) => void ends.push(`${id} ${outcome}`) };
-    const working = runWorkerUntil(context, store, perform, () => ends.length === 4, options);
+    const options = {
+      retry: () => 0,
+      onEnd: ({ id, outcome }: AttemptResult<unknown>) => void outcomes.push(`${id} ${outcome}`),
+    };
+    const worker = runWorkerUntil(context, store, handler, () => outcomes.length === 4, options);
     for (const id of ids) {
-      await context.until(() => running === id);
+      await context.until(() => runningId === id);
       expect([await queue.cancel(id), await queue.cancel(id, { running: false })]).toEqual([false, false]);
       for (const isFound of [true, false]) expect(await queue.cancel(id, { running: true })).toBe(isFound);
       expect(await queue.get(id)).toBeNull();
     }
-    await working;
-    expect(ends).toEqual([...ids.map((id) => `${id} interrupted`), 'last done']);
+    await worker;
+    expect(outcomes).toEqual([...ids.map((id) => `${id} interrupted`), 'last done']);
     expect([commits, await queue.failed(), await isEmpty(store)]).toEqual([[false, false, false], [], true]);
   });
 
@@ -395,7 +401,7 @@ function rateLimitContract(it: Test, jobOptions: JobOptions): void {
     const queue = stores[0].queue('mail');
     await queue.addAll(Array.from({ length: 9 }, (_, value) => ({ ...jobOptions, value })));
     let starts = 0;
-    const perform = ({ attempt }: Job<unknown>): void => {
+    const handler = ({ attempt }: Job<unknown>): void => {
       starts++;
       if (attempt === 1) throw new Error('no');
     };
@@ -403,13 +409,13 @@ function rateLimitContract(it: Test, jobOptions: JobOptions): void {
     for (let round = 0; round < 2; round++) {
       const stop = new AbortController();
       const options = { concurrency: 4, retry: () => 0, signal: stop.signal };
-      const working = stores.map((store) =>
-        store.queue('mail', { rateLimit: { limit: 5, per: '1h' } }).work(perform, options),
+      const workers = stores.map((store) =>
+        store.queue('mail', { rateLimit: { limit: 5, per: '1h' } }).work(handler, options),
       );
       await context.until(() => starts >= 5);
       await context.world.clock.sleep(300);
       stop.abort();
-      await Promise.all(working);
+      await Promise.all(workers);
       expect([starts, (await queue.status()).running]).toEqual([5, 0]);
     }
     expect((await drain(context, stores[0])).length).toBeGreaterThanOrEqual(7);
@@ -422,14 +428,14 @@ function groupContract(it: Test): void {
     const queue = store.queue('mail');
     await queue.addAll(['A', 'B', 'C'].map((id) => ({ id, value: 1, key: 'ann' })));
     const delays = [50, 50, null, HOUR];
-    const perform = (job: Job<unknown>): void => {
+    const handler = (job: Job<unknown>): void => {
       const delayMs = delays.shift() ?? null;
       if (delayMs !== null) job.postpone(delayMs);
     };
     const isBlocked = async () => (await queue.get('B'))?.state === 'delayed';
-    expect(await runWorkerUntil(context, store, perform, isBlocked, { concurrency: 4 })).toEqual(['A', 'A', 'A', 'B']);
+    expect(await runWorkerUntil(context, store, handler, isBlocked, { concurrency: 4 })).toEqual(['A', 'A', 'A', 'B']);
     await queue.cancel('B');
-    expect(await runWorkerUntil(context, store, perform, () => isEmpty(store))).toEqual(['C']);
+    expect(await runWorkerUntil(context, store, handler, () => isEmpty(store))).toEqual(['C']);
   });
 
   it('`replace` can change the group and the priority, and frees the old group', async (context) => {
@@ -465,9 +471,9 @@ function argumentContract(it: Test): void {
       ...[{ replace: true }, { id: 'A', replace: 'yes' }].map((options) => () => queue.add(2, options as never)),
     ];
     for (const [index, call] of calls.entries()) await expect(call(), `call ${index}`).rejects.toMatchObject(MISUSED);
-    const aborted = { signal: AbortSignal.abort() };
-    await expect(queue.retryAll(aborted)).rejects.toMatchObject({ code: 'Aborted' });
-    await expect(queue.discardAll(aborted)).rejects.toMatchObject({ code: 'Aborted' });
+    const abortedOptions = { signal: AbortSignal.abort() };
+    await expect(queue.retryAll(abortedOptions)).rejects.toMatchObject({ code: 'Aborted' });
+    await expect(queue.discardAll(abortedOptions)).rejects.toMatchObject({ code: 'Aborted' });
     expect([await queue.waiting(), await queue.failed()]).toMatchObject([[{ id: 'A', value: 1 }], [{ id: 'failed' }]]);
   });
 

@@ -62,7 +62,7 @@ export function findTarget({ body }: Reply, label: string): string {
 }
 
 /** Submits a button's form and follows the redirect. */
-export async function press(send: SendRequest, page: Reply, label: string): Promise<Reply> {
+export async function pressButton(send: SendRequest, page: Reply, label: string): Promise<Reply> {
   const { status, headers } = await send(findTarget(page, label), 'POST');
   expect(status).toBe(303);
   return send(headers.location ?? '');
@@ -79,10 +79,10 @@ async function addFailedJob(
   const queue = store.queue(name);
   await queue.add({ to: id }, { id });
   const stop = new AbortController();
-  const working = queue.work(() => Promise.reject(error), { attempts: 1, signal: stop.signal });
+  const worker = queue.work(() => Promise.reject(error), { attempts: 1, signal: stop.signal });
   await context.until(async () => (await queue.failed()).some((job) => job.id === id));
   stop.abort();
-  await working;
+  await worker;
 }
 
 /** Writes failed jobs directly, without creating any other key of their queue. */
@@ -96,22 +96,22 @@ async function writeFailedJobs(store: Store, name: string, ids: readonly string[
 }
 
 /** Wraps a store to record how many entries its range reads return and how many keys they match. */
-function createMeteredStore(store: BasicStore): { store: BasicStore; read: number; counted: number } {
+function createMeteredStore(store: BasicStore): { store: BasicStore; entriesRead: number; keysCounted: number } {
   const record = ({ entries, count }: Awaited<ReturnType<BasicStore['range']>>): void => {
-    meter.read += entries.length;
-    meter.counted += count;
+    meter.entriesRead += entries.length;
+    meter.keysCounted += count;
   };
   const range: BasicStore['range'] = async (...input) => {
-    const found = await store.range(...input);
-    record(found);
-    return found;
+    const result = await store.range(...input);
+    record(result);
+    return result;
   };
   const txn: BasicStore['txn'] = async (...input) => {
     const result = await store.txn(...input);
-    for (const found of result.read) record(found);
+    for (const rangeResult of result.read) record(rangeResult);
     return result;
   };
-  const meter = { store: { ...store, range, txn }, read: 0, counted: 0 };
+  const meter = { store: { ...store, range, txn }, entriesRead: 0, keysCounted: 0 };
   return meter;
 }
 
@@ -142,10 +142,10 @@ function buttonContract(start: StartWorld, serve: Serve): void {
     expect(visibleText(page)).toMatch(
       /a\/1 failed .* 1 attempt .* end of the message at .* Caused by: Error: connection refused/,
     );
-    const retried = await press(send, page, 'Retry');
-    expect(visibleText(retried)).toContain('1 Waiting 0 Running 1 Failed The job was requeued');
-    expect(visibleText(await press(send, page, 'Retry'))).toContain('Nothing changed');
-    expect(visibleText(await press(send, retried, 'Discard this job'))).toContain('The job is discarded.');
+    const pageAfterRetry = await pressButton(send, page, 'Retry');
+    expect(visibleText(pageAfterRetry)).toContain('1 Waiting 0 Running 1 Failed The job was requeued');
+    expect(visibleText(await pressButton(send, page, 'Retry'))).toContain('Nothing changed');
+    expect(visibleText(await pressButton(send, pageAfterRetry, 'Discard this job'))).toContain('The job is discarded.');
     expect(await store.queue('mail').waiting()).toMatchObject([{ id: 'a/1', value: { to: 'a/1' } }]);
     expect(await store.queue('mail').failed()).toEqual([]);
   });
@@ -160,11 +160,11 @@ function buttonContract(start: StartWorld, serve: Serve): void {
     expect(visibleText(page)).toMatch(
       /No workers are running.* first has waited .* high priority .* second due in \d+ min/,
     );
-    const paused = await press(send, await press(send, page, 'Cancel this job'), 'Pause');
+    const pausedPage = await pressButton(send, await pressButton(send, page, 'Cancel this job'), 'Pause');
     expect(await queue.status()).toEqual({ waiting: 1, running: 0, isPaused: true });
-    expect(visibleText(paused)).toContain('Paused: workers take no jobs. No job is ready.');
-    expect(visibleText(await press(send, page, 'Cancel this job'))).toContain('The job was not cancelled');
-    await press(send, paused, 'Resume');
+    expect(visibleText(pausedPage)).toContain('Paused: workers take no jobs. No job is ready.');
+    expect(visibleText(await pressButton(send, page, 'Cancel this job'))).toContain('The job was not cancelled');
+    await pressButton(send, pausedPage, 'Resume');
     expect(await queue.status()).toEqual({ waiting: 1, running: 0, isPaused: false });
   });
 }
@@ -175,22 +175,22 @@ function listContract(start: StartWorld, serve: Serve): void {
   test('shows running jobs with their progress', async (context) => {
     const store = await context.open();
     await store.queue('video').add(1, { id: 'film', key: 'ann' });
-    const [reported, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const [progressReported, mayFinish] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const stop = new AbortController();
-    const working = store.queue('video').work(
+    const worker = store.queue('video').work(
       (job) =>
         job
           .report({ done: 300, total: 1_200 })
-          .then(reported.resolve)
-          .then(() => end.promise),
+          .then(progressReported.resolve)
+          .then(() => mayFinish.promise),
       { signal: stop.signal },
     );
-    await reported.promise;
+    await progressReported.promise;
     const send = await serve(queuePage(store, allowAll));
     const [overviewPage, runningPage] = [await send(''), await send('?queue=video&list=running')];
     stop.abort();
-    end.resolve();
-    await working;
+    mayFinish.resolve();
+    await worker;
     expect(visibleText(overviewPage)).toContain('video 0 1 0 – 1');
     expect(visibleText(runningPage)).toMatch(/1 worker runs.* film running for .* · attempt 1 · key ann 300 of 1,200/);
   });
@@ -209,8 +209,8 @@ function listContract(start: StartWorld, serve: Serve): void {
     await store.queue('ü/ö').add(1, { key: 'failed' });
     await store.queue('zzz').pause();
     await store.put('queues/old/one/jobs/7/value', '1');
-    const all = [...queuesWithFailedJobs, 'mail', 'ü/ö', 'zzz', 'old/one'].toSorted();
-    expect([await listQueueNames(), await listQueueNames()]).toEqual([all, all]);
+    const expectedNames = [...queuesWithFailedJobs, 'mail', 'ü/ö', 'zzz', 'old/one'].toSorted();
+    expect([await listQueueNames(), await listQueueNames()]).toEqual([expectedNames, expectedNames]);
     await store.queue('zzz').resume();
     await renderMetrics();
     expect(await listQueueNames()).not.toContain('zzz');
@@ -231,12 +231,12 @@ function sizeContract(start: StartWorld, serve: Serve): void {
     const meter = createMeteredStore(store);
     const send = await serve(queuePage(meter.store, allowAll));
     expect(visibleText(await send(''))).toContain('2,003 jobs waiting');
-    meter.counted = 0;
+    meter.keysCounted = 0;
     await send('');
-    expect(meter.counted).toBe(JOBS + 3);
+    expect(meter.keysCounted).toBe(JOBS + 3);
     expect(visibleText(await send('?queue=long'))).toContain('These are the first 50 of 2,000.');
     expect((await send('?queue=long&do=cancel&id=gone', 'POST')).headers.location).toContain('no-cancel');
-    expect(meter.read).toBeLessThan(JOBS / 4);
+    expect(meter.entriesRead).toBeLessThan(JOBS / 4);
   });
 
   test('lists failed jobs page by page, or from an id', async (context) => {
@@ -247,7 +247,7 @@ function sizeContract(start: StartWorld, serve: Serve): void {
     const send = await serve(queuePage(meter.store, allowAll));
     const extractIds = (page: Reply): string[] => visibleText(page).match(/job \d{3}/g) ?? [];
     const first = await send('?queue=mail&list=failed');
-    expect(meter.read).toBeLessThan(60);
+    expect(meter.entriesRead).toBeLessThan(60);
     const second = await send(findTarget(first, 'Next page'));
     const third = await send(findTarget(second, 'Next page'));
     expect([first, second, third].flatMap(extractIds)).toEqual(ids);
@@ -262,9 +262,9 @@ function metricsContract(start: StartWorld): void {
     async (context) => {
       const clock = new SkippingClock(context.world.clock);
       clock.skip(-3_600_000);
-      const anHourAgo = await context.open({ clock });
-      await anHourAgo.queue('mail').add(1, { priority: 'low' });
-      await anHourAgo.queue('say "\\\n').add(1, { after: '2h' });
+      const laggingStore = await context.open({ clock });
+      await laggingStore.queue('mail').add(1, { priority: 'low' });
+      await laggingStore.queue('say "\\\n').add(1, { after: '2h' });
       const store = await context.open();
       await store.queue('mail').add(2);
       await store.queue('mail').pause();

@@ -12,23 +12,23 @@ import {
 export async function runWorkerUntil(
   context: ContractContext,
   store: Store,
-  perform: (job: Job<unknown>) => unknown,
+  handler: (job: Job<unknown>) => unknown,
   isDone: () => boolean | Promise<boolean>,
   options: object = {},
 ): Promise<readonly string[]> {
   const stop = new AbortController();
-  const started: string[] = [];
-  const working = store.queue('mail').work(
+  const startedIds: string[] = [];
+  const worker = store.queue('mail').work(
     (job) => {
-      started.push(job.id);
-      return perform(job);
+      startedIds.push(job.id);
+      return handler(job);
     },
     { signal: stop.signal, ...options },
   );
-  await Promise.race([context.until(isDone), working]);
+  await Promise.race([context.until(isDone), worker]);
   stop.abort();
-  await working;
-  return started;
+  await worker;
+  return startedIds;
 }
 
 /** Whether the queue `mail` has no waiting or running jobs. */
@@ -46,12 +46,12 @@ export function queueContract(start: StartWorld): void {
     const stores = [await context.open(), await context.open(), await context.open()];
     const queue = stores[0]?.queue<number>('mail');
     for (let i = 0; i < 20; i++) await queue?.add(i);
-    const done: unknown[] = [];
-    const perform = (job: Job<unknown>) => void done.push(job.value);
+    const doneValues: unknown[] = [];
+    const handler = (job: Job<unknown>) => void doneValues.push(job.value);
     await Promise.all(
-      stores.map((store) => runWorkerUntil(context, store, perform, () => isEmpty(store), { concurrency: 2 })),
+      stores.map((store) => runWorkerUntil(context, store, handler, () => isEmpty(store), { concurrency: 2 })),
     );
-    expect(done.toSorted((x, y) => Number(x) - Number(y))).toEqual(Array.from({ length: 20 }, (_, i) => i));
+    expect(doneValues.toSorted((x, y) => Number(x) - Number(y))).toEqual(Array.from({ length: 20 }, (_, i) => i));
   });
 
   it('a job id is deduplicated even after its job has finished', async (context) => {
@@ -77,12 +77,12 @@ export function queueContract(start: StartWorld): void {
     await queue.add('x', { id: 'bad' });
     const attempts: number[] = [];
     const tokens: number[] = [];
-    const perform = ({ attempt, token }: Job<unknown>) => {
+    const handler = ({ attempt, token }: Job<unknown>) => {
       attempts.push(attempt);
       tokens.push(token);
       throw new Error(`no. ${attempt}`);
     };
-    await runWorkerUntil(context, store, perform, async () => (await queue.failed()).length > 0, { attempts: 2 });
+    await runWorkerUntil(context, store, handler, async () => (await queue.failed()).length > 0, { attempts: 2 });
     expect(attempts).toEqual([1, 2]);
     expect(tokens[1]).toBeGreaterThan(tokens[0] ?? 0);
     expect(await queue.failed()).toEqual([
@@ -102,17 +102,17 @@ export function queueContract(start: StartWorld): void {
 
   it("when a worker loses its lease, its job's signal is aborted and its result is ignored", async (context) => {
     const clock = new SkippingClock(context.world.clock);
-    const [blocked, other] = [await context.open({ clock }), await context.open()];
-    await other.queue('mail').add('x', { id: '1' });
-    const seen: string[] = [];
+    const [stalledStore, otherStore] = [await context.open({ clock }), await context.open()];
+    await otherStore.queue('mail').add('x', { id: '1' });
+    const events: string[] = [];
     let isTakenOver = false;
-    const first = runWorkerUntil(
+    const stalledWorker = runWorkerUntil(
       context,
-      blocked,
+      stalledStore,
       async ({ signal }) => {
-        const workers = (await other.range({ prefix: 'queues/mail/workers.v3/' })).entries;
+        const workers = (await otherStore.range({ prefix: 'queues/mail/workers.v3/' })).entries;
         clock.skip(60_000);
-        seen.push(`lost ${signal.aborted}`);
+        events.push(`lost ${signal.aborted}`);
         // The worker may already have revoked the lease itself.
         await context.world.revoke(workers[0]?.lease ?? 0n).catch(() => undefined);
         await context.until(() => isTakenOver);
@@ -120,31 +120,31 @@ export function queueContract(start: StartWorld): void {
       },
       () => isTakenOver,
     );
-    await context.until(() => seen.length > 0);
-    const second = runWorkerUntil(
+    await context.until(() => events.length > 0);
+    const rescuingWorker = runWorkerUntil(
       context,
-      other,
+      otherStore,
       ({ attempt }) => {
-        seen.push(`attempt ${attempt}`);
+        events.push(`attempt ${attempt}`);
         isTakenOver = true;
       },
-      () => isEmpty(other),
+      () => isEmpty(otherStore),
     );
-    await Promise.all([first, second]);
-    expect(seen).toEqual(['lost true', 'attempt 2']);
-    expect(await other.queue('mail').failed()).toEqual([]);
+    await Promise.all([stalledWorker, rescuingWorker]);
+    expect(events).toEqual(['lost true', 'attempt 2']);
+    expect(await otherStore.queue('mail').failed()).toEqual([]);
   });
 
   it("`held` and `done` complete a job atomically with the application's writes", async (context) => {
     const store = await context.open();
     await store.queue('mail').add('x');
-    const perform = async ({ held, done, signal }: Job<unknown>) => {
+    const handler = async ({ held, done, signal }: Job<unknown>) => {
       expect(await store.txn([held], [put('sent', 'x'), done])).toMatchObject({ succeeded: true });
       expect(await store.txn([held], [put('sent', 'twice')])).toMatchObject({ succeeded: false });
       await context.world.clock.sleep(20);
       expect(signal.aborted).toBe(false);
     };
-    expect(await runWorkerUntil(context, store, perform, () => isEmpty(store))).toHaveLength(1);
+    expect(await runWorkerUntil(context, store, handler, () => isEmpty(store))).toHaveLength(1);
     expect((await store.get('sent')).entry?.text).toBe('x');
     expect(await store.queue('mail').failed()).toEqual([]);
   });
@@ -152,23 +152,23 @@ export function queueContract(start: StartWorld): void {
   it('a job is added and completed together with the writes of a transaction', async (context) => {
     const store = await context.open();
     const queue = store.queue<string>('mail');
-    const order = (id: string, isPaid: boolean) =>
+    const placeOrder = (id: string, isPaid: boolean) =>
       store.transact(async (t) => {
         t.put(`orders/${id}`, 'taken');
         const added = await queue.add(id, { transaction: t });
         if (!isPaid) throw new Error('not paid');
         return added;
       });
-    expect(await order('1', true)).toMatchObject({ isNew: true });
-    await expect(order('2', false)).rejects.toThrow('not paid');
+    expect(await placeOrder('1', true)).toMatchObject({ isNew: true });
+    await expect(placeOrder('2', false)).rejects.toThrow('not paid');
     const invalidAdd = queue.add('3', { id: '3', transaction: store as unknown as Transaction });
     await expect(invalidAdd).rejects.toMatchObject({ code: 'Misused' });
-    const perform = ({ value, held, done }: Job<unknown>) =>
+    const handler = ({ value, held, done }: Job<unknown>) =>
       store.transact(async (t) => {
         t.include(held, done);
         t.put(`orders/${value}`, `${(await t.get(`orders/${value}`))?.text}, sent`);
       });
-    expect(await runWorkerUntil(context, store, perform, () => isEmpty(store))).toHaveLength(1);
+    expect(await runWorkerUntil(context, store, handler, () => isEmpty(store))).toHaveLength(1);
     const { entries } = await store.range({ prefix: 'orders/' });
     expect(entries.map(({ key, text }) => [key, text])).toEqual([['orders/1', 'taken, sent']]);
     expect(await queue.failed()).toEqual([]);
@@ -179,21 +179,21 @@ export function queueContract(start: StartWorld): void {
     const queue = store.queue<string>('mail');
     const addAll = (...ids: readonly string[]) =>
       store.transact(async (t) => {
-        const added: boolean[] = [];
-        for (const id of ids) added.push((await queue.add('x', { id, transaction: t })).isNew);
+        const isNewFlags: boolean[] = [];
+        for (const id of ids) isNewFlags.push((await queue.add('x', { id, transaction: t })).isNew);
         if (ids.includes('C')) await queue.add('x', { id: 'C' });
-        return added;
+        return isNewFlags;
       });
     expect(await addAll('A', 'A')).toEqual([true, false]);
     expect(await addAll('A', 'B', 'C')).toEqual([false, true, false]);
     expect(await queue.add('x', { id: 'B' })).toEqual({ id: 'B', isNew: false });
-    const started = await runWorkerUntil(
+    const startedIds = await runWorkerUntil(
       context,
       store,
       () => undefined,
       () => isEmpty(store),
     );
-    expect(started.toSorted()).toEqual(['A', 'B', 'C']);
+    expect(startedIds.toSorted()).toEqual(['A', 'B', 'C']);
   });
 
   for (const once of [false, true]) {
@@ -212,16 +212,16 @@ export function queueContract(start: StartWorld): void {
     const store = await context.open();
     const queue = store.queue<number>('mail');
     for (let index = 0; index < 100; index++) await queue.add(index);
-    const started: number[] = [];
-    const perform = async ({ value }: Job<unknown>): Promise<void> => {
-      started.push(value as number);
+    const startOrder: number[] = [];
+    const handler = async ({ value }: Job<unknown>): Promise<void> => {
+      startOrder.push(value as number);
       await context.world.clock.sleep(5);
     };
-    await runWorkerUntil(context, store, perform, () => isEmpty(store), { concurrency: 8 });
-    const overtakeCounts = started.map(
-      (value, index) => started.slice(0, index).filter((other) => other > value).length,
+    await runWorkerUntil(context, store, handler, () => isEmpty(store), { concurrency: 8 });
+    const overtakeCounts = startOrder.map(
+      (value, index) => startOrder.slice(0, index).filter((other) => other > value).length,
     );
-    expect(started).toHaveLength(100);
+    expect(startOrder).toHaveLength(100);
     expect(Math.max(...overtakeCounts)).toBeLessThan(8);
   });
 
@@ -233,9 +233,9 @@ export function queueContract(start: StartWorld): void {
     await Promise.all([12, 13].map((index) => queue.add(index)));
     expect(await queue.status()).toMatchObject({ waiting: 14 });
     const running = new Set<number>();
-    const ended: number[] = [];
+    const finishOrder: number[] = [];
     let maxRunning = 0;
-    const perform = async ({ value, attempt, held, done }: Job<unknown>): Promise<void> => {
+    const handler = async ({ value, attempt, held, done }: Job<unknown>): Promise<void> => {
       const index = value as number;
       if (index < 12) expect([...running].filter((other) => other < 12 && other % 3 === index % 3)).toEqual([]);
       running.add(index);
@@ -245,13 +245,13 @@ export function queueContract(start: StartWorld): void {
       running.delete(index);
       if (index === 1 && attempt === 1) throw new Error('again');
       if (index === 5) await a.txn([held], [done]);
-      ended.push(index);
+      finishOrder.push(index);
     };
     const options = { concurrency: 8 };
-    await Promise.all([a, b].map((store) => runWorkerUntil(context, store, perform, () => isEmpty(a), options)));
-    const endedInGroup = (group: number) => ended.filter((index) => index < 12 && index % 3 === group);
+    await Promise.all([a, b].map((store) => runWorkerUntil(context, store, handler, () => isEmpty(a), options)));
+    const endedInGroup = (group: number) => finishOrder.filter((index) => index < 12 && index % 3 === group);
     expect([0, 1, 2].map(endedInGroup)).toEqual([0, 1, 2].map((group) => [group, group + 3, group + 6, group + 9]));
-    expect(ended).toHaveLength(14);
+    expect(finishOrder).toHaveLength(14);
     expect(maxRunning).toBeGreaterThan(2);
   });
 
@@ -260,27 +260,27 @@ export function queueContract(start: StartWorld): void {
     const queue = store.queue<string>('mail');
     for (const id of ['1', '2', '3', '4', '5']) await queue.add('x', { id, key: 'ann' });
     await queue.add('x', { id: 'later', key: 'ann', after: '1h' });
-    const end = Promise.withResolvers<void>();
-    const started: string[] = [];
-    const perform = async ({ id }: Job<unknown>): Promise<void> => {
-      started.push(id);
-      if (id === '1') await end.promise;
-      if (id === '2' && started.filter((other) => other === '2').length === 1) throw new Error('no');
+    const mayFinish = Promise.withResolvers<void>();
+    const startedIds: string[] = [];
+    const handler = async ({ id }: Job<unknown>): Promise<void> => {
+      startedIds.push(id);
+      if (id === '1') await mayFinish.promise;
+      if (id === '2' && startedIds.filter((other) => other === '2').length === 1) throw new Error('no');
     };
-    const working = runWorkerUntil(context, store, perform, () => isEmpty(store), { concurrency: 2, attempts: 1 });
-    await context.until(() => started.length > 0);
+    const worker = runWorkerUntil(context, store, handler, () => isEmpty(store), { concurrency: 2, attempts: 1 });
+    await context.until(() => startedIds.length > 0);
     expect((await queue.waiting()).map(({ id, key }) => [id, key])).toContainEqual(['5', 'ann']);
     expect([await queue.cancel('3'), await queue.cancel('3')]).toEqual([true, false]);
     expect(await queue.reschedule('4', { after: 0 })).toBe(true);
     expect(await queue.reschedule('later', { after: '50ms' })).toBe(true);
-    end.resolve();
-    await working;
-    expect(started).toEqual(['1', '2', '5', '4', 'later']);
+    mayFinish.resolve();
+    await worker;
+    expect(startedIds).toEqual(['1', '2', '5', '4', 'later']);
     expect(await queue.failed()).toMatchObject([{ id: '2', key: 'ann' }]);
     await queue.add('x', { id: 'last', key: 'ann' });
     await queue.retry('2');
-    await runWorkerUntil(context, store, perform, () => isEmpty(store));
-    expect(started.slice(5)).toEqual(['last', '2']);
+    await runWorkerUntil(context, store, handler, () => isEmpty(store));
+    expect(startedIds.slice(5)).toEqual(['last', '2']);
   });
 
   it('a worker survives any value that a job throws', async (context) => {
@@ -313,19 +313,19 @@ export function queueContract(start: StartWorld): void {
       const { entries } = await store.range({ prefix: 'queues/mail/ids/' });
       for (const lease of new Set(entries.map((entry) => entry.lease))) await context.world.revoke(lease);
     };
-    const done: unknown[] = [];
+    const doneValues: unknown[] = [];
     await queue.add('waits', { id: 'A' });
     await forgetIds();
     expect(await queue.add('waits too', { id: 'A' })).toEqual({ id: 'A', isNew: true });
-    const perform = async ({ value }: Job<unknown>): Promise<void> => {
+    const handler = async ({ value }: Job<unknown>): Promise<void> => {
       if (value === 'waits') {
         await forgetIds();
         expect(await queue.add('added meanwhile', { id: 'A' })).toEqual({ id: 'A', isNew: true });
       }
-      done.push(value);
+      doneValues.push(value);
     };
-    await runWorkerUntil(context, store, perform, () => done.length === 3);
-    expect(done).toEqual(['waits', 'waits too', 'added meanwhile']);
+    await runWorkerUntil(context, store, handler, () => doneValues.length === 3);
+    expect(doneValues).toEqual(['waits', 'waits too', 'added meanwhile']);
   });
 
   it('waiting jobs can be listed, counted, cancelled and rescheduled', async (context) => {
@@ -337,25 +337,25 @@ export function queueContract(start: StartWorld): void {
     await queue.add('second', { id: 'A' });
     await queue.add('later', { id: 'B', after: '1h' });
     await queue.add('last', { id: 'C', after: '2h' });
-    const values = async () => (await queue.waiting()).map(({ value }) => value);
-    expect(await values()).toEqual(['first', 'second', 'later', 'last']);
+    const waitingValues = async () => (await queue.waiting()).map(({ value }) => value);
+    expect(await waitingValues()).toEqual(['first', 'second', 'later', 'last']);
     expect(await queue.status()).toEqual({ waiting: 4, running: 0, isPaused: false });
     const [first] = await queue.waiting({ limit: 1 });
     expect(first).toMatchObject({ id, value: 'first', attempt: 0 });
     expect((await queue.waiting())[2]?.dueMs).toBeGreaterThanOrEqual(nowMs + 3_600_000);
     expect([await queue.cancel(id), await queue.cancel(id), await queue.cancel('B')]).toEqual([true, false, true]);
     expect(await queue.reschedule('A', { after: '3h' })).toBe(true);
-    expect(await values()).toEqual(['last', 'second']);
+    expect(await waitingValues()).toEqual(['last', 'second']);
     expect(await queue.reschedule('C', { after: 0 })).toBe(true);
     expect(await queue.reschedule('B', { after: 0 })).toBe(false);
-    const started: string[] = [];
+    const startedIds: string[] = [];
     await runWorkerUntil(
       context,
       store,
-      (job) => void started.push(job.id),
-      () => started.length > 0,
+      (job) => void startedIds.push(job.id),
+      () => startedIds.length > 0,
     );
-    expect([started, await values()]).toEqual([['C'], ['second']]);
+    expect([startedIds, await waitingValues()]).toEqual([['C'], ['second']]);
     expect(await queue.cancel('A')).toBe(true);
     expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
   });
@@ -380,41 +380,41 @@ export function queueContract(start: StartWorld): void {
     const store = await context.open();
     const queue = store.queue<string>('mail');
     for (const id of ['short', 'long']) await queue.add('x', { id });
-    const end = Promise.withResolvers<void>();
-    const perform = ({ id }: Job<unknown>) => (id === 'long' ? end.promise : undefined);
+    const mayFinish = Promise.withResolvers<void>();
+    const handler = ({ id }: Job<unknown>) => (id === 'long' ? mayFinish.promise : undefined);
     const isOneJobLeft = async () => (await queue.running()).length === 1 && (await queue.status()).waiting === 0;
-    const working = runWorkerUntil(context, store, perform, () => isEmpty(store), { concurrency: 2 });
+    const worker = runWorkerUntil(context, store, handler, () => isEmpty(store), { concurrency: 2 });
     await context.until(isOneJobLeft);
     expect(await queue.running()).toEqual([{ id: 'long', value: 'x', attempt: 1, startedMs: expect.any(Number) }]);
     expect(await queue.cancel('long')).toBe(false);
-    end.resolve();
-    await working;
+    mayFinish.resolve();
+    await worker;
     expect(await queue.running()).toEqual([]);
   });
 
   it('while a queue is paused, no process starts a job, but running jobs finish', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
     const queue = a.queue<string>('mail');
-    const started: string[] = [];
-    const end = Promise.withResolvers<void>();
-    const perform = async ({ id }: Job<unknown>): Promise<void> => {
-      started.push(id);
-      if (id === 'first') await end.promise;
+    const startedIds: string[] = [];
+    const mayFinish = Promise.withResolvers<void>();
+    const handler = async ({ id }: Job<unknown>): Promise<void> => {
+      startedIds.push(id);
+      if (id === 'first') await mayFinish.promise;
     };
     await queue.add('x', { id: 'first' });
-    const workerBeforePause = runWorkerUntil(context, a, perform, () => isEmpty(a));
-    await context.until(() => started.length === 1);
+    const workerBeforePause = runWorkerUntil(context, a, handler, () => isEmpty(a));
+    await context.until(() => startedIds.length === 1);
     await queue.pause();
     for (const id of ['2', '3', '4']) await queue.add('x', { id });
-    const workerAfterPause = runWorkerUntil(context, b, perform, () => isEmpty(b));
-    end.resolve();
+    const workerAfterPause = runWorkerUntil(context, b, handler, () => isEmpty(b));
+    mayFinish.resolve();
     await context.until(async () => (await queue.running()).length === 0);
     await context.world.clock.sleep(100);
-    expect(started).toEqual(['first']);
+    expect(startedIds).toEqual(['first']);
     expect(await queue.status()).toEqual({ waiting: 3, running: 0, isPaused: true });
     await queue.resume();
     await Promise.all([workerBeforePause, workerAfterPause]);
-    expect(started.toSorted()).toEqual(['2', '3', '4', 'first']);
+    expect(startedIds.toSorted()).toEqual(['2', '3', '4', 'first']);
     expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
   });
 
@@ -422,22 +422,22 @@ export function queueContract(start: StartWorld): void {
     const store = await context.open();
     const queue = store.queue<number>('mail');
     const [first] = [await queue.add(0, { id: '0' })];
-    const added = await Promise.all(
+    const addResults = await Promise.all(
       Array.from({ length: 200 }, (_, index) => queue.add(index, index % 3 === 0 ? { id: String(index % 60) } : {})),
     );
     expect(first.isNew).toBe(true);
     // 133 jobs have no id. The other 67 share 20 distinct ids, one of which was added before.
-    expect(added.filter(({ isNew }) => isNew)).toHaveLength(133 + 19);
-    const done: unknown[] = [];
+    expect(addResults.filter(({ isNew }) => isNew)).toHaveLength(133 + 19);
+    const doneValues: unknown[] = [];
     await runWorkerUntil(
       context,
       store,
-      ({ value }) => void done.push(value),
+      ({ value }) => void doneValues.push(value),
       () => isEmpty(store),
       { concurrency: 64 },
     );
-    expect(done).toHaveLength(133 + 20);
-    expect(new Set(done).size).toBe(133 + 20);
+    expect(doneValues).toHaveLength(133 + 20);
+    expect(new Set(doneValues).size).toBe(133 + 20);
   });
 
   it('a delayed job starts only after its delay', async (context) => {
@@ -446,44 +446,44 @@ export function queueContract(start: StartWorld): void {
     await store.queue('mail').add('later', { after: '1s' });
     await store.queue('mail').add('now', { id: 'now' });
     const isAddedInTime = context.world.clock.monotonicMs() - startedMs < 1_000;
-    const started = await runWorkerUntil(
+    const startedIds = await runWorkerUntil(
       context,
       store,
       () => undefined,
       () => isEmpty(store),
     );
     // On a busy machine, the delayed job may be due before the other one is added.
-    expect(isAddedInTime ? started.slice(0, 1) : started).toContain('now');
-    expect(started).toHaveLength(2);
+    expect(isAddedInTime ? startedIds.slice(0, 1) : startedIds).toContain('now');
+    expect(startedIds).toHaveLength(2);
     expect(context.world.clock.monotonicMs() - startedMs).toBeGreaterThanOrEqual(1_000);
   });
 
   it('tolerates lost responses', async (context) => {
     let calls = 0;
     const store = await context.open({ wrapStore: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
-    const added: boolean[] = [];
-    for (const id of ['1', '2', '3', '4']) added.push((await store.queue('mail').add(id, { id })).isNew);
-    expect(added).toEqual([true, true, true, true]);
-    const started = await runWorkerUntil(
+    const isNewFlags: boolean[] = [];
+    for (const id of ['1', '2', '3', '4']) isNewFlags.push((await store.queue('mail').add(id, { id })).isNew);
+    expect(isNewFlags).toEqual([true, true, true, true]);
+    const startedIds = await runWorkerUntil(
       context,
       store,
       () => undefined,
       () => isEmpty(store),
     );
-    expect(started.toSorted()).toEqual(['1', '2', '3', '4']);
+    expect(startedIds.toSorted()).toEqual(['1', '2', '3', '4']);
   });
 
   it('closing the store interrupts jobs without counting the attempt', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
     await a.queue('mail').add('x');
-    const started = Promise.withResolvers<void>();
-    const working = a.queue('mail').work(async ({ signal }) => {
-      started.resolve();
+    const jobStarted = Promise.withResolvers<void>();
+    const worker = a.queue('mail').work(async ({ signal }) => {
+      jobStarted.resolve();
       await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
     });
-    await started.promise;
+    await jobStarted.promise;
     await a.close();
-    await working;
+    await worker;
     const attempts: number[] = [];
     await runWorkerUntil(
       context,

@@ -15,15 +15,15 @@ async function getEntry(store: Store): Promise<Entry | null> {
 /** Follows the registered services until they equal `expected`. */
 async function waitForServices(context: ContractContext, store: Store, expected: object): Promise<void> {
   const stopFollowing = new AbortController();
-  let seen: object = {};
-  const following = (async () => {
+  let currentServices: object = {};
+  const followLoop = (async () => {
     for await (const services of store.follow({ prefix: 'services/api/' }, { signal: stopFollowing.signal })) {
-      seen = Object.fromEntries([...services].map(([key, entry]) => [key, entry.json()]));
+      currentServices = Object.fromEntries([...services].map(([key, entry]) => [key, entry.json()]));
     }
   })();
-  await context.until(() => JSON.stringify(seen) === JSON.stringify(expected));
+  await context.until(() => JSON.stringify(currentServices) === JSON.stringify(expected));
   stopFollowing.abort();
-  await following;
+  await followLoop;
 }
 
 export function registerContract(start: StartWorld): void {

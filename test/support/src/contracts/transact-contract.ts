@@ -59,16 +59,16 @@ export function transactContract(start: StartWorld): void {
   it('sees one revision, and its own writes', async (context) => {
     const store = await context.open();
     for (const name of ['a', 'b', 'c']) await store.put(`x/${name}`, '1');
-    const seen = await store.transact(async (t) => {
-      const before = await t.get('x/a');
+    const rangeResult = await store.transact(async (t) => {
+      const entryBeforeWrites = await t.get('x/a');
       await store.txn([], []);
       t.put('x/b', '2');
       t.delete('x/c');
       t.put('x/d', 'é');
-      expect([before?.text, (await t.get('x/b'))?.text, await t.get('x/c')]).toEqual(['1', '2', null]);
+      expect([entryBeforeWrites?.text, (await t.get('x/b'))?.text, await t.get('x/c')]).toEqual(['1', '2', null]);
       return (await t.range({ prefix: 'x/' })).map(({ key, text }) => `${key} ${text}`);
     });
-    expect(seen).toEqual(['x/a 1', 'x/b 2', 'x/d é']);
+    expect(rangeResult).toEqual(['x/a 1', 'x/b 2', 'x/d é']);
     expect((await store.range({ prefix: 'x/' })).entries.map(({ key }) => key)).toEqual(['x/a', 'x/b', 'x/d']);
   });
 
@@ -155,18 +155,18 @@ export function transactContract(start: StartWorld): void {
 
   it('may read the same key many times', async (context) => {
     const store = await context.open();
-    const reading = store.transact(async (t) => {
+    const transaction = store.transact(async (t) => {
       for (let time = 0; time < 200; time++) await t.get('a');
       t.put('a', '1');
     }, LONG_TIMEOUT);
-    await expect(reading).resolves.toBeUndefined();
+    await expect(transaction).resolves.toBeUndefined();
   });
 
   it('restarts if the revision that it reads is compacted', async (context) => {
     const store = await context.open();
     await store.put('a', '1');
     let runs = 0;
-    const read = await store.transact(async (t) => {
+    const valuesRead = await store.transact(async (t) => {
       runs++;
       const first = await t.get('a');
       if (runs === 1) {
@@ -176,17 +176,17 @@ export function transactContract(start: StartWorld): void {
       }
       return [first?.text, (await t.get('b'))?.text];
     }, LONG_TIMEOUT);
-    expect([runs, read]).toEqual([2, ['2', '2']]);
+    expect([runs, valuesRead]).toEqual([2, ['2', '2']]);
   });
 
   it('writes nothing if the function throws, or if every attempt conflicts', async (context) => {
     const store = await context.open();
     const failure = new Error('not enough');
-    const failing = store.transact(async (t) => {
+    const failingTxn = store.transact(async (t) => {
       t.put('a', '1');
       throw failure;
     });
-    await expect(failing).rejects.toBe(failure);
+    await expect(failingTxn).rejects.toBe(failure);
     const conflictingTxn = store.transact(
       async (t) => {
         await t.get('busy');
@@ -232,8 +232,8 @@ export function transactContract(start: StartWorld): void {
     const store = await context.open({ wrapStore });
     for (let index = 0; index < 3; index++) {
       stop = new AbortController();
-      const aborted = store.transact(increment, { once: true, signal: stop.signal });
-      await expect(aborted).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
+      const abortedTxn = store.transact(increment, { once: true, signal: stop.signal });
+      await expect(abortedTxn).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
       await store.transact(increment, { once: true });
     }
     expect((await store.range({ prefix: 'polder/once/' })).entries).toHaveLength(1);

@@ -55,17 +55,17 @@ export function valueContract(start: StartWorld): void {
     const limit = await a.value('limit', { parse: parseLimit, initial: 0 });
     await b.put('limit', '1');
     await context.until(() => limit.value === 1);
-    const seen: number[] = [];
-    const reading = (async () => {
-      for await (const current of limit) seen.push(current);
+    const yieldedValues: number[] = [];
+    const readLoop = (async () => {
+      for await (const current of limit) yieldedValues.push(current);
     })();
-    await context.until(() => seen.length === 1);
+    await context.until(() => yieldedValues.length === 1);
     for (let i = 2; i <= 10; i++) await b.put('limit', String(i));
     await context.world.compact();
-    await context.until(() => seen.at(-1) === 10);
-    expect(seen).toEqual(seen.toSorted((x, y) => x - y));
+    await context.until(() => yieldedValues.at(-1) === 10);
+    expect(yieldedValues).toEqual(yieldedValues.toSorted((x, y) => x - y));
     await limit.close();
-    await reading;
+    await readLoop;
   });
 
   it('updates are never lost and never applied twice, even if responses are lost', async (context) => {

@@ -7,10 +7,10 @@ import type { ProxiedServer } from '../proxied-server.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 
-type Open = (addresses: readonly string[], options: typeof LONG_TIMEOUT) => Promise<BasicStore & AsyncDisposable>;
+type OpenStore = (addresses: readonly string[], options: typeof LONG_TIMEOUT) => Promise<BasicStore & AsyncDisposable>;
 
 /** `open` connects the client. Default: over gRPC. */
-export function watchContract(name: string, start: () => Promise<ProxiedServer>, open: Open = connect): void {
+export function watchContract(name: string, start: () => Promise<ProxiedServer>, open: OpenStore = connect): void {
   describe(`a watch on ${name}`, () => {
     let server: ProxiedServer;
     let store: BasicStore;
@@ -48,24 +48,24 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
     it('reports each change once and in order while connections break, and never splits a transaction', async () => {
       const count = 60;
       const { revision } = await store.get('order/a');
-      const watching = take(store.watch({ prefix: 'order/' }, { from: revision + 1 }), 2 * count, (index) => {
+      const pendingChanges = take(store.watch({ prefix: 'order/' }, { from: revision + 1 }), 2 * count, (index) => {
         if (index % 15 === 0) server.proxy.disconnect();
       });
       await using writer = await connect([server.proxy.address], LONG_TIMEOUT);
       for (let index = 0; index < count; index++) await writeOnce(writer, index);
-      const seen = formatChanges(await watching);
-      expect(seen).toEqual(
+      const received = formatChanges(await pendingChanges);
+      expect(received).toEqual(
         Array.from({ length: count }, (_, index) => [`put order/a ${index}`, `put order/b ${index} last`]).flat(),
       );
     });
 
     it('reports a compaction with the first revision that is still available', async () => {
-      const first = (await store.put('compacted', '1', LONG_TIMEOUT)).revision;
+      const firstRevision = (await store.put('compacted', '1', LONG_TIMEOUT)).revision;
       await store.delete('compacted', LONG_TIMEOUT);
       const { revision } = await store.delete('compacted', LONG_TIMEOUT);
       await store.put('compacted', '2', LONG_TIMEOUT);
       await server.compact(revision);
-      for (const from of [first, revision]) {
+      for (const from of [firstRevision, revision]) {
         const error = await failureOf(take(store.watch('compacted', { from }), 1));
         expect(error).toMatchObject({ code: 'Compacted', from: revision + 1 });
         expect(formatChanges(await take(store.watch('compacted', { from: error.from }), 1))).toEqual([
@@ -75,18 +75,18 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
     });
 
     it('rejects an empty key range', async () => {
-      const watching = take(store.watch({ from: 'b', to: 'a' }), 1);
-      expect(await failureOf(watching)).toMatchObject({ code: 'Misused' });
+      const pendingChanges = take(store.watch({ from: 'b', to: 'a' }), 1);
+      expect(await failureOf(pendingChanges)).toMatchObject({ code: 'Misused' });
     });
 
     it('is cancelled on the server when its loop ends', async () => {
       await expect.poll(() => server.countWatches()).toBe(0);
       const controller = new AbortController();
-      const aborted = take(store.watch('ended', { signal: controller.signal }), 1);
+      const endedByAbort = take(store.watch('ended', { signal: controller.signal }), 1);
       const endedByBreak = take(store.watch('ended/too'), 1);
       await expect.poll(() => server.countWatches()).toBe(2);
       controller.abort();
-      expect(await aborted).toEqual([]);
+      expect(await endedByAbort).toEqual([]);
       await store.put('ended/too', '');
       await endedByBreak;
       await expect.poll(() => server.countWatches()).toBe(0);
@@ -99,11 +99,11 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       const first = iterator.next();
       await store.put('slow', value, LONG_TIMEOUT);
       await first;
-      const before = server.proxy.bytesToClients;
+      const bytesBefore = server.proxy.bytesToClients;
       for (let index = 1; index < count; index++) await store.put('slow', value, LONG_TIMEOUT);
       // Kernel buffers hold a machine-dependent number of values. Without backpressure, all values would have been
       // sent.
-      expect(server.proxy.bytesToClients - before).toBeLessThan((count * value.length) / 2);
+      expect(server.proxy.bytesToClients - bytesBefore).toBeLessThan((count * value.length) / 2);
       for (let index = 1; index < count; index++) {
         expect((await iterator.next()).value).toMatchObject({ entry: { version: index + 1 } });
       }

@@ -16,7 +16,7 @@ appendFileSync(import.meta.filename + '.runs', 'x');
 const attempt = readFileSync(import.meta.filename + '.runs').length;
 `;
 
-const PASSES = `test('passes', () => {});`;
+const PASSING_TEST = `test('passes', () => {});`;
 const passesOnAttempt = (attempt, work = '') =>
   `test('flaky', async () => { ${work}; expect(attempt).toBeGreaterThanOrEqual(${attempt}); });`;
 const SPAWN_SYNC = `(await import('node:child_process')).execFileSync(process.execPath, ['--version'])`;
@@ -51,7 +51,7 @@ test('a failing file that uses a process, thread or socket is retried once, as t
     process: passesOnAttempt(2, `(await import('node:child_process')).spawn(process.execPath, ['--version'])`),
     socket: passesOnAttempt(2, `(await import('node:net')).createServer().listen(0, '127.0.0.1').unref()`),
     thread: passesOnAttempt(2, `new (await import('node:worker_threads')).Worker('', { eval: true })`),
-    well: PASSES,
+    well: PASSING_TEST,
   });
   expect(await ended).toEqual({
     code: 0,
@@ -84,7 +84,9 @@ test('an unhandled error is never retried, because it may belong to another file
 
 test('an allowed skip does not fail the run, and the summary gives its reason', async () => {
   const allowedSkips = { 'a.test.js': 'No package has the program.' };
-  expect(await startGate({ a: `test.skipIf(true)('absent', () => {}); ${PASSES}` }, { allowedSkips }).ended).toEqual({
+  expect(
+    await startGate({ a: `test.skipIf(true)('absent', () => {}); ${PASSING_TEST}` }, { allowedSkips }).ended,
+  ).toEqual({
     code: 0,
     summary: ['SKIPPED 1 in a.test.js: No package has the program.', 'counts 1 0'],
   });
@@ -93,15 +95,15 @@ test('an allowed skip does not fail the run, and the summary gives its reason', 
 test('any other skipped, unfinished or failing test fails the run', async () => {
   const files = {
     skipped: `test.skipIf(true)('absent', () => {});`,
-    'skipped-while-running': `test('absent', ({ skip }) => skip()); ${PASSES}`,
-    todo: `test['todo']('later'); ${PASSES}`,
-    only: `test['only']('alone', () => {}); ${PASSES}`,
+    'skipped-while-running': `test('absent', ({ skip }) => skip()); ${PASSING_TEST}`,
+    todo: `test['todo']('later'); ${PASSING_TEST}`,
+    only: `test['only']('alone', () => {}); ${PASSING_TEST}`,
     retrying: `let tries = 0; test('again', { retry: 3 }, () => expect(++tries).toBe(2));`,
     'expected-to-fail': `test.fails('wrong', () => expect(1).toBe(2));`,
-    'skipped-suite': `describe.skipIf(true)('absent', () => {}); ${PASSES}`,
+    'skipped-suite': `describe.skipIf(true)('absent', () => {}); ${PASSING_TEST}`,
     empty: '',
     unloadable: `throw new Error('broken');`,
-    hook: `beforeAll(() => { throw new Error('broken'); }); ${PASSES}`,
+    hook: `beforeAll(() => { throw new Error('broken'); }); ${PASSING_TEST}`,
     listed: `test('wrong', () => expect(1).toBe(2));`,
     unhandled: `test('leaks', async () => { Promise.reject(new Error('lost')); await new Promise(setImmediate); });`,
     killed: `test('dies', () => { process.kill(process.pid, 'SIGKILL'); });`,
@@ -119,7 +121,7 @@ test('the run fails if its command runs no test, as after a broken build', async
 
 test('a command that fails after all tests have passed fails the run', async () => {
   const command = ['sh', '-c', 'vitest run "$@"; exit 3', 'sh'];
-  const { code, summary } = await startGate({ a: PASSES }, { command }).ended;
+  const { code, summary } = await startGate({ a: PASSING_TEST }, { command }).ended;
   expect([code, summary]).toEqual([1, [expect.stringContaining('It ended with 3'), 'counts 1 1']]);
 });
 
@@ -131,7 +133,7 @@ test('a retry does not mask a crash of the command', async () => {
 
 test('the run fails if the list of allowed skips is too long', async () => {
   const allowedSkips = Object.fromEntries([1, 2, 3, 4, 5, 6].map((name) => [`${name}.test.js`, 'A reason.']));
-  const { code, summary } = await startGate({ a: PASSES }, { allowedSkips }).ended;
+  const { code, summary } = await startGate({ a: PASSING_TEST }, { allowedSkips }).ended;
   expect([code, summary]).toEqual([1, [expect.stringContaining('more than 5 files'), 'counts 1 1']]);
 });
 

@@ -16,7 +16,7 @@ const MAX_ALLOWED_SKIPS = 5;
 /** If more files than this fail, the cause is unlikely to be flakiness, so none is retried. */
 const MAX_RETRIED_FILES = 5;
 
-const [summary = '', ...command] = process.argv.slice(2);
+const [summaryPath = '', ...command] = process.argv.slice(2);
 const skipReasonsByFile: Record<string, string> = JSON.parse(readFileSync(ALLOWED_SKIPS, 'utf8'));
 /** Failures that belong to no file. */
 const runFailures: string[] = [];
@@ -25,8 +25,8 @@ const runFailures: string[] = [];
 let isTerminated = false;
 process.on('SIGTERM', () => (isTerminated = true));
 
-function note(line: string): void {
-  appendFileSync(summary, `${line}\n`);
+function appendToSummary(line: string): void {
+  appendFileSync(summaryPath, `${line}\n`);
 }
 
 function listFailures({ file, failures, skips }: FileResult): readonly string[] {
@@ -38,14 +38,14 @@ function listFailures({ file, failures, skips }: FileResult): readonly string[] 
 const hasFailed = (result: FileResult): boolean => listFailures(result).length > 0;
 
 async function runVitest([program = '', ...args]: readonly string[]): Promise<FileResult[]> {
-  const report = join(temporaryDirectory(), 'report.jsonl');
-  writeFileSync(report, '');
+  const reportPath = join(temporaryDirectory(), 'report.jsonl');
+  writeFileSync(reportPath, '');
   const reporters = ['--reporter=default', `--reporter=${join(import.meta.dirname, 'reporter.ts')}`];
-  const env = { ...process.env, CI: 'true', [REPORT_VARIABLE]: report };
+  const env = { ...process.env, CI: 'true', [REPORT_VARIABLE]: reportPath };
   const [code, signal] = await once(spawn(program, [...args, ...reporters], { env, stdio: 'inherit' }), 'exit');
-  const lines = readFileSync(report, 'utf8').split('\n').slice(0, -1);
-  const all = lines.map((line): FileResult => JSON.parse(line));
-  const results = [...new Map(all.map((result) => [result.file, result])).values()];
+  const lines = readFileSync(reportPath, 'utf8').split('\n').slice(0, -1);
+  const reportEntries = lines.map((line): FileResult => JSON.parse(line));
+  const results = [...new Map(reportEntries.map((result) => [result.file, result])).values()];
   const commandLine = [program, ...args].join(' ');
   if (results.length === 0) runFailures.push(`${commandLine}: No test ran.`);
   else if (code !== 0 && !isTerminated && (code !== 1 || results.every(({ failures }) => failures.length === 0)))
@@ -57,13 +57,13 @@ async function runVitest([program = '', ...args]: readonly string[]): Promise<Fi
 async function retryFailedFiles(results: readonly FileResult[]): Promise<FileResult[]> {
   const failed = results.filter(hasFailed);
   if (failed.length > MAX_RETRIED_FILES || !failed.every(({ usesRealTime }) => usesRealTime)) return [...results];
-  const final = results.filter((result) => !hasFailed(result));
+  const finalResults = results.filter((result) => !hasFailed(result));
   for (const firstResult of failed) {
-    if (!isTerminated) note(`RETRIED ${firstResult.file}: ${listFailures(firstResult).join('; ')}`);
-    const retried = isTerminated ? [] : await runVitest(['vitest', 'run', resolve(firstResult.file)]);
-    final.push(...(retried.length > 0 ? retried : [firstResult]));
+    if (!isTerminated) appendToSummary(`RETRIED ${firstResult.file}: ${listFailures(firstResult).join('; ')}`);
+    const retryResults = isTerminated ? [] : await runVitest(['vitest', 'run', resolve(firstResult.file)]);
+    finalResults.push(...(retryResults.length > 0 ? retryResults : [firstResult]));
   }
-  return final;
+  return finalResults;
 }
 
 if (Object.keys(skipReasonsByFile).length > MAX_ALLOWED_SKIPS)
@@ -78,7 +78,7 @@ const failures = [
 ];
 for (const { file, skips } of results)
   if (skips.length > 0 && skipReasonsByFile[file])
-    note(`SKIPPED ${skips.length} in ${file}: ${skipReasonsByFile[file]}`);
-for (const failure of failures) note(`FAILED ${failure}`);
-note(`counts ${results.reduce((sum, { passed }) => sum + passed, 0)} ${failures.length}`);
+    appendToSummary(`SKIPPED ${skips.length} in ${file}: ${skipReasonsByFile[file]}`);
+for (const failure of failures) appendToSummary(`FAILED ${failure}`);
+appendToSummary(`counts ${results.reduce((sum, { passed }) => sum + passed, 0)} ${failures.length}`);
 process.exitCode = failures.length > 0 ? 1 : 0;

@@ -45,7 +45,7 @@ function summarizeModule(module: TestModule): Omit<FileResult, 'file'> {
 
 /** Writes the gate's report. If the report has several lines for one test file, the last line counts. */
 export default class GateReporter implements Reporter {
-  readonly #report = process.env[REPORT_VARIABLE] ?? '';
+  readonly #reportPath = process.env[REPORT_VARIABLE] ?? '';
   readonly #results = new Map<string, FileResult>();
 
   onTestRunStart(specifications: readonly TestSpecification[]): void {
@@ -73,6 +73,6 @@ export default class GateReporter implements Reporter {
 
   #write(result: FileResult): void {
     this.#results.set(result.file, result);
-    appendFileSync(this.#report, `${JSON.stringify(result)}\n`);
+    appendFileSync(this.#reportPath, `${JSON.stringify(result)}\n`);
   }
 }

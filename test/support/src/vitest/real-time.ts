@@ -11,15 +11,15 @@ declare module 'vitest' {
 
 const CHANNELS = ['child_process', 'worker_threads', 'net.client.socket', 'tracing:net.server.listen:asyncStart'];
 
-let isUsed = false;
+let hasUsedRealTime = false;
 
-for (const channel of CHANNELS) subscribe(channel, () => (isUsed = true));
+for (const channel of CHANNELS) subscribe(channel, () => (hasUsedRealTime = true));
 
 // Node has no diagnostics channel for the synchronous spawn functions.
 for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
   const spawn = new Proxy(childProcess[name], {
     apply(target, self, args) {
-      isUsed = true;
+      hasUsedRealTime = true;
       return Reflect.apply(target, self, args);
     },
   });
@@ -28,8 +28,8 @@ for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
 syncBuiltinESMExports();
 
 /** Returns whether a process, thread or socket was used since the previous call. */
-export function takeRealTimeUse(): boolean {
-  const wasUsed = isUsed;
-  isUsed = false;
+export function getAndResetRealTimeFlag(): boolean {
+  const wasUsed = hasUsedRealTime;
+  hasUsedRealTime = false;
   return wasUsed;
 }

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { afterAll, TestRunner } from 'vitest';
 import { removeTemporaryDirectories } from '../directories.ts';
-import { takeRealTimeUse } from './real-time.ts';
+import { getAndResetRealTimeFlag } from './real-time.ts';
 
 // Property tests generate the same cases in every run, unless POLDER_PROPERTY_SEED is another number or `random`.
 // A failure prints its seed either way.
@@ -10,11 +10,11 @@ const seed = process.env['POLDER_PROPERTY_SEED'] ?? '1';
 if (seed !== 'random') fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: Number(seed) });
 
 // Reset the flag, which the worker's previous test file may have set.
-takeRealTimeUse();
+getAndResetRealTimeFlag();
 
 // `afterAll` hooks run in reverse order, so this one runs after the test file's own hooks have stopped its members.
 const { file } = TestRunner.getCurrentSuite();
 afterAll(() => {
-  file.meta.usesRealTime = takeRealTimeUse();
+  file.meta.usesRealTime = getAndResetRealTimeFlag();
   removeTemporaryDirectories();
 });

@@ -21,8 +21,8 @@ export function sourceOf(specifier: string): URL | null {
     const prefix = pattern.slice(1).replace(/\*$/, '');
     const matches = pattern.endsWith('*') ? subpath.startsWith(prefix) : subpath === prefix;
     if (!matches || typeof target === 'string') continue;
-    const built = target.default.replace('*', subpath.slice(prefix.length));
-    return new URL(`${name}/${built.replace(/^\.\/dist\/(.*)\.js$/, 'src/$1.ts')}`, PACKAGES);
+    const distPath = target.default.replace('*', subpath.slice(prefix.length));
+    return new URL(`${name}/${distPath.replace(/^\.\/dist\/(.*)\.js$/, 'src/$1.ts')}`, PACKAGES);
   }
   return null;
 }

@@ -3,7 +3,7 @@
  * lock, both for longer than their leases. `MISTAKES=yes` also injects the bugs that the check must find. With
  * `MISTAKES=stall`, no process stalls, but the queue delays each process's first job.
  */
-import { type Held, key, type Queue, type Store } from '@polder/client';
+import { key, type LockHandle, type Queue, type Store } from '@polder/client';
 import { jobsWorkload } from './jobs.ts';
 import type { Workload } from './workload.ts';
 
@@ -49,7 +49,7 @@ function wrapStore(store: Store): Store {
       const lock = await store.lock(name, options);
       if (stallPoint === 'lock') stallPoint = 'next clock read';
       return hasInjectedBugs
-        ? withOverrides<Held>(lock, { signal: new AbortController().signal, held: ALWAYS_TRUE })
+        ? withOverrides<LockHandle>(lock, { signal: new AbortController().signal, held: ALWAYS_TRUE })
         : lock;
     },
   });

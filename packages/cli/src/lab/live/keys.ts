@@ -1,6 +1,6 @@
 /** Reads keys, values and leases in pages, because a store can be larger than the browser's memory. */
 import { ClientError } from '@polder/client';
-import { afterPrefix, type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
+import { type EtcdClient, type EtcdResponse, prefixRangeEnd } from '@polder/client/etcd';
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 
 const ROWS_PER_PAGE = 40;
@@ -48,7 +48,7 @@ export async function listKeys(
 /** Returns the range end for all keys with this prefix. In etcd's API, a zero byte means no upper bound. */
 function prefixEnd(prefix: Buffer): Buffer {
   // A copy, because slices of a Buffer share its memory.
-  const end = afterPrefix(Uint8Array.from(prefix));
+  const end = prefixRangeEnd(Uint8Array.from(prefix));
   return end.length === 0 ? ZERO_BYTE : Buffer.from(end);
 }
 

@@ -4,7 +4,12 @@ import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { CONTESTANTS, type Contestant, measureProtocol, type ProtocolMeasurements } from '@polder/core/simulation';
+import {
+  COMPARED_PROTOCOLS,
+  type ComparedProtocol,
+  measureProtocol,
+  type ProtocolMeasurements,
+} from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
@@ -24,7 +29,7 @@ export async function compare(flags: CompareFlags, terminal: Terminal, signal: A
   const progress = new ProgressLine(terminal, () => currentStep);
   const results: ProtocolMeasurements[] = [];
   try {
-    for (const contestant of [...CONTESTANTS, ...customContestants]) {
+    for (const contestant of [...COMPARED_PROTOCOLS, ...customContestants]) {
       const steps = measureProtocol(contestant);
       let step = steps.next();
       while (step.done !== true) {
@@ -44,10 +49,10 @@ export async function compare(flags: CompareFlags, terminal: Terminal, signal: A
   return ExitCode.ok;
 }
 
-async function loadContestant(file: string): Promise<Contestant> {
+async function loadContestant(file: string): Promise<ComparedProtocol> {
   const path = resolve(file);
   if (!existsSync(path)) throw usageError(`${file} does not exist. Use a module that exports a \`contestant\`.`);
-  let module: { readonly contestant?: Partial<Contestant> };
+  let module: { readonly contestant?: Partial<ComparedProtocol> };
   try {
     module = await import(pathToFileURL(path).href);
   } catch (cause) {
@@ -58,7 +63,7 @@ async function loadContestant(file: string): Promise<Contestant> {
     typeof contestant?.protocol === 'function' &&
     typeof contestant.write === 'function' &&
     Array.isArray(contestant.sizes);
-  if (isContestant && contestant.sizes?.length !== 0) return contestant as Contestant;
+  if (isContestant && contestant.sizes?.length !== 0) return contestant as ComparedProtocol;
   throw usageError(`${file} must export a \`contestant\` with name, protocol, write and sizes (docs/BENCHMARKS.md).`);
 }
 

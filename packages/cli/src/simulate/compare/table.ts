@@ -1,5 +1,5 @@
 /** Formats a comparison as a table: a row per metric and a column per protocol, with the papers' predictions. */
-import { OBSERVED_US, OUTAGE_FAULTS, type ProtocolMeasurements } from '@polder/core/simulation';
+import { OBSERVATION_WINDOW_US, OUTAGE_FAULTS, type ProtocolMeasurements } from '@polder/core/simulation';
 
 /** Measured and expected numbers agree if they differ by less than a tenth. */
 const TOLERANCE = 0.1;
@@ -19,7 +19,7 @@ export function formatComparison(results: readonly ProtocolMeasurements[], markd
     ['regions: median, p99', ({ regions }) => `${formatMs(regions.p50Us)}, ${formatMs(regions.p99Us)}`],
     ...OUTAGE_FAULTS.map((fault): [string, (result: ProtocolMeasurements) => string] => [
       `longest outage when ${fault}`,
-      ({ outagesUs }) => (outagesUs[fault] < OBSERVED_US ? formatMs(outagesUs[fault]) : 'never recovers'),
+      ({ outagesUs }) => (outagesUs[fault] < OBSERVATION_WINDOW_US ? formatMs(outagesUs[fault]) : 'never recovers'),
     ]),
     [
       'messages per write, by cluster size',

@@ -2,7 +2,7 @@
  * Formats the evidence of a search over many seeds: what it checked and covered, and any defects of the scenario
  * itself.
  */
-import { type CampaignReport, noveltyOf, vacuityWarnings } from '@polder/core/simulation';
+import { type CampaignReport, measureCoverageGrowth, vacuityWarnings } from '@polder/core/simulation';
 import { formatCount } from '../duration.ts';
 
 const MAX_ROUTES_SHOWN = 20;
@@ -23,7 +23,15 @@ export function formatEvidence(report: CampaignReport): readonly string[] {
 export function evidenceJson(report: CampaignReport): { readonly evidence?: object } {
   if (report.evidence === undefined) return {};
   const { judged, alterations, blindSpots } = report.evidence;
-  return { evidence: { judged, alterations, blindSpots, doubts: vacuityWarnings(report), novelty: noveltyOf(report) } };
+  return {
+    evidence: {
+      judged,
+      alterations,
+      blindSpots,
+      doubts: vacuityWarnings(report),
+      novelty: measureCoverageGrowth(report),
+    },
+  };
 }
 
 function formatResponses({ responses = {} }: CampaignReport): readonly string[] {
@@ -37,7 +45,7 @@ function formatResponses({ responses = {} }: CampaignReport): readonly string[] 
 }
 
 function formatCoverageGrowth(report: CampaignReport): readonly string[] {
-  const novelty = noveltyOf(report);
+  const novelty = measureCoverageGrowth(report);
   if (novelty === null) return [];
   const percent = Math.ceil(novelty.newInLastHalf * 100);
   const trend =

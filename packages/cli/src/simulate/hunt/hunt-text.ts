@@ -3,7 +3,7 @@ import {
   type CampaignReport,
   describeViolation,
   type FoundViolation,
-  idleFaults,
+  findUnfiredFaultSources,
   unreachedConditions,
 } from '@polder/core/simulation';
 import { formatCount, pluralize } from '../duration.ts';
@@ -44,7 +44,7 @@ export function formatHuntJson(result: HuntResult): string {
     realSeconds: Math.round(realSeconds * 1_000) / 1_000,
     sometimes,
     unseen: unreachedConditions(report),
-    idleFaults: idleFaults(report),
+    idleFaults: findUnfiredFaultSources(report),
     ...rest,
     ...evidenceJson(report),
     threads,
@@ -210,7 +210,7 @@ function formatUndecided({ undecided, firstUndecided: first }: CampaignReport): 
  * list to be meaningful.
  */
 function formatUnusedFaults(report: CampaignReport): string[] {
-  const unusedFaults = idleFaults(report);
+  const unusedFaults = findUnfiredFaultSources(report);
   if (unusedFaults.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];
   return [
     `These faults were never injected, so they are untested: ${unusedFaults.map(getLabel).join(', ')}.`,

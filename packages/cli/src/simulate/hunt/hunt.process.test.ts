@@ -11,11 +11,11 @@ import { beforeEach, expect, test } from 'vitest';
 const PACKAGES = fileURLToPath(new URL('../../../..', import.meta.url));
 
 const SCENARIOS = `
-import { check, direct, leaderChurn, linearizable, participants, scenario } from '@polder/core/simulation';
+import { check, directWorkload, leaderChurn, linearizable, participants, scenario } from '@polder/core/simulation';
 const replicasWith = (onOperation) => participants({ name: 'own', members: 1, messages: [],
   create: (self) => ({ state: {}, onStart() {}, onMessage() {}, onOperation: (id, op) => onOperation(self, id, op) }) });
 const echo = scenario({ replicas: replicasWith((self, id) => self.ok(id, 1)), faultPhaseUs: 200_000 })
-  .workload(direct('asks', 'none', () => ({ f: 'ask', key: '', value: null })));
+  .workload(directWorkload('asks', 'none', () => ({ f: 'ask', key: '', value: null })));
 const wrong = { result: 'invalid', sentence: 'it is wrong' };
 const whenShort = (act) => echo.check(check('Never', (history) => (history.length < 12 && act(), wrong)));
 const atSeed = (seed, act) => echo.check(check('Never', () => wrong))
@@ -31,7 +31,7 @@ export const spinsLater = atSeed(3, spin);
 export const idle = echo.faults(leaderChurn()).check(check('Anything', () => ({ result: 'valid' })));
 export const hard = scenario({ clients: 1, thinkUs: 1_000, faultPhaseUs: 1_000_000,
   replicas: replicasWith((self, id, { f }) => (f === 'add' ? self.answer(id, { completion: 'info', value: null }) : self.ok(id, 300))) })
-  .workload(direct('counter', 'counter', ({ draw, fresh }) =>
+  .workload(directWorkload('counter', 'counter', ({ draw, fresh }) =>
     fresh() <= 400 ? { f: 'add', key: 'x', value: 1 + draw(3) } : { f: 'read', key: 'x', value: null }))
   .check(linearizable());
 `;

@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os';
 import { isAbsolute, relative } from 'node:path';
 import { addReports, type CampaignReport, type FoundViolation, reproducibleViolations } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
-import { polderCommand, shellWord } from '../../shell-word.ts';
+import { polderCommand, shellQuote } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
 import { resolveScenarioSource, type ScenarioFlags, type ScenarioSource, toScenarioFlags } from '../scenarios.ts';
@@ -235,5 +235,5 @@ function measureProgress(
 function quotePath(word: string): string {
   const relativePath = isAbsolute(word) ? relative('.', word) : word;
   const shortest = relativePath.length < word.length ? relativePath : word;
-  return shellWord(shortest);
+  return shellQuote(shortest);
 }

@@ -1,7 +1,7 @@
 /** `polder hunt merge`: merges the results of a campaign's parts (shards). */
 import { addReports, type CampaignReport } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { polderCommand, shellWord } from '../../shell-word.ts';
+import { polderCommand, shellQuote } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { pluralize } from '../duration.ts';
 import { splitFlags } from '../scenarios.ts';
@@ -135,6 +135,6 @@ function formatProblems(
 function formatRerunHint({ violations }: CampaignReport, { scenario }: PartFile): string[] {
   const [first] = violations;
   if (first === undefined) return [];
-  const flags = splitFlags(scenario).map(shellWord).join(' ');
-  return [`Run it again: ${polderCommand()} hunt ${flags} --seeds 1 --from ${shellWord(String(first.seed))}`];
+  const flags = splitFlags(scenario).map(shellQuote).join(' ');
+  return [`Run it again: ${polderCommand()} hunt ${flags} --seeds 1 --from ${shellQuote(String(first.seed))}`];
 }

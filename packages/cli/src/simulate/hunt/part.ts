@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { makeDirectory } from '../../files/make-directory.ts';
-import { polderCommand, shellWord } from '../../shell-word.ts';
+import { polderCommand, shellQuote } from '../../shell-word.ts';
 
 const MAX_PARTS = 10_000;
 
@@ -78,7 +78,7 @@ export function formatMergeAdvice(
   { resume, out }: { readonly resume?: string; readonly out: string },
 ): string {
   const file = resume ?? partResultPath(part, out);
-  return `The result of part ${part.index} of ${part.count} is ${file}. When all are done: ${polderCommand()} hunt merge ${shellWord(out)}/part-*.json`;
+  return `The result of part ${part.index} of ${part.count} is ${file}. When all are done: ${polderCommand()} hunt merge ${shellQuote(out)}/part-*.json`;
 }
 
 function usageError(message: string): CommandError {

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { CommandError, ExitCode, systemReason } from '../../exit-code.ts';
-import { polderCommand, shellWord } from '../../shell-word.ts';
+import { polderCommand, shellQuote } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { type Databases, findDatabases } from './databases.ts';
 import { type Discovery, discover } from './discovery.ts';
@@ -83,7 +83,7 @@ export async function init(
     ...(todo.length === 0 ? [] : ['Left to do:', ...todo.map((each) => `  - ${each}`)]),
     'It checks that the service neither crashes nor answers with a server error. Add checks for your own guarantees.',
     'Run it with:',
-    `  ${polderCommand()} hunt --scenario ${shellWord(scenario)} --seeds 20`,
+    `  ${polderCommand()} hunt --scenario ${shellQuote(scenario)} --seeds 20`,
   ];
   const started = discovery.exploration !== null;
   const json = {

@@ -4,7 +4,7 @@
  */
 import { stripVTControlCharacters } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
-import { direct, postgres, program, record, redis, scenario, seconds } from '@polder/testing';
+import { directWorkload, postgres, program, record, redis, scenario, seconds } from '@polder/testing';
 import { messageOf } from '../../exit-code.ts';
 import { type Exploration, Explorer, STARTUP_TIMEOUT_MS } from './explorer.ts';
 import type { ProbeRequest, ProbeResult } from './probe.ts';
@@ -54,7 +54,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
     faultPhaseUs: seconds(0.1),
     paceUs: EXPLORATION_TIMEOUT_US / 60,
     timeoutUs: EXPLORATION_TIMEOUT_US,
-  }).workload(direct('explore', 'none', () => ({ f: 'explore', key: '', value: null })));
+  }).workload(directWorkload('explore', 'none', () => ({ f: 'explore', key: '', value: null })));
   let failure = `it did not listen on any port within ${STARTUP_TIMEOUT_MS / 1_000} s of virtual time`;
   for (let runs = 0; runs < MAX_RUNS; runs++) {
     [explorationTask, output] = [undefined, []];

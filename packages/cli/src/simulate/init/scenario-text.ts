@@ -26,7 +26,7 @@ export function isBroken({ status }: TriedRoute): boolean {
 /** `toUrlLiteral` turns a project path into a string literal with its URL relative to the scenario. */
 export function generateScenario(plan: ScenarioPlan, toUrlLiteral: (path: string) => string): string {
   const { databases, environment, exploration } = plan;
-  const names = ['check', 'crash', 'direct', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
+  const names = ['check', 'crash', 'directWorkload', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
   const servers = (['postgres', 'redis'] as const).filter((name) => databases[name]);
   const readsFiles = databases.sqlFiles !== null || environment.files.length > 0;
   const hasGlob = databases.sqlFiles?.glob.includes('*') === true;
@@ -50,7 +50,7 @@ ${joinLines([
 
 ${generateRequests(exploration)}
 
-const requests = direct('requests', 'none', ({ draw, fresh, known }) => {
+const requests = directWorkload('requests', 'none', ({ draw, fresh, known }) => {
   const { method, path, body = null } = routes[draw(routes.length)];
   const key = path.replace(/:(\\w+)/g, (_, name, at) => {
     const latest = known(path.slice(0, at - 1))?.value.body ?? '';

@@ -1,4 +1,4 @@
-import { formatTrace, generalRaft, HASH_EVERY, parseTrace, type Trace } from '@polder/core/simulation';
+import { EVENTS_PER_HASH, formatTrace, generalRaft, parseTrace, type Trace } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import type { AnyScenario } from '../scenarios.ts';
 import { replayTrace } from './play.ts';
@@ -9,7 +9,7 @@ const trace = parseTrace(formatTrace(recordedRun.trace as Trace));
 const ignore = (): void => {};
 
 test('a trace has a hash for every thousand events', () => {
-  expect(trace.hashes.length).toBe(Math.floor(recordedRun.events / HASH_EVERY));
+  expect(trace.hashes.length).toBe(Math.floor(recordedRun.events / EVENTS_PER_HASH));
   expect(trace.hashes.length).toBeGreaterThan(2);
 });
 
@@ -30,7 +30,7 @@ test('finds the event range and the time range in which a run diverges', async (
 test('a run that ends earlier than the recorded one diverges', async () => {
   const hashes = [...trace.hashes, 1, 2];
   const { divergence } = await replayTrace(raft, { ...trace, hashes }, false, ignore);
-  expect(divergence).toMatchObject({ afterEvent: trace.hashes.length * HASH_EVERY, beforeUs: null });
+  expect(divergence).toMatchObject({ afterEvent: trace.hashes.length * EVENTS_PER_HASH, beforeUs: null });
 });
 
 test('rejects a trace that belongs to another scenario, or has more members than the scenario', async () => {

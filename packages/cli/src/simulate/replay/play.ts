@@ -1,14 +1,14 @@
 /** Runs a trace again, and shrinks it. */
 import { PolderError } from '@polder/core';
 import {
-  HASH_EVERY,
+  EVENTS_PER_HASH,
   type ProtocolTypes,
   type Run,
   type RunReport,
   type ShrinkProgress,
   type Trace,
 } from '@polder/core/simulation';
-import { investigate, play, replay, tellRun } from '@polder/testing';
+import { investigate, narrateRun, play, replay } from '@polder/testing';
 import type { AnyScenario } from '../scenarios.ts';
 import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';
 
@@ -36,13 +36,13 @@ export async function replayTrace(
     shouldShrink && report.violation !== null ? await investigate(scenario, effectiveTrace, { onProgress }) : null;
   const story =
     shrunk?.story ??
-    (report.violation === null ? [] : (await tellRun(scenario, effectiveTrace.seed, effectiveTrace)).story);
+    (report.violation === null ? [] : (await narrateRun(scenario, effectiveTrace.seed, effectiveTrace)).story);
   return { report, varied, story, divergence: await findDivergence(scenario, trace, exactReport), shrunk };
 }
 
 /**
  * Finds where the run diverges from the recorded one. Returns null if all hashes match. The trace has a hash only every
- * `HASH_EVERY` events, so the result is a range.
+ * `EVENTS_PER_HASH` events, so the result is a range.
  */
 async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunReport): Promise<Divergence | null> {
   const commonLength = Math.min(trace.hashes.length, report.hashes.length);
@@ -50,8 +50,8 @@ async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunRe
   while (matchingCount < commonLength && trace.hashes[matchingCount] === report.hashes[matchingCount]) matchingCount++;
   // A run that matches and then continues past the recorded end has not diverged; it only lacks the violation.
   if (matchingCount === commonLength && trace.hashes.length <= report.hashes.length) return null;
-  const afterEvent = matchingCount * HASH_EVERY;
-  const beforeEvent = afterEvent + HASH_EVERY;
+  const afterEvent = matchingCount * EVENTS_PER_HASH;
+  const beforeEvent = afterEvent + EVENTS_PER_HASH;
   const [afterUs, beforeUs] = await findEventTimes(scenario, trace, [afterEvent, beforeEvent]);
   return { afterEvent, beforeEvent, afterUs: afterUs ?? null, beforeUs: beforeUs ?? null };
 }

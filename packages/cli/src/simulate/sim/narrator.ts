@@ -1,12 +1,12 @@
 /** Runs one seed of a built-in scenario, and reports its events. */
 import {
   describeFault,
+  getSearchScenario,
   type RaftTypes,
   Run,
   type RunReport,
   Scenario,
   type Simulation,
-  searchOf,
 } from '@polder/core/simulation';
 import type { BuiltInName } from '../scenarios.ts';
 import type { MemberStatusRow, SimEvent, SimReport } from './events.ts';
@@ -54,7 +54,7 @@ function summarize(report: RunReport): SimReport {
 
 /** Returns the built-in scenario with this cluster size and fault phase duration. */
 function buildScenario(protocol: BuiltInName, members: number, faultPhaseUs: number): Scenario<RaftTypes> {
-  const { spec } = searchOf(protocol) as unknown as Scenario<RaftTypes>;
+  const { spec } = getSearchScenario(protocol) as unknown as Scenario<RaftTypes>;
   const { replicas } = spec.options;
   const sizedReplicas =
     typeof replicas === 'function'

@@ -5,7 +5,7 @@
  */
 
 import { get, key, put } from '../../store/operations.ts';
-import type { Entry, Held, Lease, RangeResult } from '../../store/types.ts';
+import type { Entry, Lease, LockHandle, RangeResult } from '../../store/types.ts';
 import { ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { abortError, type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
@@ -131,7 +131,7 @@ export function isDirectChild(name: string, key: string): boolean {
 }
 
 /** A held lock, or a term of leadership. */
-export class Ownership extends HeldKey implements Held {
+export class Ownership extends HeldKey implements LockHandle {
   readonly #context: RecipeContext;
   readonly #lease: Lease;
 

@@ -4,7 +4,7 @@
  */
 
 import { key, put } from '../../store/operations.ts';
-import type { BasicStore, Change, Entry, GetResult, Held, Lease, Store } from '../../store/types.ts';
+import type { BasicStore, Change, Entry, GetResult, Lease, LockHandle, Store } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
 import { toMilliseconds } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
@@ -123,13 +123,17 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
 
 // ── locks and leases ────────────────────────────────────────────────────────────────────────────────────────────
 
-function overrideHeld(lock: Held, changes: Partial<Held>): Held {
+function overrideHeld(lock: LockHandle, changes: Partial<LockHandle>): LockHandle {
   const { token, signal, held } = lock;
   const release = changes.release ?? (() => lock.release());
   return { token, signal, held, release, [Symbol.asyncDispose]: release, ...changes };
 }
 
-async function lockWithUnsafeRelease(basic: BasicStore, store: Store, input: Parameters<Store['lock']>): Promise<Held> {
+async function lockWithUnsafeRelease(
+  basic: BasicStore,
+  store: Store,
+  input: Parameters<Store['lock']>,
+): Promise<LockHandle> {
   const lock = await store.lock(...input);
   const release = async (): Promise<void> => {
     const [first] = sortByCreation((await basic.range({ prefix: `${input[0]}/` })).entries);
@@ -154,7 +158,7 @@ async function acquireNaively(
   clock: VirtualProcess['clock'],
   name: string,
   canAcquire: AcquireCondition,
-): Promise<Held> {
+): Promise<LockHandle> {
   const lease = await retryUntilAnswered(() => basic.lease({ ttl: TTL_MS }));
   const ownKey = `${name}/${lease.id.toString(16)}`;
   await basic.txn([key(ownKey).isAbsent()], [put(ownKey, '', { lease })]).catch(() => undefined);

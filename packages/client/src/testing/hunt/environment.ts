@@ -3,7 +3,7 @@
  * reports. The server and all client processes run on one simulated host, because the checkers read the state of every
  * process.
  */
-import { counted, type Host, type ProgramTypes, programs, type Scenario, scenario, seconds } from '@polder/testing';
+import { type Host, hasOccurred, type ProgramTypes, programs, type Scenario, scenario, seconds } from '@polder/testing';
 import { START_WALL_MS, sleepOn, type TimerClock } from '../virtual-clock.ts';
 
 const FINISHED = 'the workload has finished';
@@ -39,7 +39,7 @@ export function clientScenario(
   const replicas = programs({ name, members: 1, onlyPromises: true, whereOf: () => null, start });
   return scenario({ name, replicas, faultPhaseUs: 0 }).eventually(FINISHED, {
     withinUs: MAX_RUN_US,
-    holds: counted(FINISHED),
+    holds: hasOccurred(FINISHED),
   });
 }
 

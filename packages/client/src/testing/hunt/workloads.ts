@@ -1,7 +1,7 @@
 /** Workloads that exercise every recipe, and check what the clients and the store observed. */
 
 import { del, put } from '../../store/operations.ts';
-import type { Change, Entry, Held, Store } from '../../store/types.ts';
+import type { Change, Entry, LockHandle, Store } from '../../store/types.ts';
 import { ClientError } from '../../support/error.ts';
 import type { Client, World } from './world.ts';
 
@@ -17,7 +17,7 @@ const ignore = (): undefined => undefined;
 class ExclusionChecker {
   readonly #world: World;
   readonly #name: string;
-  readonly #holders = new Set<Held>();
+  readonly #holders = new Set<LockHandle>();
   #lastToken = 0;
 
   constructor(world: World, name: string) {
@@ -34,7 +34,7 @@ class ExclusionChecker {
   }
 
   /** Works for a while without checking the signal, as many programs do, and then writes. */
-  async holdAndWrite(ownership: Held, { store, clock }: Client): Promise<void> {
+  async holdAndWrite(ownership: LockHandle, { store, clock }: Client): Promise<void> {
     const { revokedTokens } = this.#world;
     if (ownership.signal.aborted) {
       this.#world.violate(

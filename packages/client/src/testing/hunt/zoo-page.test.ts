@@ -72,9 +72,9 @@ test('each family’s rules are numbered consecutively, and bugs refer only to e
   expect(BUGS.flatMap(({ pitfalls }) => pitfalls).filter((id) => !allRuleIds.includes(id))).toEqual([]);
 });
 
-test.each(PITFALLS)('each rule of $title appears in a test title', ({ testedIn, rules }) => {
+test.each(PITFALLS)('each rule of $title appears in a test title', ({ testFolders, rules }) => {
   const files = listRepositoryPaths().filter(
-    (path) => path.endsWith('.test.ts') && testedIn.some((directory) => path.startsWith(`${directory}/`)),
+    (path) => path.endsWith('.test.ts') && testFolders.some((directory) => path.startsWith(`${directory}/`)),
   );
   const testTitles = files.flatMap((path) => extractTestTitles(readRepoFile(path)));
   expect(Object.keys(rules).filter((id) => !testTitles.some((title) => mentionsId(title, id)))).toEqual([]);

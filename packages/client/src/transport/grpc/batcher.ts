@@ -1,7 +1,7 @@
 /** Batches the requests of one event-loop iteration into one transaction. */
 
 import { type RequestOp, type ResponseOp, TxnRequest } from '../../generated/etcdserverpb/rpc.ts';
-import { afterReading } from '../../grpc/client.ts';
+import { runAfterPendingIo } from '../../grpc/client.ts';
 import { decodeTxnResponse } from '../../grpc/fast-decoders.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { RequestOptions } from '../../store/types.ts';
@@ -69,7 +69,7 @@ export class Batcher {
       const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
       const onAbort = (): void => call.reject(abortError(signal, outcome()));
       const onTimeout = (): void => call.reject(this.#calls.timeoutError(timeoutMs, outcome()));
-      const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
+      const timer = setTimeout(() => runAfterPendingIo(onTimeout), timeoutMs);
       if (signal?.aborted === true) return onAbort();
       signal?.addEventListener('abort', onAbort, { once: true });
       if (this.#queue.length === 0) setImmediate(() => this.#sendAll());

@@ -1,6 +1,6 @@
 /** Maintains a connection to one member that has a leader, and fails over when that member fails. */
 
-import { whyNotTrusted } from '../../grpc/reasons.ts';
+import { explainTlsFailure } from '../../grpc/reasons.ts';
 import { GrpcError } from '../../grpc/status.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
@@ -312,7 +312,7 @@ function connectError(error: unknown): ClientError {
   // Only the program's `tls` callback throws other errors.
   if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);
   const { code, text } = classifyFailure(error);
-  if (whyNotTrusted(error.cause) !== null || error.mayBeUntrusted)
+  if (explainTlsFailure(error.cause) !== null || error.mayBeUntrusted)
     return new ClientError('NotTrusted', 'notApplied', text, details);
   if (code === 'NoLeader' || code === 'Unauthenticated') return new ClientError(code, 'notApplied', text, details);
   return new ClientError('NoAnswer', 'notApplied', text, details);

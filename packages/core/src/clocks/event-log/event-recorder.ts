@@ -3,7 +3,7 @@ import {
   describeArgument,
   FUNCTION,
   fields,
-  openFields,
+  looseFields,
   orNull,
   STRING,
 } from '../../base/argument-checks.ts';
@@ -12,7 +12,7 @@ import { isMemberId } from '../member-id.ts';
 import { CLOCK_VALIDATOR, VectorClock } from '../vector-clock.ts';
 import { type EventKind, type LoggedEvent } from './event.ts';
 
-const OPTIONS_VALIDATOR = openFields({ process: STRING, sink: FUNCTION }, 'process', 'sink');
+const OPTIONS_VALIDATOR = looseFields({ process: STRING, sink: FUNCTION }, 'process', 'sink');
 const DETAILS_VALIDATOR = fields<EventDetails>({ key: orNull(STRING) });
 const CLOCK_OR_NULL = orNull(CLOCK_VALIDATOR);
 

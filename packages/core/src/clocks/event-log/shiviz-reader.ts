@@ -1,4 +1,4 @@
-import { checkArgument, createValidator, openFields, orNull, STRING } from '../../base/argument-checks.ts';
+import { checkArgument, createValidator, looseFields, orNull, STRING } from '../../base/argument-checks.ts';
 import { decodeText } from '../../base/decode-text.ts';
 import { PolderError } from '../../base/error.ts';
 import { ClockScanner } from './clock-scanner.ts';
@@ -19,7 +19,7 @@ const SOURCE_VALIDATOR = createValidator(
   (value) => typeof value === 'string' || ArrayBuffer.isView(value),
   'a string or a Uint8Array',
 );
-const PATTERNS_VALIDATOR = openFields({ parser: STRING, delimiter: orNull(STRING) });
+const PATTERNS_VALIDATOR = looseFields({ parser: STRING, delimiter: orNull(STRING) });
 
 /** One run of a system. A file with a delimiter can have several. */
 export interface Trace {

@@ -1,11 +1,11 @@
-import { checkArgument, ITERABLE, oneOf, openFields, STRING } from '../../base/argument-checks.ts';
+import { checkArgument, ITERABLE, looseFields, oneOf, STRING } from '../../base/argument-checks.ts';
 import { LOGGED_EVENT, type LoggedEvent } from './event.ts';
 import { checkProcessName } from './event-recorder.ts';
 import { DEFAULT_PARSER, POLDER_DELIMITER, POLDER_PARSER } from './shiviz-pattern.ts';
 import { escapeText, toSingleLine } from './shiviz-text.ts';
 
 const FORMAT_VALIDATOR = oneOf('polder', 'default');
-const TRACE_VALIDATOR = openFields({ label: STRING, events: ITERABLE }, 'label', 'events');
+const TRACE_VALIDATOR = looseFields({ label: STRING, events: ITERABLE }, 'label', 'events');
 
 /**
  * The `polder` format includes each event's kind and key. `default` is the format that ShiViz assumes without a

@@ -1,6 +1,6 @@
 import { Archivable, type Archive, map, varint, varintOr } from '../codecs.ts';
 import { acceptedCodec } from '../entry-codec.ts';
-import type { Accepted, Configuration, Mark } from '../replica.ts';
+import type { AcceptedProposal, Configuration, WriteSequenceNumber } from '../replica.ts';
 import { extractConfigurations, votersOf } from './membership.ts';
 import type { PaxosRules } from './rules.ts';
 
@@ -16,18 +16,18 @@ export class Candidacy extends Archivable {
   /** Above 0 if this campaign is part of a leadership transfer. See `handover` in the `prepare` message. */
   handover: number;
   /** Write sequence number of the candidate's own promise, which it makes after all the others. 0 until then. */
-  ownPromiseWriteSeq: Mark = 0;
+  ownPromiseWriteSeq: WriteSequenceNumber = 0;
   /** For each peer that was sent a prepare, the index at which the next page of its promise begins. */
   #nextPageIndex = new Map<number, number>();
   /** For each index, the highest-ballot proposal reported so far, which the new leader must re-propose. */
-  #reportedProposals: Map<number, Accepted>;
+  #reportedProposals: Map<number, AcceptedProposal>;
   /**
    * The cluster id of the peer that reported the proposal at `fromIndex`; undefined for the candidate's own proposal.
    */
   reporterClusterId: number | undefined;
 
   /** `ownAccepted` is what the candidate itself has accepted from `fromIndex` on. */
-  constructor(ballot: number, fromIndex: number, handover: number, ownAccepted: readonly Accepted[]) {
+  constructor(ballot: number, fromIndex: number, handover: number, ownAccepted: readonly AcceptedProposal[]) {
     super();
     this.ballot = ballot;
     this.fromIndex = fromIndex;
@@ -68,7 +68,7 @@ export class Candidacy extends Archivable {
   onPromise(
     from: number,
     cluster: number | undefined,
-    promise: { readonly fromIndex: number; readonly nextIndex: number; readonly accepted: readonly Accepted[] },
+    promise: { readonly fromIndex: number; readonly nextIndex: number; readonly accepted: readonly AcceptedProposal[] },
     hasHigherBallot: PaxosRules['binds'],
   ): boolean {
     if (this.#nextPageIndex.get(from) !== promise.fromIndex) return false;
@@ -82,7 +82,7 @@ export class Candidacy extends Archivable {
     return true;
   }
 
-  reportedProposalAt(index: number): Accepted | undefined {
+  reportedProposalAt(index: number): AcceptedProposal | undefined {
     return this.#reportedProposals.get(index);
   }
 

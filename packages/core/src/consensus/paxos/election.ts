@@ -1,7 +1,7 @@
 import { assert, defined } from '../../base/assert.ts';
 import { Archivable, type Archive, objectCodec, oneOf, orNull, varint, varintOr } from '../codecs.ts';
-import { decodeConfiguration, isConfiguration, memberOf } from '../configuration.ts';
-import type { Configuration, Mark, Role } from '../replica.ts';
+import { decodeConfiguration, findConfiguredMember, isConfiguration } from '../configuration.ts';
+import type { Configuration, Role, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
 import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, ownerOf } from './ballots.ts';
@@ -156,7 +156,7 @@ export class Election extends Archivable {
     return true;
   }
 
-  #promise(ballot: number): Mark {
+  #promise(ballot: number): WriteSequenceNumber {
     assert(ballot > this.#promisedBallot, 'the promised ballot only increases');
     this.#promisedBallot = ballot;
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
@@ -272,7 +272,8 @@ export class Election extends Archivable {
   #reconcileBootstrapList(candidacy: Candidacy): boolean {
     const firstEntry = candidacy.reportedProposalAt(candidacy.fromIndex)?.entry;
     if (this.#membership.index > 0 || firstEntry === undefined || !isConfiguration(firstEntry)) return false;
-    const isExcluded = memberOf(decodeConfiguration(firstEntry.command), this.#context.member) === undefined;
+    const isExcluded =
+      findConfiguredMember(decodeConfiguration(firstEntry.command), this.#context.member) === undefined;
     return isExcluded || this.#membership.adoptInitialConfiguration(firstEntry);
   }
 
@@ -294,7 +295,7 @@ export class Election extends Archivable {
       candidacy.ownPromiseWriteSeq = this.#promise(candidacy.ballot);
   }
 
-  onPersisted(mark: Mark): void {
+  onPersisted(mark: WriteSequenceNumber): void {
     const candidacy = this.#candidacy;
     if (candidacy === null || candidacy.ownPromiseWriteSeq === 0 || mark < candidacy.ownPromiseWriteSeq) return;
     assert(this.#promisedBallot === candidacy.ballot, 'a candidate that promises another ballot stops campaigning');

@@ -3,7 +3,7 @@ import { Archivable, type Archive, map, objectCodec, varint } from '../codecs.ts
 import { isConfiguration } from '../configuration.ts';
 import type { Proposal } from '../proposals.ts';
 import type { ReadLeader } from '../reads.ts';
-import type { Configuration, Mark, MembershipChange } from '../replica.ts';
+import type { Configuration, MembershipChange, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { type SnapshotRead, SnapshotSender } from '../snapshot-sender.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
@@ -208,7 +208,7 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   /** Counts this member's own accepts once they are durable. */
-  onPersisted(mark: Mark): void {
+  onPersisted(mark: WriteSequenceNumber): void {
     const { slots } = this.#options;
     while (this.#durableIndex < slots.lastIndex && slots.writeSeqAt(this.#durableIndex + 1) <= mark) {
       this.#durableIndex++;

@@ -7,7 +7,7 @@ import {
   leaveJoint,
   RESERVED_FOR_VOTER,
 } from '../configuration.ts';
-import type { Accepted, Configuration, MembershipChange } from '../replica.ts';
+import type { AcceptedProposal, Configuration, MembershipChange } from '../replica.ts';
 import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
 import { PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
 
@@ -39,7 +39,7 @@ function requestChange(leader: PaxosBench, changes: readonly MembershipChange[],
   return effects;
 }
 
-const configurationAt = (index: number, ballot: number, configuration: Configuration): Accepted => ({
+const configurationAt = (index: number, ballot: number, configuration: Configuration): AcceptedProposal => ({
   ballot,
   entry: { index, term: ballot, origin: null, command: encodeConfiguration(configuration) },
 });

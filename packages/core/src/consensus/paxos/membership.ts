@@ -4,17 +4,17 @@ import {
   applyChanges,
   configurationCodec,
   decodeConfiguration,
+  findConfiguredMember,
   initialConfiguration,
   initialPeers,
   isConfiguration,
   isUnclaimed,
   leaveJoint,
   mayVote,
-  memberOf,
   votingSets,
   wasRemoved,
 } from '../configuration.ts';
-import type { Accepted, Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
+import type { AcceptedProposal, Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { stopAsReplacedEffect } from '../stopped-members.ts';
 import { FIRST_FIXED_OWNER_BALLOT, MAX_MEMBER_ID } from './ballots.ts';
@@ -92,7 +92,7 @@ export class Membership extends Archivable {
   }
 
   has(id: number): boolean {
-    return memberOf(this.#configuration, id) !== undefined;
+    return findConfiguredMember(this.#configuration, id) !== undefined;
   }
 
   isVoter(id: number): boolean {
@@ -101,7 +101,7 @@ export class Membership extends Archivable {
 
   // ── learning ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  recover(index: number, configuration: Uint8Array, accepted: readonly Accepted[]): void {
+  recover(index: number, configuration: Uint8Array, accepted: readonly AcceptedProposal[]): void {
     if (configuration.length > 0) this.#setConfiguration(decodeConfiguration(configuration), index);
     for (const { entry } of accepted) this.adoptInitialConfiguration(entry);
     this.#stopIfReplaced();
@@ -128,7 +128,7 @@ export class Membership extends Archivable {
   }
 
   #stopIfReplaced(): void {
-    const ownMember = memberOf(this.#configuration, this.#context.member);
+    const ownMember = findConfiguredMember(this.#configuration, this.#context.member);
     if (ownMember === undefined || isUnclaimed(ownMember) || ownMember.directory === this.#directoryId) return;
     if (this.#isJoining || ownMember.directory !== 0) this.stopAsReplaced();
   }
@@ -148,7 +148,7 @@ export class Membership extends Archivable {
   classifySender(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     for (const configuration of [this.#configuration, ...reported]) {
-      const boundDirectory = memberOf(configuration, from)?.directory ?? 0;
+      const boundDirectory = findConfiguredMember(configuration, from)?.directory ?? 0;
       if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
       if (boundDirectory !== 0 && boundDirectory !== directory) return 'replaced';
     }
@@ -157,7 +157,10 @@ export class Membership extends Archivable {
 
   /** Whether this member is joining and has not yet learned of a configuration that lists its directory. */
   get isAwaitingAdmission(): boolean {
-    return this.#isJoining && memberOf(this.#configuration, this.#context.member)?.directory !== this.#directoryId;
+    return (
+      this.#isJoining &&
+      findConfiguredMember(this.#configuration, this.#context.member)?.directory !== this.#directoryId
+    );
   }
 
   get isRemoved(): boolean {

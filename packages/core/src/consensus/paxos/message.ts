@@ -3,7 +3,7 @@ import type { NotAMemberMessage } from '../cluster-identity.ts';
 import { bool, bytes, list, messages, varint } from '../codecs.ts';
 import { acceptedCodec, checkConsecutive, entriesCodec, LIST_MAX } from '../entry-codec.ts';
 import type { RegistrationMessage } from '../registration.ts';
-import type { Accepted, Codec, Entry } from '../replica.ts';
+import type { AcceptedProposal, Codec, Entry } from '../replica.ts';
 import { SHARED_FIELDS, type SharedMessage } from '../shared-message.ts';
 
 export type MessageOf<T extends PaxosMessage['type']> = Extract<PaxosMessage, { type: T }>;
@@ -27,7 +27,7 @@ export type PeerMessage =
       readonly type: 'promise';
       readonly ballot: number;
       readonly fromIndex: number;
-      readonly accepted: readonly Accepted[];
+      readonly accepted: readonly AcceptedProposal[];
       /** The index at which the next page begins; the candidate must request that page. 0 if this is the last page. */
       readonly nextIndex: number;
     }

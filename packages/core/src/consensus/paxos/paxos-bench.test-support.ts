@@ -1,5 +1,5 @@
 import { Bench, type BenchOptions, directoryOf, ELECTION_US, effectsOfType, entry } from '../bench.test-support.ts';
-import type { Accepted, Effect, Entry, Recovered } from '../replica.ts';
+import type { AcceptedProposal, Effect, Entry, RecoveredState } from '../replica.ts';
 import { PAXOS_RULES, Paxos, type PaxosMessage, type PaxosRules } from './index.ts';
 
 export type PaxosEffect = Effect<PaxosMessage>;
@@ -8,12 +8,12 @@ export interface PaxosBenchOptions extends BenchOptions {
   readonly rules?: Partial<PaxosRules>;
   readonly leaseReads?: boolean;
   /** The log contents that the replica recovers at start. */
-  readonly recovered?: Partial<Recovered>;
+  readonly recovered?: Partial<RecoveredState>;
   /** The encoded configuration that the state machine holds at start. */
   readonly configuration?: Uint8Array;
 }
 
-export function acceptedEntry(index: number, ballot: number, command: string, term = ballot): Accepted {
+export function acceptedEntry(index: number, ballot: number, command: string, term = ballot): AcceptedProposal {
   return { ballot, entry: entry(index, term, command) };
 }
 
@@ -37,7 +37,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
   }
 
   /** Delivers the peer's promise for this candidate's newest prepare. */
-  promise(from: number, reported: readonly Accepted[] = [], nextIndex = 0): PaxosEffect[] {
+  promise(from: number, reported: readonly AcceptedProposal[] = [], nextIndex = 0): PaxosEffect[] {
     const lastPrepare = this.sentMessages('prepare', from).at(-1);
     if (lastPrepare === undefined) throw new Error(`member ${from} was not sent a prepare`);
     const { ballot, fromIndex } = lastPrepare;
@@ -52,7 +52,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
   }
 
   /** Becomes leader by receiving promises from a majority. Each promise reports the given proposals. */
-  becomeLeader(reported: readonly Accepted[] = []): this {
+  becomeLeader(reported: readonly AcceptedProposal[] = []): this {
     this.advanceClock(ELECTION_US);
     for (const peer of this.peers.slice(0, this.members.length >> 1)) this.promise(peer, reported);
     this.confirmPersisted();

@@ -23,13 +23,13 @@ import { Registration } from '../registration.ts';
 import type {
   Configuration,
   Entry,
-  Mark,
   MembershipChange,
   Outbox,
   Replica,
   ReplicaCommand,
   ReplicaEvent,
   ReplicaStatus,
+  WriteSequenceNumber,
 } from '../replica.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
@@ -569,7 +569,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
     this.#snapshots.onInstalled(index);
   }
 
-  #onPersisted(mark: Mark): void {
+  #onPersisted(mark: WriteSequenceNumber): void {
     this.#context.checkPersisted(mark);
     this.#leadership?.onPersisted(mark);
     this.#registration.onPersisted(mark);

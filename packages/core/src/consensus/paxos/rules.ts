@@ -1,6 +1,6 @@
 import { isWithinOneMessage, type LeaderLog } from '../learner-lag.ts';
 import type { ReplicaOptions } from '../log-protocol.ts';
-import type { Accepted } from '../replica.ts';
+import type { AcceptedProposal } from '../replica.ts';
 
 /**
  * Multi-Paxos's protocol rules in one place, each with its source: PMS is Lamport's "Paxos Made Simple", and PMMC is
@@ -17,7 +17,7 @@ export interface PaxosRules {
   /** PMS §2.2, P1a: an acceptor accepts a proposal unless it has promised a higher ballot. What it accepted before does not matter. */
   readonly mayAccept: (ballot: number, promised: number, accepted: number) => boolean;
   /** PMS §2.2, P2c: whether a reported proposal replaces the best one so far. The highest ballot wins. */
-  readonly binds: (reported: Accepted, best: Accepted) => boolean;
+  readonly binds: (reported: AcceptedProposal, best: AcceptedProposal) => boolean;
   /**
    * Whether a promise reports the entry at `index`. Every requested entry must be reported, even if it is known to be
    * chosen (zoo rule M1).

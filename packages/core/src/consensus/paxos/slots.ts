@@ -1,15 +1,15 @@
 import { assert, defined } from '../../base/assert.ts';
 import { Archivable, type Archive, record, sortedMap, varint } from '../codecs.ts';
 import { acceptedCodec } from '../entry-codec.ts';
-import type { Accepted, Entry, Mark } from '../replica.ts';
+import type { AcceptedProposal, Entry, WriteSequenceNumber } from '../replica.ts';
 
 /** Estimated memory per entry besides its command. */
 const ENTRY_OVERHEAD_BYTES = 128;
 
 interface Slot {
-  readonly accepted: Accepted;
+  readonly accepted: AcceptedProposal;
   /** The write sequence number at which the accepted proposal is durable. */
-  readonly writeSeq: Mark;
+  readonly writeSeq: WriteSequenceNumber;
 }
 
 const slotCodec = record<Slot>({ accepted: acceptedCodec, writeSeq: varint });
@@ -36,14 +36,14 @@ export class Slots extends Archivable {
     return this.#highestBallot;
   }
 
-  recover(baseIndex: number, accepted: readonly Accepted[]): void {
+  recover(baseIndex: number, accepted: readonly AcceptedProposal[]): void {
     this.#baseIndex = baseIndex;
     this.#lastIndex = baseIndex;
     for (const proposal of accepted) if (proposal.entry.index > baseIndex) this.put(proposal, 0);
   }
 
   /** Returns the proposal accepted at `index`, or undefined if there is none or it was compacted. */
-  get(index: number): Accepted | undefined {
+  get(index: number): AcceptedProposal | undefined {
     return this.#slots.get(index)?.accepted;
   }
 
@@ -51,7 +51,7 @@ export class Slots extends Archivable {
     return this.#slotAt(index).accepted.entry;
   }
 
-  writeSeqAt(index: number): Mark {
+  writeSeqAt(index: number): WriteSequenceNumber {
     return this.#slotAt(index).writeSeq;
   }
 
@@ -59,7 +59,7 @@ export class Slots extends Archivable {
     return defined(this.#slots.get(index), 'a proposal was accepted at this index');
   }
 
-  put(accepted: Accepted, writeSeq: Mark): void {
+  put(accepted: AcceptedProposal, writeSeq: WriteSequenceNumber): void {
     const { index } = accepted.entry;
     assert(index > this.#baseIndex, 'a compacted slot is never overwritten');
     this.#slots.set(index, { accepted, writeSeq });
@@ -68,8 +68,8 @@ export class Slots extends Archivable {
   }
 
   /** Returns what was accepted from `fromIndex` on, within both limits. `nextIndex` is where the next page begins, or 0. */
-  readPage(fromIndex: number, maxCount: number, maxBytes: number): { accepted: Accepted[]; nextIndex: number } {
-    const accepted: Accepted[] = [];
+  readPage(fromIndex: number, maxCount: number, maxBytes: number): { accepted: AcceptedProposal[]; nextIndex: number } {
+    const accepted: AcceptedProposal[] = [];
     let bytes = 0;
     for (let index = fromIndex; index <= this.#lastIndex; index++) {
       const slot = this.get(index);
@@ -84,7 +84,7 @@ export class Slots extends Archivable {
   }
 
   /** Returns everything that was accepted from `fromIndex` on. */
-  acceptedFrom(fromIndex: number): Accepted[] {
+  acceptedFrom(fromIndex: number): AcceptedProposal[] {
     return this.readPage(fromIndex, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY).accepted;
   }
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
-import { draw } from '../../base/random.ts';
+import { randomAt } from '../../base/random.ts';
 import { readPbftMessage, writePbftMessage } from './codec.ts';
 import type { PbftMessage, Reply, Vote } from './message.ts';
 
@@ -65,9 +65,9 @@ describe('the PBFT codec', () => {
     let rejections = 0;
     for (let n = 0; n < 3_000; n++) {
       const bytes = encode(MESSAGES[n % MESSAGES.length] as PbftMessage);
-      bytes[draw(1, 1, 0, n) % bytes.length] = draw(1, 2, 0, n) & 0xff;
+      bytes[randomAt(1, 1, 0, n) % bytes.length] = randomAt(1, 2, 0, n) & 0xff;
       try {
-        readPbftMessage(new ByteReader(bytes.subarray(0, 1 + (draw(1, 3, 0, n) % bytes.length))));
+        readPbftMessage(new ByteReader(bytes.subarray(0, 1 + (randomAt(1, 3, 0, n) % bytes.length))));
       } catch (error) {
         if (!(error instanceof PolderError)) throw error;
         rejections++;

@@ -1,4 +1,4 @@
-import type { Mark } from '../replica.ts';
+import type { WriteSequenceNumber } from '../replica.ts';
 import type { PbftMessage } from './message.ts';
 import type { Proofs } from './proofs.ts';
 import type { PbftRecord } from './record.ts';
@@ -11,6 +11,6 @@ export interface Context {
   readonly rules: PbftRules;
   readonly windowSize: number;
   readonly nowUs: () => number;
-  readonly persist: (record: PbftRecord) => Mark;
+  readonly persist: (record: PbftRecord) => WriteSequenceNumber;
   readonly broadcast: (message: PbftMessage) => void;
 }

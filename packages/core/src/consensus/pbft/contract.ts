@@ -2,7 +2,7 @@
  * The interface between PBFT and its host. As in `consensus/replica.ts`, they interact only through events (input) and
  * effects (output). SPEC.md explains why PBFT needs its own interface.
  */
-import type { Mark } from '../replica.ts';
+import type { WriteSequenceNumber } from '../replica.ts';
 import type { PbftMessage, Reply } from './message.ts';
 import type { PbftRecord } from './record.ts';
 
@@ -41,7 +41,7 @@ export type PbftEvent =
   /** `from` is the sender according to the connection. Only signatures prove who wrote a message. */
   | { readonly type: 'receive'; readonly from: number; readonly message: PbftMessage }
   /** All records up to this write sequence number are durable. */
-  | { readonly type: 'persisted'; readonly mark: Mark }
+  | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber }
   /** The connection to a member has closed, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
   | { readonly type: 'tick' }
@@ -49,11 +49,11 @@ export type PbftEvent =
   | { readonly type: 'flush' };
 
 export type PbftEffect =
-  | { readonly type: 'send'; readonly to: number; readonly message: PbftMessage; readonly after: Mark }
+  | { readonly type: 'send'; readonly to: number; readonly message: PbftMessage; readonly after: WriteSequenceNumber }
   /** Sends a reply to the client `reply.client`. */
-  | { readonly type: 'reply'; readonly reply: Reply; readonly after: Mark }
+  | { readonly type: 'reply'; readonly reply: Reply; readonly after: WriteSequenceNumber }
   /** An `image` record is a snapshot of the log: earlier records may be deleted once it is durable. */
-  | { readonly type: 'persist'; readonly mark: Mark; readonly record: PbftRecord }
+  | { readonly type: 'persist'; readonly mark: WriteSequenceNumber; readonly record: PbftRecord }
   /** Tells observers that this member executed a batch. `requests` omits duplicates. */
   | {
       readonly type: 'executed';

@@ -12,7 +12,7 @@ export {
   type ViewChange,
   type Vote,
 } from './message.ts';
-export type { PbftLimits, PbftOptions, PbftShape, PbftTiming } from './options.ts';
+export type { PbftLimits, PbftOptions, PbftSizes, PbftTiming } from './options.ts';
 export { Pbft } from './pbft.ts';
 export { decodePbftRecord, encodePbftRecord, type PbftRecord } from './record.ts';
 export { PBFT_RULES, type PbftRules } from './rules.ts';

@@ -15,7 +15,7 @@ export interface PbftTiming {
 }
 
 /** Checkpoint, window and chunk sizes. All members must use the same values. */
-export interface PbftShape {
+export interface PbftSizes {
   /** Sequence numbers between two checkpoints (§4.3). */
   readonly checkpointEvery: number;
   /** Distance between the low and the high watermark (§4.3). At least two checkpoint intervals. */
@@ -34,7 +34,7 @@ export interface PbftOptions {
   readonly service: Service;
   readonly timing?: Partial<PbftTiming>;
   /** Checkpoint, window and chunk sizes. */
-  readonly shape?: Partial<PbftShape>;
+  readonly shape?: Partial<PbftSizes>;
   readonly limits?: Partial<PbftLimits>;
   readonly rules?: PbftRules;
 }
@@ -54,7 +54,7 @@ export const DEFAULT_PBFT_TIMING: PbftTiming = {
   longestTimeoutUs: 60_000_000,
   statusUs: 250_000,
 };
-export const DEFAULT_PBFT_SHAPE: PbftShape = { checkpointEvery: 64, window: 128, partBytes: 256 * 1_024 };
+export const DEFAULT_PBFT_SHAPE: PbftSizes = { checkpointEvery: 64, window: 128, partBytes: 256 * 1_024 };
 export const DEFAULT_PBFT_LIMITS: PbftLimits = { batch: 64, underway: 8 };
 
 /** Maximum number of votes in a NEW-VIEW message. Each takes about 130 bytes. */
@@ -65,7 +65,7 @@ export function sortMembers(members: readonly number[]): readonly number[] {
   return [...members].sort((a, b) => a - b);
 }
 
-export function checkOptions({ member, members }: PbftOptions, shape: PbftShape): void {
+export function checkOptions({ member, members }: PbftOptions, shape: PbftSizes): void {
   assert(members.length > 0 && members.length <= MEMBERS_MAX, 'PBFT has 1 to 16 members');
   assert(members.includes(member), 'the member list includes this member');
   assert(shape.checkpointEvery > 0 && shape.window >= 2 * shape.checkpointEvery, 'the window spans two checkpoints');

@@ -4,7 +4,7 @@
  *   proposed ── the batch has arrived ──► accepted ── a quorum agrees ──► prepared ── a quorum commits ──► committed
  */
 import { Archivable, type Archive, bool, list, map, orNull, record, varint, varintOr } from '../codecs.ts';
-import type { Mark } from '../replica.ts';
+import type { WriteSequenceNumber } from '../replica.ts';
 import { MISSING_DIGESTS_MAX, signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Certificate, PbftMessage, Request, Vote } from './message.ts';
@@ -30,7 +30,7 @@ interface Slot {
 
 /** One of this member's commit votes, with the write sequence number of the prepared certificate that it depends on. */
 interface OwnCommit {
-  readonly writeSeq: Mark;
+  readonly writeSeq: WriteSequenceNumber;
   readonly commit: Vote;
 }
 
@@ -116,7 +116,7 @@ export class Ordering extends Archivable {
   }
 
   /** Counts this member's commits whose certificates are durable by now. */
-  onPersisted(mark: Mark): void {
+  onPersisted(mark: WriteSequenceNumber): void {
     const durable = this.#unsyncedCommits.filter((own) => own.writeSeq <= mark);
     this.#unsyncedCommits = this.#unsyncedCommits.filter((own) => own.writeSeq > mark);
     for (const { commit } of durable) {

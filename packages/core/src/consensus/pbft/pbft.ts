@@ -7,7 +7,7 @@
 import { assert, unreachable } from '../../base/assert.ts';
 import { ByteReader } from '../../base/bytes.ts';
 import { Archivable, type Archive, archiveObject, bool, map, objectCodec, orNull, varint } from '../codecs.ts';
-import type { Mark } from '../replica.ts';
+import type { WriteSequenceNumber } from '../replica.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { batchCodec, encodeBatch, MISSING_DIGESTS_MAX } from './codec.ts';
 import type { Context } from './context.ts';
@@ -61,7 +61,7 @@ export class Pbft extends Archivable {
   readonly #suspicions: Suspicions;
   #nowUs = 0;
   #isStarted = false;
-  #lastWriteSeq: Mark = 0;
+  #lastWriteSeq: WriteSequenceNumber = 0;
   readonly #maxLogRecords: number;
   #recordsSinceImage = 0;
   #nextStatusAtUs = 0;
@@ -552,7 +552,7 @@ export class Pbft extends Archivable {
     };
   }
 
-  #persist(record: PbftRecord): Mark {
+  #persist(record: PbftRecord): WriteSequenceNumber {
     this.#lastWriteSeq++;
     this.#recordsSinceImage = record.type === 'image' ? 0 : this.#recordsSinceImage + 1;
     this.#outbox.put({ type: 'persist', mark: this.#lastWriteSeq, record });

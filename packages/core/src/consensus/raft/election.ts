@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { Archivable, type Archive, bool, oneOf, sortedMap, varint, varintOr } from '../codecs.ts';
-import type { Mark, Role } from '../replica.ts';
+import type { Role, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
 import type { Membership } from './membership.ts';
@@ -250,7 +250,7 @@ export class Election extends Archivable {
     this.#requestVotes(this.#term, false, transfer, mark);
   }
 
-  #requestVotes(term: number, preVote: boolean, transfer: boolean, after: Mark): void {
+  #requestVotes(term: number, preVote: boolean, transfer: boolean, after: WriteSequenceNumber): void {
     const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = this.#log;
     for (const peer of this.#membership.otherMembers) {
       this.#context.send(peer, { type: 'requestVote', term, preVote, transfer, lastLogIndex, lastLogTerm }, after);
@@ -278,7 +278,7 @@ export class Election extends Archivable {
     else this.#becomeLeader();
   }
 
-  onPersisted(mark: Mark): void {
+  onPersisted(mark: WriteSequenceNumber): void {
     if (this.#role !== 'candidate') return;
     if (this.#votes.onPersisted(mark, this.#context.member) && this.#isElected()) this.#becomeLeader();
   }
@@ -326,19 +326,19 @@ class Votes extends Archivable {
    * Sequence number of the write that stores the candidate's own vote. That vote, like any other, counts only once it
    * is durable (zoo rule R2).
    */
-  #ownVoteWriteSeq: Mark = 0;
+  #ownVoteWriteSeq: WriteSequenceNumber = 0;
 
   reset(): void {
     this.#isGrantedByVoter = new Map();
     this.#ownVoteWriteSeq = 0;
   }
 
-  awaitOwnVote(writeSeq: Mark): void {
+  awaitOwnVote(writeSeq: WriteSequenceNumber): void {
     this.#ownVoteWriteSeq = writeSeq;
   }
 
   /** Returns whether the candidate's own vote became durable just now. */
-  onPersisted(durableWriteSeq: Mark, self: number): boolean {
+  onPersisted(durableWriteSeq: WriteSequenceNumber, self: number): boolean {
     if (this.#ownVoteWriteSeq === 0 || durableWriteSeq < this.#ownVoteWriteSeq || this.#isGrantedByVoter.has(self))
       return false;
     this.#isGrantedByVoter.set(self, true);

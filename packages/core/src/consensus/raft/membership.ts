@@ -5,13 +5,13 @@ import { Archivable, type Archive, bool } from '../codecs.ts';
 import {
   applyChanges,
   decodeConfiguration,
+  findConfiguredMember,
   initialConfiguration,
   initialPeers,
   isConfiguration,
   isUnclaimed,
   leaveJoint,
   mayVote,
-  memberOf,
   wasRemoved,
 } from '../configuration.ts';
 import type { Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
@@ -108,7 +108,7 @@ export class Membership extends Archivable {
   }
 
   has(id: number): boolean {
-    return memberOf(this.latest, id) !== undefined;
+    return findConfiguredMember(this.latest, id) !== undefined;
   }
 
   // ── following the log (§6: a configuration applies as soon as it is appended) ────────────────────────────────
@@ -170,7 +170,7 @@ export class Membership extends Archivable {
 
   /** Stops this member if the configuration binds its ID to another data directory. */
   #stopIfReplaced(): void {
-    const ownMember = memberOf(this.latest, this.#context.member);
+    const ownMember = findConfiguredMember(this.latest, this.#context.member);
     if (ownMember === undefined || isUnclaimed(ownMember) || ownMember.directory === this.#directoryId) return;
     if (this.#isJoining || ownMember.directory !== 0) this.stopAsReplaced();
   }
@@ -188,7 +188,7 @@ export class Membership extends Archivable {
    */
   classifySender(from: number, directory: number): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
-    const boundDirectory = memberOf(this.latest, from)?.directory ?? 0;
+    const boundDirectory = findConfiguredMember(this.latest, from)?.directory ?? 0;
     // The sender or another directory may still claim this ID. Until then the sender is ignored.
     if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
     return boundDirectory !== 0 && boundDirectory !== directory ? 'replaced' : 'heard';
@@ -196,7 +196,7 @@ export class Membership extends Archivable {
 
   /** Whether this member is joining and the configuration does not list its directory yet. */
   get isAwaitingAdmission(): boolean {
-    return this.#isJoining && memberOf(this.latest, this.#context.member)?.directory !== this.#directoryId;
+    return this.#isJoining && findConfiguredMember(this.latest, this.#context.member)?.directory !== this.#directoryId;
   }
 
   get isRemoved(): boolean {

@@ -1,5 +1,5 @@
 import { Bench, type BenchOptions, directoryOf, ELECTION_US, entry } from '../bench.test-support.ts';
-import type { Effect, Entry, Recovered } from '../replica.ts';
+import type { Effect, Entry, RecoveredState } from '../replica.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
 import { RAFT_RULES, Raft, type RaftMessage, type RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
@@ -40,7 +40,7 @@ export class RaftBench extends Bench<RaftMessage> {
     const entries = options.entries ?? log.map((term, i) => entry(i + 1, term));
     const term = options.term ?? entries.at(-1)?.term ?? 0;
     const indexes = { snapshotIndex, chosenIndex };
-    const recovered: Partial<Recovered> = { term, votedFor, entries, registered, ...indexes };
+    const recovered: Partial<RecoveredState> = { term, votedFor, entries, registered, ...indexes };
     this.start(directories === undefined ? recovered : { ...recovered, directories });
   }
 

@@ -1,7 +1,7 @@
 import { assert, defined } from '../../base/assert.ts';
 import { Archivable, type Archive, list, varint } from '../codecs.ts';
 import { entryCodec } from '../entry-codec.ts';
-import type { Entry, Mark } from '../replica.ts';
+import type { Entry, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 
 /** Estimated memory per entry besides its command. */
@@ -16,7 +16,7 @@ export class RaftLog extends Archivable {
   #baseIndex = 0;
   #baseTerm = 0;
   #entries: Entry[] = [];
-  #writeSeqs: Mark[] = [];
+  #writeSeqs: WriteSequenceNumber[] = [];
   #durableIndex = 0;
   /** The highest index that the log on disk records as committed. */
   #persistedCommitIndex = 0;
@@ -78,7 +78,7 @@ export class RaftLog extends Archivable {
     return defined(this.#entries[index - this.#baseIndex - 1], 'the entry is in memory');
   }
 
-  writeSeqAt(index: number): Mark {
+  writeSeqAt(index: number): WriteSequenceNumber {
     return defined(this.#writeSeqs[index - this.#baseIndex - 1], 'the entry is in memory');
   }
 
@@ -92,7 +92,7 @@ export class RaftLog extends Archivable {
     this.#push(entry, this.#context.persist({ type: 'entry', entry }));
   }
 
-  #push(entry: Entry, writeSeq: Mark): void {
+  #push(entry: Entry, writeSeq: WriteSequenceNumber): void {
     assert(entry.index === this.lastIndex + 1, 'entries are appended without a gap');
     assert(entry.term >= this.lastTerm, 'terms never decrease along a log');
     this.#entries.push(entry);
@@ -107,7 +107,7 @@ export class RaftLog extends Archivable {
     this.#durableIndex = Math.min(this.#durableIndex, index - 1);
   }
 
-  onPersisted(durableWriteSeq: Mark): void {
+  onPersisted(durableWriteSeq: WriteSequenceNumber): void {
     while (this.#durableIndex < this.lastIndex && this.writeSeqAt(this.#durableIndex + 1) <= durableWriteSeq)
       this.#durableIndex++;
   }

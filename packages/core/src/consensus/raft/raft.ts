@@ -18,12 +18,12 @@ import { assert, unreachable } from '../../base/assert.ts';
 import { Admission } from '../admission.ts';
 import { ClusterIdentity } from '../cluster-identity.ts';
 import { Archivable, type Archive, bool, objectCodec, orNull, varint } from '../codecs.ts';
-import { encodeConfiguration, memberOf } from '../configuration.ts';
+import { encodeConfiguration, findConfiguredMember } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
 import { Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
 import { Registration } from '../registration.ts';
-import type { Mark, Outbox, Replica, ReplicaCommand, ReplicaEvent, ReplicaStatus } from '../replica.ts';
+import type { Outbox, Replica, ReplicaCommand, ReplicaEvent, ReplicaStatus, WriteSequenceNumber } from '../replica.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { stopAsRemovedEffect } from '../stopped-members.ts';
@@ -245,7 +245,7 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
    */
   #forceNewCluster(cluster: number): void {
     const { latest } = this.#membership;
-    const self = memberOf(latest, this.#context.member);
+    const self = findConfiguredMember(latest, this.#context.member);
     if (self === undefined || latest.members.length === 1) return;
     const term = Math.max(this.#election.term, this.#log.lastTerm) + 1;
     this.#context.persist({ type: 'vote', term, votedFor: 0 });
@@ -427,7 +427,7 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
     this.#log.compact(compactionIndex);
   }
 
-  #onPersisted(mark: Mark): void {
+  #onPersisted(mark: WriteSequenceNumber): void {
     this.#context.checkPersisted(mark);
     this.#log.onPersisted(mark);
     this.#registration.onPersisted(mark);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { QUICK, SimulatedCluster } from '../../verification/index.ts';
+import { FAST_TIMING, SimulatedCluster } from '../../verification/index.ts';
 import {
   directoryOf,
   ELECTION_US,
@@ -163,7 +163,7 @@ describe('a member with a new data directory', () => {
   );
 
   it('is rejected after it was wiped, and the cluster continues without it (R26, RI20)', () => {
-    const cluster = new SimulatedCluster({ seed: 26, members: 3, timing: QUICK, mayStop: true });
+    const cluster = new SimulatedCluster({ seed: 26, members: 3, timing: FAST_TIMING, mayStop: true });
     expect(cluster.runUntil(() => cluster.leader() !== 0, 2_000_000)).toBe(true);
     const victim = cluster.leader();
     cluster.crash(victim);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../base/bytes.ts';
-import { draw, scaled } from '../../base/random.ts';
+import { randomAt, scaleRandom } from '../../base/random.ts';
 import { directoryOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
 import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
@@ -277,7 +277,7 @@ describe('a member that is saved and reloaded', () => {
    */
   function run(seed: number, reloadEvery: number): Uint8Array[] {
     let randomCount = 0;
-    const randomBelow = (bound: number): number => scaled(draw(seed, 1, 0, randomCount++), bound);
+    const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 1, 0, randomCount++), bound);
     const benches = [1, 2, 3].map((member) => new RaftBench({ member }));
     const deliveredCounts = [0, 0, 0];
     const inFlight: { to: number; from: number; message: Parameters<RaftBench['receive']>[1] }[] = [];

@@ -16,7 +16,7 @@ import { initialConfiguration } from '../../consensus/configuration.ts';
 import {
   PBFT_MESSAGE_TYPES,
   type PbftOptions,
-  type PbftShape,
+  type PbftSizes,
   type PbftTiming,
   type Request,
   readPbftMessage,
@@ -156,7 +156,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
   }
 
   /** Called if the log's members differ from the list that this member was started with. */
-  #adoptRecordedMembers(initialMembers: readonly number[]): Partial<PbftShape> {
+  #adoptRecordedMembers(initialMembers: readonly number[]): Partial<PbftSizes> {
     this.#members = initialMembers;
     this.#requests = this.#newRequests();
     this.#configuration = initialConfiguration(initialMembers, this.#options.contextOf);
@@ -477,7 +477,7 @@ export function pbftTiming(timing: Partial<Timing>): PbftTiming & Pick<Timing, '
   };
 }
 
-export function pbftShape(members: number): PbftShape {
+export function pbftShape(members: number): PbftSizes {
   const window = Math.min(2 * CHECKPOINT_EVERY, Math.floor(NEW_VIEW_VOTES_MAX / members ** 2));
   return { checkpointEvery: Math.floor(window / 2), window, partBytes: 256 * 1_024 };
 }

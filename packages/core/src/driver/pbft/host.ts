@@ -15,13 +15,13 @@ import {
   type PbftMessage,
   type PbftOptions,
   type PbftRecord,
-  type PbftShape,
+  type PbftSizes,
   type PbftStatus,
   type Reply,
   readPbftMessage,
   writePbftMessage,
 } from '../../consensus/pbft/index.ts';
-import type { Recovered } from '../../consensus/replica.ts';
+import type { RecoveredState } from '../../consensus/replica.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../../log/index.ts';
 
 type Event = Parameters<Pbft['step']>[1];
@@ -34,7 +34,7 @@ export interface PbftHostOptions extends PbftOptions, JournalHostOptions {
    * Called if the members recorded in the log differ from `members`. Membership is fixed, so the log takes precedence.
    * Returns the window and checkpoint sizes for the recorded members. Default: `shape`.
    */
-  readonly onRecordedMembersDiffer?: (members: readonly number[]) => Partial<PbftShape>;
+  readonly onRecordedMembersDiffer?: (members: readonly number[]) => Partial<PbftSizes>;
   readonly onExecuted?: (executed: Executed) => void;
 }
 
@@ -95,7 +95,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
     return this.#pbft.state();
   }
 
-  protected override onOpen({ boot, entries, directories }: Recovered): void {
+  protected override onOpen({ boot, entries, directories }: RecoveredState): void {
     this.#boot = boot;
     const records = entries.map(({ command }) => decodePbftRecord(command));
     this.#adoptMembers(directories.size > 0 ? [...directories.keys()] : inferMembers(records, this.#options));
@@ -147,7 +147,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
           for (const member of this.#members) this.journal.bind(member, PLACEHOLDER_DIRECTORY);
         this.#areMembersRecorded = this.#isBootstrapped;
         this.journal.append(encodePbftRecord(effect.record), effect.mark);
-        if (effect.record.type === 'image') this.journal.beginWithLast();
+        if (effect.record.type === 'image') this.journal.compactBeforeLast();
         return;
       case 'executed':
         return this.#options.onExecuted?.(effect);

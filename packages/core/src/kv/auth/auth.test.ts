@@ -2,10 +2,10 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../base/bytes.ts';
 import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { decodeKvRequest, encodeKvRequest } from '../codec.ts';
-import type { AuthRequest, KvRequest, KvResult, OwnRequest, RequestOp } from '../request.ts';
+import type { AuthRequest, InternalRequest, KvRequest, KvResult, RequestOp } from '../request.ts';
 import { KvSnapshotRestorer } from '../snapshot-files.ts';
 import { KvStateMachine } from '../state-machine.ts';
-import { type Caller, NOBODY, type Permission } from './auth.ts';
+import { ANONYMOUS, type Caller, type Permission } from './auth.ts';
 import { MAX_AUTH_BYTES } from './auth-table.ts';
 import type { AuthCommand } from './command.ts';
 
@@ -36,7 +36,7 @@ class TestMachine {
   }
 
   /** Executes a request as this caller: writes as log entries, reads as queries. */
-  executeAs(caller: Caller, request: OwnRequest): KvResult {
+  executeAs(caller: Caller, request: InternalRequest): KvResult {
     const clientRequest = { type: 'client', caller, request } as const;
     const isRead = request.type === 'range' || request.type === 'leaseGet' || request.type === 'leaseList';
     if (!isRead) return this.apply(clientRequest);
@@ -45,7 +45,7 @@ class TestMachine {
     return result;
   }
 
-  executeAsAnn(request: OwnRequest): KvResult {
+  executeAsAnn(request: InternalRequest): KvResult {
     return this.executeAs(this.caller('ann'), request);
   }
 
@@ -126,12 +126,12 @@ describe('authentication', () => {
   });
 
   test('applies to all clients, but not to internal requests like lease expiry (etcd issue 13975) (AU2)', () => {
-    expect(subject.executeAs(NOBODY, put('a'))).toEqual(error('userEmpty'));
+    expect(subject.executeAs(ANONYMOUS, put('a'))).toEqual(error('userEmpty'));
     subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     const expired = { grantedAt: subject.machine.appliedIndex(), term: 1 };
     expect(subject.apply({ type: 'leaseRevoke', id: LEASE, expired })).toMatchObject(OK);
     subject.auth({ do: 'disable' });
-    expect(subject.executeAs(NOBODY, put('a'))).toMatchObject(OK);
+    expect(subject.executeAs(ANONYMOUS, put('a'))).toMatchObject(OK);
   });
 
   test('tokens become invalid when the password changes or the user is deleted (AU3)', () => {
@@ -275,7 +275,7 @@ describe('users and roles', () => {
     const stage = copy.stageSnapshot();
     new KvSnapshotRestorer(stage).write(subject.machine.openSnapshot().rest());
     stage.install();
-    expect(copy.refusal(NOBODY, range('secret'))).toBe('userEmpty');
+    expect(copy.refusal(ANONYMOUS, range('secret'))).toBe('userEmpty');
   });
 
   test('have a size limit; a change beyond it has no effect (AU10)', () => {
@@ -303,8 +303,8 @@ describe('users and roles', () => {
     }
     const doublyWrapped = {
       type: 'client',
-      caller: NOBODY,
-      request: { type: 'client', caller: NOBODY, request: put('a') },
+      caller: ANONYMOUS,
+      request: { type: 'client', caller: ANONYMOUS, request: put('a') },
     };
     expect(() => decodeKvRequest(encodeKvRequest(doublyWrapped as unknown as KvRequest))).toThrow(/two clients/);
   });

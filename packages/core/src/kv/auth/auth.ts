@@ -43,7 +43,7 @@ export interface Caller {
 }
 
 /** A client that has not logged in. */
-export const NOBODY: Caller = { user: '', since: 0 };
+export const ANONYMOUS: Caller = { user: '', since: 0 };
 
 /** A codec that copies on decoding, because the decoded bytes outlive the buffer that they are read from. */
 export const copiedBytesCodec: Codec<Uint8Array> = {

@@ -34,7 +34,7 @@ export type AuthCommand =
    */
   | { readonly do: 'letIn'; readonly user: string; readonly since: number; readonly token: Uint8Array };
 
-export type AuthAnswer =
+export type AuthResult =
   | { readonly type: 'done' }
   | { readonly type: 'status'; readonly enabled: boolean; readonly revision: number }
   /** A list of user names or role names. `hasPassword` is set only for `getUser`, which lists that user's roles. */

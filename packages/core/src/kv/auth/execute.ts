@@ -4,11 +4,11 @@ import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import type { KvErrorCode } from '../errors.ts';
 import { type Permission, ROOT } from './auth.ts';
 import type { AuthTable } from './auth-table.ts';
-import type { AuthAnswer, AuthCommand, RoleCommand, UserCommand } from './command.ts';
+import type { AuthCommand, AuthResult, RoleCommand, UserCommand } from './command.ts';
 
-type Outcome = AuthAnswer | KvErrorCode;
+type Outcome = AuthResult | KvErrorCode;
 
-const DONE: AuthAnswer = { type: 'done' };
+const DONE: AuthResult = { type: 'done' };
 /** etcd shows this single permission for the role `root`, whatever else was granted to it. */
 const ROOT_PERMISSION: Permission = { access: 'readWrite', key: EMPTY_BYTES, rangeEnd: new Uint8Array([0]) };
 

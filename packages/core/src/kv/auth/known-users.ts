@@ -1,7 +1,7 @@
 import { ByteReader } from '../../base/bytes.ts';
 import type { KvErrorCode } from '../errors.ts';
 import { LeaseTable, leaseStoresInMemory } from '../lease/lease-table.ts';
-import type { OwnRequest } from '../request.ts';
+import type { InternalRequest } from '../request.ts';
 import { KV_RULES } from '../rules.ts';
 import type { Caller } from './auth.ts';
 import { AuthTable } from './auth-table.ts';
@@ -26,7 +26,7 @@ export class KnownUsers {
    * Returns why the request would be rejected, or null if it is allowed. The check uses the newest rules version, which
    * is safe because nothing is executed.
    */
-  refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
+  refusal(caller: Caller, request: InternalRequest): KvErrorCode | null {
     return checkPermission({ auth: this.auth, leases: this.#leases, rules: KV_RULES }, caller, request);
   }
 }

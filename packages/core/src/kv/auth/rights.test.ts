@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../base/bytes.ts';
 import { encodeKvRequest } from '../codec.ts';
-import type { KvRequest, OwnRequest, RequestOp, TxnRequest } from '../request.ts';
+import type { InternalRequest, KvRequest, RequestOp, TxnRequest } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import type { AuthCommand } from './command.ts';
 
@@ -17,7 +17,7 @@ const LEASED_KEYS = [1, 2];
 type Access = (typeof ACCESS)[number];
 
 /** A request, with the keys that it reveals and those that it changes. */
-interface AccessCase<Request = OwnRequest> {
+interface AccessCase<Request = InternalRequest> {
   readonly request: Request;
   readonly readKeys: readonly number[];
   readonly writtenKeys: readonly number[];
@@ -53,7 +53,7 @@ function machineWith(accessByKey: readonly Access[]): KvStateMachine {
   return machine;
 }
 
-function isAllowed(machine: KvStateMachine, request: OwnRequest): boolean {
+function isAllowed(machine: KvStateMachine, request: InternalRequest): boolean {
   return machine.refusal({ user: 'ann', since: machine.auth.user('ann')?.since ?? 0 }, request) === null;
 }
 

@@ -5,15 +5,15 @@ import type { KvErrorCode } from '../errors.ts';
 import { KeyIntervals } from '../key-intervals.ts';
 import { NO_LEASE } from '../lease/lease.ts';
 import type { LeaseTable } from '../lease/lease-table.ts';
-import type { OwnRequest, PutRequest, TxnRequest } from '../request.ts';
+import type { InternalRequest, PutRequest, TxnRequest } from '../request.ts';
 import { type Caller, type Permission, ROOT, type User } from './auth.ts';
 import type { AuthTable } from './auth-table.ts';
 import type { AuthCommand } from './command.ts';
 
 /** A probe request that is permitted for any logged-in user, and for nobody else. */
-export const AUTHENTICATED_PROBE: OwnRequest = { type: 'txn', compare: [], success: [], failure: [] };
+export const AUTHENTICATED_PROBE: InternalRequest = { type: 'txn', compare: [], success: [], failure: [] };
 /** A probe request that is permitted only for users with the root role. */
-export const ROOT_PROBE: OwnRequest = { type: 'auth', command: { do: 'status' } };
+export const ROOT_PROBE: InternalRequest = { type: 'auth', command: { do: 'status' } };
 
 interface State {
   readonly auth: AuthTable;
@@ -51,7 +51,7 @@ export class Rights {
 }
 
 /** Returns why the request is rejected, or null if it is allowed. */
-export function checkPermission(state: State, caller: Caller, request: OwnRequest): KvErrorCode | null {
+export function checkPermission(state: State, caller: Caller, request: InternalRequest): KvErrorCode | null {
   const { auth, rules } = state;
   if (!auth.enabled) return null;
   if (caller.user === '') return 'userEmpty';
@@ -60,7 +60,7 @@ export function checkPermission(state: State, caller: Caller, request: OwnReques
   return rights.isRoot || permits(rights, state, request) ? null : 'permissionDenied';
 }
 
-function permits(rights: Rights, state: State, request: OwnRequest): boolean {
+function permits(rights: Rights, state: State, request: InternalRequest): boolean {
   switch (request.type) {
     case 'range':
       return rights.mayRead(request.key, request.rangeEnd);

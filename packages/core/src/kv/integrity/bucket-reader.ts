@@ -4,7 +4,7 @@
  */
 import { compareBytes, equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../bounds.ts';
-import type { Visit } from '../ordered-store.ts';
+import type { ScanVisitor } from '../ordered-store.ts';
 import type { Bucket, FingerprintedEntry, RangeDigests } from './range-digests.ts';
 
 export interface VerifiedEntry extends FingerprintedEntry {
@@ -27,13 +27,13 @@ export class BucketReader {
     return this.#loadEntries(this.#digests.bucketAt(key)).find((entry) => equalBytes(entry.key, key))?.value;
   }
 
-  scan(range: KeyRange, visit: Visit<Uint8Array>): void {
+  scan(range: KeyRange, visit: ScanVisitor<Uint8Array>): void {
     this.#digests.ascend(range.from, range.to, (bucket) =>
       this.#entriesIn(bucket, range).every(({ key, value }) => visit(key, value)),
     );
   }
 
-  scanBackward(range: KeyRange, visit: Visit<Uint8Array>): void {
+  scanBackward(range: KeyRange, visit: ScanVisitor<Uint8Array>): void {
     this.#digests.descend(range.from, range.to, (bucket) =>
       this.#entriesIn(bucket, range)
         .toReversed()

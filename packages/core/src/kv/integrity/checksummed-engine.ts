@@ -7,7 +7,7 @@
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
 import type { Change, Engine, NewTransaction } from '../engine.ts';
-import { corruptStore, isCorruptStore } from './damage.ts';
+import { corruptStoreError, isCorruptStore } from './damage.ts';
 import { computeFingerprint, EntryFormat, storedChecksum } from './entry-format.ts';
 import { EntryIndex } from './entry-index.ts';
 import type { Bucket, FingerprintedEntry } from './range-digests.ts';
@@ -83,7 +83,7 @@ export class ChecksummedEngine {
     );
     this.#digests = trees.map(() => 0);
     const problem = this.#readRecord(engine.record);
-    if (problem !== null) throw corruptStore(options.store, problem);
+    if (problem !== null) throw corruptStoreError(options.store, problem);
     this.#plannedWatermark = this.#watermark;
   }
 
@@ -238,7 +238,7 @@ export class ChecksummedEngine {
     if (outcome === 'error') return;
     this.#commitCount++;
     const problem = this.#readRecord(record);
-    const damage = problem === null ? (this.#engine.damage ?? null) : corruptStore(this.#options.store, problem);
+    const damage = problem === null ? (this.#engine.damage ?? null) : corruptStoreError(this.#options.store, problem);
     if (damage !== null) this.#reportDamage(damage);
     this.#plannedWatermark = this.#watermark;
     this.#plannedBackfillBytes = 0;

@@ -10,7 +10,7 @@ import { KV_TREES, OpenStore } from '../open-store.ts';
 import type { KvRequest } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { VersionsHash } from '../versions-hash.ts';
-import { judgeHashes } from './hash-verdict.ts';
+import { compareHashes } from './hash-verdict.ts';
 import { INTEGRITY_RULES } from './rules.ts';
 
 const corruptError = expect.objectContaining({ code: 'CorruptStore' });
@@ -276,5 +276,5 @@ it.each([
   [[5, 6], { type: 'mismatch', outliers: [] }],
   [[5, 6, 7], { type: 'mismatch', outliers: [] }],
 ])('the hashes %j in a three-member cluster give the verdict %j (I6)', (hashes, verdict) => {
-  expect(judgeHashes([1, 2, 3], new Map(hashes.map((hash, i) => [i + 1, hash])))).toEqual(verdict);
+  expect(compareHashes([1, 2, 3], new Map(hashes.map((hash, i) => [i + 1, hash])))).toEqual(verdict);
 });

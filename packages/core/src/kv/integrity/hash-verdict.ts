@@ -10,7 +10,7 @@ export type HashVerdict =
   | { readonly type: 'mismatch'; readonly outliers: readonly number[] };
 
 /** Compares the hashes that `members` have computed for the same revision and compaction. */
-export function judgeHashes(members: readonly number[], hashes: ReadonlyMap<number, number>): HashVerdict {
+export function compareHashes(members: readonly number[], hashes: ReadonlyMap<number, number>): HashVerdict {
   const reporters = members.filter((member) => hashes.has(member));
   const values = reporters.map((member) => hashes.get(member));
   if (new Set(values).size <= 1) return { type: reporters.length === members.length ? 'agreed' : 'incomplete' };

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, compareBytes, EMPTY_BYTES, encodeToBytes, utf8 } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
-import { draw, scaled } from '../../base/random.ts';
+import { randomAt, scaleRandom } from '../../base/random.ts';
 import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { successor } from '../bounds.ts';
 import { MemoryStorage } from '../memory-storage.test-support.ts';
@@ -28,7 +28,7 @@ type RandomBelow = (bound: number) => number;
 
 function seededRandom(seed: number): RandomBelow {
   let drawCount = 0;
-  return (bound) => scaled(draw(seed, 1, 0, drawCount++), bound);
+  return (bound) => scaleRandom(randomAt(seed, 1, 0, drawCount++), bound);
 }
 
 const makeKey = (n: number): Uint8Array => utf8(`app/${Math.floor(n / 100)}/${String(n).padStart(3, '0')}`);

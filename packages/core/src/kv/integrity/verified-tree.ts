@@ -12,9 +12,9 @@ import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
 import { isSingleKey } from '../bounds.ts';
 import type { Tree } from '../engine.ts';
-import type { Visit } from '../ordered-store.ts';
+import type { ScanVisitor } from '../ordered-store.ts';
 import { BucketReader, type VerifiedEntry } from './bucket-reader.ts';
-import { corruptStore, isCorruptStore } from './damage.ts';
+import { corruptStoreError, isCorruptStore } from './damage.ts';
 import { computeFingerprint, type EntryFormat, storedChecksum } from './entry-format.ts';
 import type { EntryIndex } from './entry-index.ts';
 import type { KeyHash } from './key-hash.ts';
@@ -111,7 +111,7 @@ export class VerifiedTree implements Tree {
     return this.#withDamageReporting(() => this.#tree.has(key));
   }
 
-  scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
+  scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
     const buckets = this.#bucketReader();
@@ -167,7 +167,7 @@ export class VerifiedTree implements Tree {
     });
   }
 
-  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
+  scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
     const buckets = this.#bucketReader();
@@ -227,7 +227,7 @@ export class VerifiedTree implements Tree {
     return isSingleKey({ from, to }) && this.#context.index() !== null;
   }
 
-  #visitKey(key: Uint8Array, visit: Visit<Uint8Array>): void {
+  #visitKey(key: Uint8Array, visit: ScanVisitor<Uint8Array>): void {
     const value = this.get(key);
     if (value !== undefined) this.#withDamageReporting(() => visit(key, value));
   }
@@ -303,7 +303,7 @@ export class VerifiedTree implements Tree {
     return shouldContinue;
   }
 
-  #descend(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
+  #descend(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     let previous = to;
     this.#tree.scanBackward(from, to, (key, stored) => {
       if (!isBelow(key, previous)) throw this.#damageError('keys are out of order');
@@ -327,7 +327,7 @@ export class VerifiedTree implements Tree {
   }
 
   #damageError(evidence: string): PolderError {
-    return corruptStore(this.#context.store, `${evidence} in the tree "${this.#context.name}"`);
+    return corruptStoreError(this.#context.store, `${evidence} in the tree "${this.#context.name}"`);
   }
 
   #withDamageReporting<Result>(read: () => Result): Result {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { utf8 } from '../../base/bytes.ts';
-import { draw, scaled } from '../../base/random.ts';
+import { randomAt, scaleRandom } from '../../base/random.ts';
 import { KeyIntervals } from '../key-intervals.ts';
 import { NO_LEASE } from './lease.ts';
 import { LeaseTable, leaseStoresInMemory } from './lease-table.ts';
@@ -9,7 +9,7 @@ const letter = (n: number): Uint8Array => utf8(String.fromCharCode(97 + n));
 
 test('hasKeysOnlyIn tells whether a set of key intervals contains all keys of a lease (AU7)', () => {
   let randomCount = 0;
-  const randomBelow = (bound: number): number => scaled(draw(7, 0, 0, randomCount++), bound);
+  const randomBelow = (bound: number): number => scaleRandom(randomAt(7, 0, 0, randomCount++), bound);
   const outcomeCounts = { true: 0, false: 0 };
   for (let round = 0; round < 300; round++) {
     const table = new LeaseTable(leaseStoresInMemory());

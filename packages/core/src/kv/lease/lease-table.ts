@@ -95,7 +95,7 @@ export class LeaseTable {
     while (from !== null) {
       const [first] = this.keysOf(id, from, 1);
       if (first === undefined) return true;
-      const next = keys.endAround(first);
+      const next = keys.findIntervalEnd(first);
       if (next === undefined) return false;
       from = next;
     }
@@ -120,7 +120,7 @@ export class LeaseTable {
    * Returns a snapshot of the leases, which the caller must close. It omits their keys, which can be derived from the
    * key versions.
    */
-  view(): OrderedStore<Lease> {
+  snapshotWithoutKeys(): OrderedStore<Lease> {
     return this.#stores.leases.snapshot();
   }
 

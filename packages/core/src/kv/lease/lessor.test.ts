@@ -60,7 +60,7 @@ describe('a lessor', () => {
     grant(0, 7n, 10);
     expect(lessor.dueUs).toBe(Number.POSITIVE_INFINITY);
     expect(tick(60 * SECOND, FOLLOWER)).toEqual([]);
-    expect([lessor.leads, lessor.renew(60 * SECOND, 7n)]).toEqual([false, false]);
+    expect([lessor.isLeader, lessor.renew(60 * SECOND, 7n)]).toEqual([false, false]);
     expect(tick(60 * SECOND)).toEqual([]);
     expect(lessor.remainingUs(60 * SECOND, 7n)).toBe(10 * SECOND);
     // A new term means that another member may have led in between.
@@ -104,7 +104,7 @@ describe('a lessor', () => {
     const reader = new ByteReader(writer.finish());
     lessor.load(reader);
     reader.end();
-    expect([lessor.leads, lessor.dueUs, lessor.remainingUs(3 * SECOND, 8n)]).toEqual([true, 4 * SECOND, SECOND]);
+    expect([lessor.isLeader, lessor.dueUs, lessor.remainingUs(3 * SECOND, 8n)]).toEqual([true, 4 * SECOND, SECOND]);
     expect(tick(4 * SECOND)).toMatchObject([{ id: 8n }]);
   });
 });

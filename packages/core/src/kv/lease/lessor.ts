@@ -80,7 +80,7 @@ export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest
   }
 
   /** Whether this member is the leader. Only the leader knows a lease's remaining time. */
-  get leads(): boolean {
+  get isLeader(): boolean {
     return this.#term !== 0;
   }
 
@@ -105,11 +105,11 @@ export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest
     const { response } = result;
     if (response.type === 'leaseGrant') {
       this.counts.granted++;
-      if (this.leads) this.#startTimer(nowUs, response.lease);
+      if (this.isLeader) this.#startTimer(nowUs, response.lease);
     }
     if (response.type === 'leaseRevoke') {
       this.counts.revoked++;
-      if (this.leads && response.expired) this.counts.expired++;
+      if (this.isLeader && response.expired) this.counts.expired++;
       this.#timers.delete(response.lease.id);
     }
   }
@@ -175,6 +175,11 @@ export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest
     }
     this.#nextCheckUs = Math.max(nextUs, nowUs + CHECK_INTERVAL_US);
     return commands;
+  }
+
+  /** @deprecated Use `isLeader`. */
+  get leads(): boolean {
+    return this.isLeader;
   }
 }
 

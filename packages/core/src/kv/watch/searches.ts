@@ -81,11 +81,11 @@ export class Searches {
 
   leave(range: WatchedRange, search: Search): void {
     search.readers--;
-    this.tidy(range);
+    this.dropUnused(range);
   }
 
   /** Drops unused searches, unless another watch of the range has yet to catch up and may need them. */
-  tidy(range: WatchedRange): void {
+  dropUnused(range: WatchedRange): void {
     if (range.searches.size > 0 && range.watches === range.waiting.size) this.#removeUnused(range);
   }
 
@@ -106,7 +106,7 @@ export class Searches {
    * Appends evicted changes to the searches that end just before them. Otherwise a watch over many keys would never
    * catch up with frequent writes: by the end of each search, more changes would have been evicted.
    */
-  onForgotten(versions: readonly Version[], from: number, through: number): void {
+  onEvicted(versions: readonly Version[], from: number, through: number): void {
     this.history?.add(versions, from, through);
     let extendedCount = 0;
     for (const search of this.#searches) {

@@ -110,12 +110,12 @@ export class Watch {
   }
 
   /** The revision up to which all events have been delivered. */
-  get told(): number {
+  get deliveredRevision(): number {
     return this.#isWaiting ? Math.max(this.#reportedRevision, this.#feed.seen()) : this.#reportedRevision;
   }
 
   /** Whether the watch has delivered all events and is waiting for a change. */
-  get waits(): boolean {
+  get isWaiting(): boolean {
     return this.#isWaiting;
   }
 
@@ -125,11 +125,11 @@ export class Watch {
   }
 
   get #nextRevision(): number {
-    return Math.max(this.#startRevision, this.told + 1);
+    return Math.max(this.#startRevision, this.deliveredRevision + 1);
   }
 
   /** Whether the change matches this watch and has not been reported yet. */
-  wants(version: Version): boolean {
+  shouldDeliver(version: Version): boolean {
     if (version.modRevision < this.#startRevision || version.modRevision <= this.#reportedRevision) return false;
     return isWithin(this.keys, version.key) && !this.#excludedTypes.includes(version.value === null ? 'delete' : 'put');
   }
@@ -204,7 +204,7 @@ export class Watch {
       }
       lastRevision = version.modRevision;
       remaining--;
-      if (!this.wants(version)) continue;
+      if (!this.shouldDeliver(version)) continue;
       const event = toEvent(store, version, this.#withPrevious);
       sizeBytes += sizeOfEvent(event);
       events.push(event);
@@ -233,8 +233,23 @@ export class Watch {
     this.#isWaiting = !more;
     if (this.#isWaiting) {
       this.range.waiting.add(this);
-      this.#feed.searches.tidy(this.range);
+      this.#feed.searches.dropUnused(this.range);
     }
     return { type: 'events', events, through, more };
+  }
+
+  /** @deprecated Use `shouldDeliver`. */
+  wants(version: Version): boolean {
+    return this.shouldDeliver(version);
+  }
+
+  /** @deprecated Use `isWaiting`. */
+  get waits(): boolean {
+    return this.isWaiting;
+  }
+
+  /** @deprecated Use `deliveredRevision`. */
+  get told(): number {
+    return this.deliveredRevision;
   }
 }

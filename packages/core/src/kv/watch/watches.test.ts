@@ -84,7 +84,7 @@ describe('a watch that is up to date', () => {
     expect(calls.toSorted()).toEqual(['one', 'some']);
     expect(readAll(keyWatch)).toEqual(['5 b=1', '6 b=2', '7 b deleted']);
     expect(readAll(rangeWatch)).toEqual(['4 c=1', '5 b=1', '6 b=2', '7 b deleted']);
-    expect([keyWatch.told, rangeWatch.told]).toEqual([7, 7]);
+    expect([keyWatch.deliveredRevision, rangeWatch.deliveredRevision]).toEqual([7, 7]);
     watches.observe();
     expect(calls.length).toBe(2);
   });
@@ -123,13 +123,13 @@ describe('a watch that is up to date', () => {
   it('may start at a future revision (W1)', () => {
     const watches = new Watches(machine);
     const watch = watches.open({ keys: ALL, fromRevision: 4 }, () => {});
-    expect([readAll(watch), watch.told]).toEqual([[], 1]);
+    expect([readAll(watch), watch.deliveredRevision]).toEqual([[], 1]);
     apply(put('a', '2'), put('a', '3'));
     watches.observe();
-    expect([readAll(watch), watch.told]).toEqual([[], 3]);
+    expect([readAll(watch), watch.deliveredRevision]).toEqual([[], 3]);
     apply(put('a', '4'));
     watches.observe();
-    expect([readAll(watch), watch.told]).toEqual([['4 a=4'], 4]);
+    expect([readAll(watch), watch.deliveredRevision]).toEqual([['4 a=4'], 4]);
   });
 
   it('gets changes that were compacted in the same batch (W5)', () => {
@@ -237,16 +237,16 @@ describe('a watch that is behind', () => {
 describe('many watches', () => {
   it('are not visited when other keys change (W9)', () => {
     const watches = new Watches(machine);
-    const wants = vi.spyOn(Watch.prototype, 'wants');
+    const shouldDeliver = vi.spyOn(Watch.prototype, 'shouldDeliver');
     for (let i = 0; i < 500; i++) readAll(watches.open({ keys: keys(`${i}/`, `${i}0`) }, () => {}));
     const watch = watches.open({ keys: keys('x', 'z') }, () => {});
     readAll(watch);
-    wants.mockClear();
+    shouldDeliver.mockClear();
     apply(put('y', '1'));
     watches.observe();
-    expect(wants).toHaveBeenCalledTimes(1);
+    expect(shouldDeliver).toHaveBeenCalledTimes(1);
     expect(readAll(watch)).toEqual(['2 y=1']);
-    wants.mockRestore();
+    shouldDeliver.mockRestore();
   });
 
   it('are notified only of their own keys, even if one batch overflows the recent changes (W9)', () => {
@@ -504,7 +504,7 @@ it('each watch gets every change of its keys once and in order, or a compaction 
         const batch = openWatch.watch.read();
         if (batch.type === 'compacted') {
           expect(batch.from).toBe(machine.compactRevision());
-          expect(openWatch.watch.told + 1).toBeLessThan(batch.from);
+          expect(openWatch.watch.deliveredRevision + 1).toBeLessThan(batch.from);
           openWatch.isEnded = true;
           return false;
         }

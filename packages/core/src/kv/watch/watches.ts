@@ -94,9 +94,9 @@ export class Watches {
   }
 
   /** Number of watches that have not read everything. */
-  get behind(): number {
+  get laggingCount(): number {
     let behind = 0;
-    for (const watch of this.#watches) if (!watch.waits) behind++;
+    for (const watch of this.#watches) if (!watch.isWaiting) behind++;
     return behind;
   }
 
@@ -130,7 +130,7 @@ export class Watches {
   }
 
   /** Calls `onNews` of every watch, even without a change. */
-  callAll(): void {
+  notifyAll(): void {
     for (const watch of [...this.#watches]) watch.onNews();
   }
 
@@ -143,7 +143,7 @@ export class Watches {
   }
 
   #wakeAll(seenRevision: number): void {
-    const waiting = [...this.#watches].filter((watch) => watch.waits);
+    const waiting = [...this.#watches].filter((watch) => watch.isWaiting);
     for (const watch of waiting) watch.wake(seenRevision);
     this.#pendingNotifications.push(...waiting);
   }
@@ -152,7 +152,7 @@ export class Watches {
     for (const version of versions) {
       for (const { waiting } of this.#ranges.findContaining(version.key)) {
         for (const watch of waiting) {
-          if (!watch.wants(version)) continue;
+          if (!watch.shouldDeliver(version)) continue;
           watch.wake(version.modRevision - 1);
           this.#pendingNotifications.push(watch);
         }
@@ -165,7 +165,7 @@ export class Watches {
    * the affected watches must be woken now. Otherwise every watch would have to search the store.
    */
   #onEvicted(versions: readonly Version[], from: number, through: number): void {
-    this.#searches.onForgotten(versions, from, through);
+    this.#searches.onEvicted(versions, from, through);
     if (from > this.#seenRevision + 1 || through <= this.#seenRevision) return;
     this.#wakeMatching(versions.filter(({ modRevision }) => modRevision > this.#seenRevision));
     this.#seenRevision = through;
@@ -174,11 +174,21 @@ export class Watches {
   #close(watch: Watch): void {
     if (!this.#watches.delete(watch)) return;
     this.#ranges.unregister(watch.range);
-    this.#searches.tidy(watch.range);
+    this.#searches.dropUnused(watch.range);
     if (this.#feed.shared?.range === watch.range) this.#feed.shared = null;
     if (!this.#isIdle) return;
     this.#store?.record(null);
     this.#store = null;
     this.#recentChanges.restart(0);
+  }
+
+  /** @deprecated Use `notifyAll`. */
+  callAll(): void {
+    this.notifyAll();
+  }
+
+  /** @deprecated Use `laggingCount`. */
+  get behind(): number {
+    return this.laggingCount;
   }
 }

@@ -1,4 +1,4 @@
-import { draw, scaled } from '../../base/random.ts';
+import { randomAt, scaleRandom } from '../../base/random.ts';
 import { type OperationTemplate, type ReferenceModel } from './brute-force.test-support.ts';
 import type { HistoryEvent } from './index.ts';
 
@@ -6,7 +6,7 @@ export type RandomInt = (bound: number) => number;
 
 export function createRandomInt(seed: number): RandomInt {
   let n = 0;
-  return (bound) => scaled(draw(seed, 1, 0, n++), bound);
+  return (bound) => scaleRandom(randomAt(seed, 1, 0, n++), bound);
 }
 
 interface InFlightOperation {

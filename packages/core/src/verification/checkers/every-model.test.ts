@@ -14,10 +14,10 @@ import { createRandomInt, generateHistory, type RandomInt } from './clients.test
 import {
   checkLinearizable,
   formatHistory,
+  getModelByName,
   type HistoryEvent,
   LinearizabilityChecker,
   type Model,
-  modelNamed,
   type Violation,
 } from './index.ts';
 import { toColumns } from './linearizable/columns.ts';
@@ -228,7 +228,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
   });
 
   test('the best-first search matches brute force on the verdict and the violating operation', () => {
-    const modelWithHints = modelNamed(model);
+    const modelWithHints = getModelByName(model);
     const { name, functions, partitioned, initial, identity, step, complaint } = modelWithHints;
     const modelWithoutHints: Model = { name, functions, partitioned, initial, identity, step, complaint };
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
@@ -259,7 +259,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
   });
 
   test('a search that evicts old rounds gives the same verdicts (L1)', () => {
-    const resolvedModel = modelNamed(model);
+    const resolvedModel = getModelByName(model);
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < SIMULATED_CLIENT_RUNS; seed++) {
       const randomInt = createRandomInt(seed);
@@ -288,7 +288,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     fc.assert(
       fc.property(randomHistory(model, 6), fc.boolean(), (events, hasManyOpenReads) => {
         // Reads that never return occupy slots. With 40 of them, the other operations need a second bitmask word.
-        expectStreamingAgreement(model, events, hasManyOpenReads && 'read' in modelNamed(model).functions ? 40 : 0);
+        expectStreamingAgreement(model, events, hasManyOpenReads && 'read' in getModelByName(model).functions ? 40 : 0);
       }),
       { seed: 11, numRuns: RANDOM_RUNS },
     );
@@ -365,7 +365,7 @@ test('the best-first search does not linearize an indeterminate operation before
       [1, 'ok', 'read', [1, 1]],
     ] as const
   ).map(([process, type, f, value], index) => ({ index, process, type, f, key: '', value, time: index }));
-  const model = modelNamed('append-log');
+  const model = getModelByName('append-log');
   const columns = toColumns(events, model, String);
   const search = new KeySearch(events, columns, columns.eventsByKey[0] as Int32Array, model, { maxBreadth: 0 });
   expect(search.run(1_000)).toEqual({ type: 'invalid', operation: 1 });

@@ -51,9 +51,9 @@ export interface Operation {
 }
 
 /** Formats a position in the history for error messages, such as "line 7". */
-export type Where = (position: number) => string;
+export type PositionFormatter = (position: number) => string;
 
-export const describeByPosition: Where = (position) => `the event at position ${position}`;
+export const describeByPosition: PositionFormatter = (position) => `the event at position ${position}`;
 
 /** Returns the client's name if it has one, or else its process number. */
 export function clientOf({ process, processName }: Pick<HistoryEvent, 'process' | 'processName'>): string | number {
@@ -76,11 +76,11 @@ export function formatHistory(history: readonly HistoryEvent[]): string {
 
 /** Pairs invocations with completions. Throws `MalformedHistory` if an event is inconsistent with earlier ones. */
 export class EventPairer {
-  readonly #describePosition: Where;
+  readonly #describePosition: PositionFormatter;
   readonly #openInvocations = new Map<number, { position: number; invoke: HistoryEvent }>();
   #lastIndex = -1;
 
-  constructor(where: Where = describeByPosition) {
+  constructor(where: PositionFormatter = describeByPosition) {
     this.#describePosition = where;
   }
 
@@ -127,7 +127,10 @@ export class EventPairer {
 }
 
 /** Returns the operations of a history in invocation order. Throws `MalformedHistory` if its events do not pair up. */
-export function pairOperations(history: readonly HistoryEvent[], where: Where = describeByPosition): Operation[] {
+export function pairOperations(
+  history: readonly HistoryEvent[],
+  where: PositionFormatter = describeByPosition,
+): Operation[] {
   checkEvents(history, 'pairOperations(events, where)');
   checkArgument(FUNCTION, where, 'where', 'pairOperations(events, where)');
   const pairs = new EventPairer(where);
@@ -184,7 +187,7 @@ function getOperationValue(invoke: HistoryEvent, ok: HistoryEvent | null): unkno
 }
 
 /** Checks that a value has the shape of an event. The event's `value` field is left for the model to validate. */
-export function checkEvent(value: unknown, position: number, where: Where): HistoryEvent {
+export function checkEvent(value: unknown, position: number, where: PositionFormatter): HistoryEvent {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw malformedHistoryError(where(position), 'is not an object: write {index, process, type, f, key, value, time}');
   }

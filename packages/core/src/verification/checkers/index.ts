@@ -21,7 +21,7 @@ export {
   type TextDrawing,
 } from './drawing/index.ts';
 export { parseHistory } from './formats/json-lines.ts';
-export { FORMATS, formatOf, type HistoryFormat, readHistory } from './formats/read-history.ts';
+export { detectHistoryFormat, FORMATS, type HistoryFormat, readHistory } from './formats/read-history.ts';
 export type { RecordedHistory } from './formats/recorded-history.ts';
 export {
   clientOf,
@@ -29,13 +29,13 @@ export {
   type HistoryEvent,
   type Operation,
   type Outcome,
+  type PositionFormatter,
   pairOperations,
-  type Where,
 } from './history.ts';
 export { type CheckOptions, checkLinearizable, type Verdict, type Violation } from './linearizable.ts';
 export { LinearizabilityChecker, type StreamOptions } from './linearizable-stream.ts';
-export { type FirstValues, firstValuesSeen } from './models/first-value.ts';
-export { inModelWords, MODELS, modelNamed, otherModels } from './models/infer.ts';
+export { type InitialValues, inferInitialValues } from './models/first-value.ts';
+export { findAlternativeModels, getModelByName, MODELS, normalizeFunctionNames } from './models/infer.ts';
 export { type Call, type FunctionKind, IMPOSSIBLE, type Impossible, type Model } from './models/model.ts';
 export type { ConsistencyVerdict, RecordedOperation } from './recorded.ts';
 export { checkKv, isKvHistory, type KvOptions, type KvVerdict, type KvViolation } from './revisions/check-kv.ts';
@@ -48,9 +48,9 @@ export type {
 export {
   type MemberReport,
   type ReportedChange,
+  RevisionChecker,
   type RevisionCheckerState,
   type RevisionGuarantee,
-  ToldRevisions,
 } from './revisions/reported-revisions.ts';
 export * from './sequential/index.ts';
 export * from './sessions/index.ts';

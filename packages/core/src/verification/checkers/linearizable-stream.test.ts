@@ -105,7 +105,7 @@ test('memory use does not grow with the length of the history (L6)', () => {
   const add = (process: number, type: HistoryEvent['type'], f: string, value: unknown): void => {
     expect(checker.add({ index, process, type, f, key: '', value, time: index })).toBeNull();
     index++;
-    peakRetained = Math.max(peakRetained, checker.kept);
+    peakRetained = Math.max(peakRetained, checker.retainedCount);
   };
   // Five clients. Every write has a unique value, so that there are always new states to discard.
   for (let invoked = 0; invoked < 40_000; invoked++) {

@@ -7,7 +7,7 @@ import {
   EventPairer,
   type HistoryEvent,
   type Outcome,
-  type Where,
+  type PositionFormatter,
 } from './history.ts';
 import { toCall, validateCall } from './linearizable/columns.ts';
 import {
@@ -20,12 +20,12 @@ import { FrontierSearch, type PendingOp } from './linearizable/frontier-search.t
 import { createMachine } from './linearizable/machine.ts';
 import { ObjectStream } from './linearizable/object-stream.ts';
 import type { Verdict, Violation } from './linearizable.ts';
-import { createModelLookup, type FirstValues } from './models/first-value.ts';
-import { ModelInference, modelNamed, resolveAlias } from './models/infer.ts';
+import { createModelLookup, type InitialValues } from './models/first-value.ts';
+import { getModelByName, ModelInference, resolveAlias } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
 /** Options of `LinearizabilityChecker`. */
-export interface StreamOptions extends FirstValues {
+export interface StreamOptions extends InitialValues {
   /**
    * The maximum number of configurations to explore when one operation returns. Beyond it, the key's result is
    * `unknown`. Default: 100,000.
@@ -39,7 +39,7 @@ export interface StreamOptions extends FirstValues {
   readonly maxOpenReturns?: number;
   /** The minimum number of successful operations for a `valid` verdict, as for `checkLinearizable`. */
   readonly minimumOk?: number;
-  readonly where?: Where;
+  readonly where?: PositionFormatter;
 }
 
 interface OpenOperation {
@@ -64,8 +64,8 @@ export class LinearizabilityChecker {
   readonly #maxStates: number;
   readonly #maxOpenReturns: number;
   readonly #minimumOk: number;
-  readonly #describePosition: Where;
-  readonly #initialValues: FirstValues;
+  readonly #describePosition: PositionFormatter;
+  readonly #initialValues: InitialValues;
   readonly #pairer: EventPairer;
   readonly #streamsByKey = new Map<string, ObjectStream>();
   readonly #openOperations = new Map<number, OpenOperation>();
@@ -92,7 +92,7 @@ export class LinearizabilityChecker {
     this.#describePosition = options.where ?? describeByPosition;
     this.#initialValues = options;
     this.#pairer = new EventPairer(this.#describePosition);
-    this.#model = typeof model === 'string' ? modelNamed(model) : model;
+    this.#model = typeof model === 'string' ? getModelByName(model) : model;
   }
 
   /**
@@ -141,7 +141,7 @@ export class LinearizabilityChecker {
   }
 
   /** The number of configuration records that the checker retains, as a machine-independent measure of memory. */
-  get kept(): number {
+  get retainedCount(): number {
     let retainedCount = 0;
     for (const stream of this.#streamsByKey.values()) retainedCount += stream.retainedConfigurations;
     return retainedCount;
@@ -209,5 +209,10 @@ export class LinearizabilityChecker {
       this.#counts.set(f, count);
     }
     return count;
+  }
+
+  /** @deprecated Use `retainedCount`. */
+  get kept(): number {
+    return this.retainedCount;
   }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { draw, scaled } from '../../base/random.ts';
-import { checkLinearizable, firstValuesSeen, formatHistory, type HistoryEvent, parseHistory } from './index.ts';
+import { randomAt, scaleRandom } from '../../base/random.ts';
+import { checkLinearizable, formatHistory, type HistoryEvent, inferInitialValues, parseHistory } from './index.ts';
 
 type OperationTemplate = { f: HistoryEvent['f']; value: unknown; outcome: 'ok' | 'fail' | 'info' };
 type RandomInt = (bound: number) => number;
@@ -177,7 +177,7 @@ function generateHistory(randomInt: RandomInt, operations: number, clients: numb
 
 function createRandomInt(seed: number): RandomInt {
   let n = 0;
-  return (bound) => scaled(draw(seed, 1, 0, n++), bound);
+  return (bound) => scaleRandom(randomAt(seed, 1, 0, n++), bound);
 }
 
 describe('the verdict matches brute force (L1)', () => {
@@ -535,7 +535,7 @@ describe('initial values (L9)', () => {
   });
 
   test('initial values are inferred from responses that no earlier write can explain', () => {
-    expect(firstValuesSeen(prepopulatedHistory)).toEqual(
+    expect(inferInitialValues(prepopulatedHistory)).toEqual(
       new Map<string, unknown>([
         ['a', 0],
         ['b', 'old'],
@@ -547,10 +547,10 @@ describe('initial values (L9)', () => {
       [2, 'invoke', 'cas', [7, 8]],
       [1, 'ok', 'read', 1],
     ];
-    expect(firstValuesSeen(history(...written))).toEqual(new Map());
-    expect(firstValuesSeen(history(...written, [2, 'ok', 'cas', [7, 8]]))).toEqual(new Map([['a', 7]]));
+    expect(inferInitialValues(history(...written))).toEqual(new Map());
+    expect(inferInitialValues(history(...written, [2, 'ok', 'cas', [7, 8]]))).toEqual(new Map([['a', 7]]));
     const appended = history([0, 'invoke', 'read'], [1, 'invoke', 'append', 1], [0, 'ok', 'read', [1]]);
-    expect(firstValuesSeen(appended)).toEqual(new Map());
+    expect(inferInitialValues(appended)).toEqual(new Map());
   });
 
   test('a recording that starts mid-run is valid with the inferred initial values', () => {
@@ -563,7 +563,7 @@ describe('initial values (L9)', () => {
         ({ type }) => (open += type === 'invoke' ? 1 : type === 'info' ? 0 : -1) === 0,
       );
       const rest = events.slice(isQuiescentAfter.lastIndexOf(true, events.length / 2) + 1);
-      const { result } = checkLinearizable(rest, { firstValues: firstValuesSeen(rest) });
+      const { result } = checkLinearizable(rest, { firstValues: inferInitialValues(rest) });
       if (result !== 'valid') expect.fail(`seed ${seed}: ${result}\n${formatHistory(rest)}`);
       if (checkLinearizable(rest).result === 'invalid') inferenceNeededCount++;
     }

@@ -8,18 +8,18 @@ import {
   type HistoryEvent,
   type Operation,
   type Outcome,
-  type Where,
+  type PositionFormatter,
 } from './history.ts';
 import { AllKeysSearch } from './linearizable/all-keys-search.ts';
 import { type ColumnarHistory, toColumns } from './linearizable/columns.ts';
 import { explainIncompleteSearch, explainUnknownResult, explainViolation } from './linearizable/explain.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
-import { createModelLookup, describeAssumption, type FirstValues, getInitialValue } from './models/first-value.ts';
-import { isAlias, ModelInference, modelNamed, resolveAlias } from './models/infer.ts';
+import { createModelLookup, describeAssumption, getInitialValue, type InitialValues } from './models/first-value.ts';
+import { getModelByName, isAlias, ModelInference, resolveAlias } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
 /** Options of `checkLinearizable`. */
-export interface CheckOptions extends FirstValues {
+export interface CheckOptions extends InitialValues {
   /** The model of the object, or its name (see `MODELS`). By default, it is inferred from the operations. */
   readonly model?: Model | string;
   /**
@@ -33,7 +33,7 @@ export interface CheckOptions extends FirstValues {
    */
   readonly minimumOk?: number;
   /** Formats an event's position for error messages. Pass `RecordedHistory.where` to get line numbers. */
-  readonly where?: Where;
+  readonly where?: PositionFormatter;
 }
 
 /** The result of a linearizability check. */
@@ -125,8 +125,8 @@ export function checkLinearizable(rawHistory: readonly HistoryEvent[], options: 
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
-function resolveModel(history: readonly HistoryEvent[], { model }: CheckOptions, where: Where): Model {
-  if (typeof model === 'string') return modelNamed(model);
+function resolveModel(history: readonly HistoryEvent[], { model }: CheckOptions, where: PositionFormatter): Model {
+  if (typeof model === 'string') return getModelByName(model);
   if (model !== undefined) return model;
   const inference = new ModelInference();
   for (let position = 0; position < history.length; position++) {

@@ -4,9 +4,9 @@ import { unreachable } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
 import { bool, list, record, sortedMap, varint, varintOr } from '../../consensus/codecs.ts';
 import { entryCodec } from '../../consensus/entry-codec.ts';
-import type { Entry, LogRecord, Recovered } from '../../consensus/replica.ts';
+import type { Entry, LogRecord, RecoveredState } from '../../consensus/replica.ts';
 
-export function applyRecord(disk: Recovered, record: LogRecord): Recovered {
+export function applyRecord(disk: RecoveredState, record: LogRecord): RecoveredState {
   switch (record.type) {
     case 'vote':
       return { ...disk, term: record.term, votedFor: record.votedFor };
@@ -37,7 +37,7 @@ export function outOfScopeError(feature: string): PolderError {
 }
 
 /** Encodes the state that survives a crash, without the fields that are equal on all members. */
-export const diskCodec = record<Omit<Recovered, 'snapshotIndex' | 'snapshotTerm' | 'snapshotFile' | 'accepted'>>({
+export const diskCodec = record<Omit<RecoveredState, 'snapshotIndex' | 'snapshotTerm' | 'snapshotFile' | 'accepted'>>({
   boot: varint,
   term: varint,
   votedFor: varint,

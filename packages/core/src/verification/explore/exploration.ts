@@ -3,7 +3,7 @@
  */
 
 import { omitUndefined } from '../simulation/optional-fields.ts';
-import type { Intent } from '../simulation/workloads/workload.ts';
+import type { ClientOperation } from '../simulation/workloads/workload.ts';
 import { type ExploreProgress, Explorer } from './explorer.ts';
 import type { Model } from './model.ts';
 
@@ -26,7 +26,7 @@ export interface ExplorationBounds {
    * The clients' requests, in order. Each may go to any member that accepts it. For Raft, only the number of requests
    * matters.
    */
-  readonly operations?: readonly Intent[];
+  readonly operations?: readonly ClientOperation[];
   /** Called after every few hundred states. Return `false` to stop the exploration, for example after a minute. */
   readonly onProgress?: (progress: ExploreProgress) => boolean | undefined;
 }

@@ -48,7 +48,7 @@ export interface Violation<State, Action> extends Walk<State, Action> {
 }
 
 /** A shortest walk to a goal. */
-export interface Reached<State, Action> extends Walk<State, Action> {
+export interface GoalWitness<State, Action> extends Walk<State, Action> {
   readonly goal: string;
 }
 
@@ -66,7 +66,7 @@ export interface Exploration<State, Action> {
   readonly stoppedBy: 'violation' | 'maxStates' | 'maxDepth' | 'onProgress' | null;
   readonly violation: Violation<State, Action> | null;
   /** The shortest walk to each goal that was reached, in the model's order. */
-  readonly reached: readonly Reached<State, Action>[];
+  readonly reached: readonly GoalWitness<State, Action>[];
   /** The goals that were not reached. If the exploration is complete, they are unreachable. */
   readonly unreached: readonly string[];
   /** Memory used by the set of visited states, in bytes. */

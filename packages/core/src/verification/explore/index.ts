@@ -1,11 +1,15 @@
 export { type RaftSystemOptions, raftSystem } from '../protocols/raft/explorable-system.ts';
+export type {
+  /** @deprecated Use `GoalWitness`. */
+  GoalWitness as Reached,
+} from './explorer.ts';
 export {
   type Exploration,
   type ExploreOptions,
   type ExploreProgress,
   Explorer,
   explore,
-  type Reached,
+  type GoalWitness,
   type Violation,
   type Walk,
 } from './explorer.ts';

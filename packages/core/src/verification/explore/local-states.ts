@@ -8,7 +8,14 @@ import { AssertionError, assert, defined, unreachable } from '../../base/assert.
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { initialConfiguration } from '../../consensus/configuration.ts';
 import { writeEntry } from '../../consensus/entry-codec.ts';
-import type { Effect, Entry, LogRecord, Mark, Recovered, ReplicaEvent } from '../../consensus/replica.ts';
+import type {
+  Effect,
+  Entry,
+  LogRecord,
+  RecoveredState,
+  ReplicaEvent,
+  WriteSequenceNumber,
+} from '../../consensus/replica.ts';
 import { writeRecord } from '../../log/records.ts';
 import { applyRecord, diskCodec, outOfScopeError, withEntry } from './disk.ts';
 import { byteKey, Interner } from './interned.ts';
@@ -29,13 +36,13 @@ interface LocalState {
   /**
    * Records that are not durable yet, grouped by step. `mark` is the write sequence number of a group's last record.
    */
-  readonly pendingWrites: readonly { readonly mark: Mark; readonly records: readonly LogRecord[] }[];
+  readonly pendingWrites: readonly { readonly mark: WriteSequenceNumber; readonly records: readonly LogRecord[] }[];
   /** The sequence number of the last durable write. */
-  readonly durableWriteSeq: Mark;
+  readonly durableWriteSeq: WriteSequenceNumber;
   /** Envelope ids of the messages that wait for a write to become durable. */
-  readonly heldMessages: readonly { readonly envelope: number; readonly after: Mark }[];
+  readonly heldMessages: readonly { readonly envelope: number; readonly after: WriteSequenceNumber }[];
   /** Committed entries that may be applied once write `after` is durable. */
-  readonly heldEntries: readonly { readonly entry: Entry; readonly after: Mark }[];
+  readonly heldEntries: readonly { readonly entry: Entry; readonly after: WriteSequenceNumber }[];
   readonly view: MemberView;
 }
 
@@ -146,7 +153,7 @@ export class LocalStates<Message> {
     }
   }
 
-  #boot(member: number, nowUs: number, disk: Recovered): LocalStep {
+  #boot(member: number, nowUs: number, disk: RecoveredState): LocalStep {
     const status = {
       role: 'follower',
       term: 0,
@@ -215,7 +222,7 @@ export class LocalStates<Message> {
 
   #applyEffects(local: Mutable<LocalState>, effects: readonly Effect<Message>[]): void {
     const records: LogRecord[] = [];
-    let lastWriteSequence: Mark = 0;
+    let lastWriteSequence: WriteSequenceNumber = 0;
     for (const effect of effects) {
       switch (effect.type) {
         case 'send':
@@ -261,7 +268,7 @@ export class LocalStates<Message> {
    * there is none.
    */
   #release(local: Mutable<LocalState>, sentEnvelopes: number[]): number {
-    const isReady = (held: { readonly after: Mark }) => held.after <= local.durableWriteSeq;
+    const isReady = (held: { readonly after: WriteSequenceNumber }) => held.after <= local.durableWriteSeq;
     for (const { envelope } of local.heldMessages.filter(isReady)) sentEnvelopes.push(envelope);
     local.heldMessages = local.heldMessages.filter((held) => !isReady(held));
     // Entries are applied in index order, so one that waits holds back those after it.
@@ -308,7 +315,7 @@ function eventKey(event: LocalEvent): number {
   }
 }
 
-function makeDurable(local: LocalState, mark: Mark): LocalState {
+function makeDurable(local: LocalState, mark: WriteSequenceNumber): LocalState {
   let { disk } = local.view;
   for (const group of local.pendingWrites) if (group.mark <= mark) disk = group.records.reduce(applyRecord, disk);
   const pendingWrites = local.pendingWrites.filter((group) => group.mark > mark);

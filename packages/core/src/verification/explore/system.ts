@@ -1,5 +1,5 @@
 /** What a protocol must provide so that the explorer can enumerate the states of its real replicas. */
-import type { Codec, Entry, Outbox, Recovered, Replica, ReplicaStatus } from '../../consensus/replica.ts';
+import type { Codec, Entry, Outbox, RecoveredState, Replica, ReplicaStatus } from '../../consensus/replica.ts';
 import type { Goal, Property } from './model.ts';
 
 /**
@@ -22,7 +22,7 @@ export interface ExplorableSystem<Message> {
   /** Returns the ID of the member's data directory. */
   directoryOf(member: number): number;
   /** Returns what the member's disk holds before its first start. */
-  disk(member: number): Recovered;
+  disk(member: number): RecoveredState;
   /**
    * Whether the network carries this message; default: yes. Messages that it does not carry are always lost, which
    * bounds the exploration.
@@ -76,7 +76,7 @@ export interface MemberView {
    */
   readonly log: readonly Entry[];
   /** The state that would survive a crash. */
-  readonly disk: Recovered;
+  readonly disk: RecoveredState;
   /** Entries applied since the member's last start. */
   readonly applied: readonly Entry[];
   /** The message of a failed assertion, which stopped the member, or null. */

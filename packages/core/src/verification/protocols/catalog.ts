@@ -24,8 +24,8 @@ export const SEARCHES = { ...PAXOS_SEARCHES, ...PBFT_SEARCHES, ...RAFT_SEARCHES,
 
 export type SearchName = keyof typeof SEARCHES;
 
-export function searchOf(name: SearchName): Scenario<ProtocolTypes> {
-  checkArgument(oneOf(...Object.keys(SEARCHES)), name, 'name', "searchOf('raft')");
+export function getSearchScenario(name: SearchName): Scenario<ProtocolTypes> {
+  checkArgument(oneOf(...Object.keys(SEARCHES)), name, 'name', "getSearchScenario('raft')");
   return SEARCHES[name]() as unknown as Scenario<ProtocolTypes>;
 }
 

@@ -26,7 +26,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['groups[0] must be a list, but is 1', () => threeMembers.partition(asInvalid(1), asInvalid(2))],
     ['groups[0] must be a list, but is missing', () => threeMembers.partition()],
     ['groups[1][0] must be a member id from 1 to 3', () => threeMembers.partition([1], [4])],
-    ['weather lacks latency', () => threeMembers.setWeather(asInvalid({ lossPerMillion: 5 }))],
+    ['conditions lacks latency', () => threeMembers.setNetworkConditions(asInvalid({ lossPerMillion: 5 }))],
     [
       'request.key must be a Uint8Array',
       () => threeMembers.propose(1, asInvalid({ type: 'put', key: 'x', value: '1' })),
@@ -93,15 +93,18 @@ describe('a partition', () => {
     expect(fiveMembers.leader()).toBe(0);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])('has two sides when chosen at random, and only the larger has a leader (seed %i)', (seed) => {
-    const fiveMembers = cluster(5, { seed });
-    fiveMembers.run(seconds(1));
-    const groups = fiveMembers.partitionRandomly();
-    const [smaller = [], larger = []] = groups.toSorted((a, b) => a.length - b.length);
-    fiveMembers.run(seconds(2));
-    expect(smaller).not.toEqual([]);
-    expect(groups.flat().toSorted((a, b) => a - b)).toEqual(fiveMembers.ids);
-    expect(larger).toContain(fiveMembers.leader());
-    expect(cluster(5, { seed }).partitionRandomly()).toEqual(groups);
-  });
+  it.each([1, 2, 3, 4, 5, 6])(
+    'has two sides when chosen at random, and only the larger has a leader (seed %i)',
+    (seed) => {
+      const fiveMembers = cluster(5, { seed });
+      fiveMembers.run(seconds(1));
+      const groups = fiveMembers.partitionRandomly();
+      const [smaller = [], larger = []] = groups.toSorted((a, b) => a.length - b.length);
+      fiveMembers.run(seconds(2));
+      expect(smaller).not.toEqual([]);
+      expect(groups.flat().toSorted((a, b) => a - b)).toEqual(fiveMembers.ids);
+      expect(larger).toContain(fiveMembers.leader());
+      expect(cluster(5, { seed }).partitionRandomly()).toEqual(groups);
+    },
+  );
 });

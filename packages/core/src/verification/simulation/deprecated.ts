@@ -41,9 +41,19 @@ export {
   /** @deprecated Use `SeekableRun`. */
   type SeekableRun as Strand,
 } from './divergence.ts';
+export {
+  /** @deprecated Use `defaultFaultBudget`. */
+  defaultFaultBudget as budgetFor,
+} from './faults/budget.ts';
 export type {
   /** @deprecated Use `ShutdownMode`. */
   ShutdownMode as Ending,
+} from './faults/fault.ts';
+export {
+  /** @deprecated Use `getAffectedMembers`. */
+  getAffectedMembers as membersOf,
+  /** @deprecated Use `PartitionShape`. */
+  type PartitionShape as Shape,
 } from './faults/fault.ts';
 export {
   /** @deprecated Use `falseSuspicion`. */
@@ -56,11 +66,19 @@ export type {
   FaultAction as Act,
   /** @deprecated Use `FaultContext`. */
   FaultContext as Scene,
+  /** @deprecated Use `RandomInt`. */
+  RandomInt as Draw,
 } from './faults/source.ts';
 export type {
   /** @deprecated Use `MemberOutput`. */
   MemberOutput as Told,
 } from './participants/participant.ts';
+export type {
+  /** @deprecated Use `ClientResponse`. */
+  ClientResponse as Answer,
+  /** @deprecated Use `ProtocolFormatter`. */
+  ProtocolFormatter as Readable,
+} from './protocol.ts';
 export type {
   /** @deprecated Use `CheckResult`. */
   CheckResult as Judgement,
@@ -68,12 +86,24 @@ export type {
   HistoryChecker as Judge,
 } from './search/check.ts';
 export {
+  /** @deprecated Use `CoverageGrowth`. */
+  type CoverageGrowth as Novelty,
+  /** @deprecated Use `measureCoverageGrowth`. */
+  measureCoverageGrowth as noveltyOf,
   /** @deprecated Use `vacuityWarnings`. */
   vacuityWarnings as doubts,
 } from './search/evidence.ts';
 export {
+  /** @deprecated Use `EVENTS_PER_HASH`. */
+  EVENTS_PER_HASH as HASH_EVERY,
+} from './search/run.ts';
+export {
+  /** @deprecated Use `findUnfiredFaultSources`. */
+  findUnfiredFaultSources as idleFaults,
   /** @deprecated Use `reproducibleViolations`. */
   reproducibleViolations as traceable,
+  /** @deprecated Use `toCampaignReport`. */
+  toCampaignReport as reportOf,
   /** @deprecated Use `unreachedConditions`. */
   unreachedConditions as unseen,
 } from './search/search.ts';
@@ -84,6 +114,26 @@ export {
   type ShrinkResult as Shrunk,
 } from './search/shrink.ts';
 export {
+  /** @deprecated Use `hasOccurred`. */
+  hasOccurred as counted,
+} from './search/spec.ts';
+export {
+  /** @deprecated Use `createDrawing`. */
+  createDrawing as drawingOf,
+} from './story/drawing.ts';
+export {
   /** @deprecated Use `narrateStory`. */
   narrateStory as tell,
 } from './story/format-program.ts';
+export {
+  /** @deprecated Use `ClientOperation`. */
+  type ClientOperation as Intent,
+  /** @deprecated Use `directWorkload`. */
+  directWorkload as direct,
+  /** @deprecated Use `WorkloadContext`. */
+  type WorkloadContext as Choice,
+} from './workloads/workload.ts';
+export {
+  /** @deprecated Use `STREAM_IDS`. */
+  STREAM_IDS as CONCERN,
+} from './world/random-streams.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { PolderError } from '../../base/error.ts';
-import { type Intent, type Participant, participants, type Self, Simulation } from '../index.ts';
+import { type ClientOperation, type Participant, participants, type Self, Simulation } from '../index.ts';
 import { describeCallback, describeCrash } from './errors.ts';
 
 type TextMessage = { readonly type: 'word'; readonly text: string };
@@ -16,7 +16,7 @@ class ThrowingParticipant implements Participant<TextMessage> {
 
   onStart(): void {}
 
-  onOperation(_id: number, { f }: Intent): void {
+  onOperation(_id: number, { f }: ClientOperation): void {
     if (f === 'tell') this.#self.send(2, { type: 'word', text: 'boo' });
     else this.#self.store('x', 1);
   }
@@ -30,7 +30,10 @@ class ThrowingParticipant implements Participant<TextMessage> {
   }
 }
 
-function runAndGetErrorMessage(f: string, prepare: (simulation: Simulation<never>) => void = () => {}): string {
+function runAndGetErrorMessage(
+  operationName: string,
+  prepare: (simulation: Simulation<never>) => void = () => {},
+): string {
   const protocol = participants<TextMessage>({
     name: 'clumsy',
     members: 2,
@@ -40,7 +43,7 @@ function runAndGetErrorMessage(f: string, prepare: (simulation: Simulation<never
   const simulation = new Simulation({ protocol, seed: 1 });
   simulation.run(10_000);
   prepare(simulation as never);
-  simulation.ask(1, { f, key: '', value: null });
+  simulation.sendRequest(1, { f: operationName, key: '', value: null });
   try {
     simulation.run(100_000);
   } catch (error) {
@@ -57,7 +60,7 @@ describe('an exception in a callback', () => {
   });
 
   it('is reported for onStored, even if disk damage has allowed the member to stop', () => {
-    const message = runAndGetErrorMessage('store', (simulation) => simulation.excuse(1));
+    const message = runAndGetErrorMessage('store', (simulation) => simulation.markDamaged(1));
     expect(message).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
   });
 

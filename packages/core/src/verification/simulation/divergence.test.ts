@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { draw } from '../../base/random.ts';
+import { randomAt } from '../../base/random.ts';
 import { generalRaft } from '../protocols/raft/searches.ts';
-import { noSabotage } from '../protocols/store/sabotage.ts';
+import { createEmptyBugHooks } from '../protocols/store/sabotage.ts';
 import { findDivergentRange, firstDivergence, type SeekableRun } from './divergence.ts';
-import { HASH_EVERY } from './search/run.ts';
+import { EVENTS_PER_HASH } from './search/run.ts';
 import type { Step } from './step-log.ts';
 import type { Timeline } from './timeline.ts';
 
@@ -16,7 +16,7 @@ const SEED = 4;
 function nondeterministicRaft(oneIn: number) {
   return generalRaft({
     sabotage: {
-      ...noSabotage(),
+      ...createEmptyBugHooks(),
       outbox: (outbox) => ({
         put: (effect) => {
           if (effect.type === 'send' && Math.floor(Math.random() * oneIn) === 0) return;
@@ -39,11 +39,15 @@ function findDivergenceLinearly(a: Timeline<never>, b: Timeline<never>): Step | 
 /** Returns a fake run in which event i has hash i. From event `divergesAt` onwards, the hashes differ. */
 function fakeRun(length: number, divergesAt: number): SeekableRun {
   const hashAt = (event: number): number => Math.min(event, length) + (Math.min(event, length) >= divergesAt ? 0.5 : 0);
-  const step = (event: number): Step => ({
+  const createStep = (event: number): Step => ({
     ...{ timeUs: event, sequence: event, member: 1, kind: 'wake', from: 0, frameKind: '', draws: 0, events: event },
     fingerprint: hashAt(event),
   });
-  return { hashAt, reaches: (event) => event <= length, stepsAt: (event) => (event <= length ? [step(event)] : []) };
+  return {
+    hashAt,
+    reaches: (event) => event <= length,
+    stepsAt: (event) => (event <= length ? [createStep(event)] : []),
+  };
 }
 
 describe('finding the first divergence of two runs', () => {
@@ -55,7 +59,7 @@ describe('finding the first divergence of two runs', () => {
 
   it.each([1, 2, 3])('finds the divergence if a process uses unseeded randomness (variant %i)', (variant) => {
     let n = 0;
-    vi.spyOn(Math, 'random').mockImplementation(() => draw(variant, 0, 0, n++) / 2 ** 32);
+    vi.spyOn(Math, 'random').mockImplementation(() => randomAt(variant, 0, 0, n++) / 2 ** 32);
     const [a, b] = [nondeterministicRaft(1_000).timeline(SEED), nondeterministicRaft(1_000).timeline(SEED)];
     for (const timeline of [a, b]) timeline.end();
     const divergence = firstDivergence(a, b);
@@ -69,8 +73,8 @@ describe('finding the first divergence of two runs', () => {
   });
 
   it('returns the right event, wherever the runs diverge', () => {
-    for (const from of [1, 2, 1_023, 1_024, 1_025, 5_000, 9_999, 10_000]) {
-      expect(firstDivergence(fakeRun(10_000, Infinity), fakeRun(10_000, from))?.event).toBe(from);
+    for (const divergesAt of [1, 2, 1_023, 1_024, 1_025, 5_000, 9_999, 10_000]) {
+      expect(firstDivergence(fakeRun(10_000, Infinity), fakeRun(10_000, divergesAt))?.event).toBe(divergesAt);
     }
     expect(firstDivergence(fakeRun(10_000, 10_001), fakeRun(10_000, Infinity))).toBeNull();
   });
@@ -82,10 +86,10 @@ describe('finding the first divergence of two runs', () => {
   });
 
   it('narrows the divergence to the interval that ends at the first hash mismatch', () => {
-    const recorded = generalRaft().record(SEED).hashes;
-    const other = [...recorded.slice(0, 3), 5, 6];
-    expect(findDivergentRange(recorded, recorded, HASH_EVERY)).toBeNull();
-    expect(findDivergentRange(recorded, other, HASH_EVERY)).toEqual({ after: 3_000, upTo: 4_000 });
-    expect(findDivergentRange([1, 2], [1], HASH_EVERY)).toEqual({ after: 1_000, upTo: 2_000 });
+    const recordedHashes = generalRaft().record(SEED).hashes;
+    const divergentHashes = [...recordedHashes.slice(0, 3), 5, 6];
+    expect(findDivergentRange(recordedHashes, recordedHashes, EVENTS_PER_HASH)).toBeNull();
+    expect(findDivergentRange(recordedHashes, divergentHashes, EVENTS_PER_HASH)).toEqual({ after: 3_000, upTo: 4_000 });
+    expect(findDivergentRange([1, 2], [1], EVENTS_PER_HASH)).toEqual({ after: 1_000, upTo: 2_000 });
   });
 });

@@ -80,8 +80,10 @@ function describeDivergence(event: number, stepsA: readonly Step[], stepsB: read
     const sentence = `at event ${event} ${endedRun} run is over, while in the other: ${formatStep(a ?? b)}`;
     return { event, a, b, sentence };
   }
-  const names = ['timeUs', 'sequence', 'member', 'kind', 'from', 'frameKind', 'draws', 'events'] as const;
-  const differingFields = names.filter((name) => a[name] !== b[name]).map((name) => `${name} ${a[name]} or ${b[name]}`);
+  const fieldNames = ['timeUs', 'sequence', 'member', 'kind', 'from', 'frameKind', 'draws', 'events'] as const;
+  const differingFields = fieldNames
+    .filter((name) => a[name] !== b[name])
+    .map((name) => `${name} ${a[name]} or ${b[name]}`);
   const difference = differingFields.length === 0 ? 'previously hashed data' : differingFields.join(', ');
   const sentence = `at event ${event} they differ in ${difference}\n  one:   ${formatStep(a)}\n  other: ${formatStep(b)}`;
   return { event, a, b, sentence };

@@ -58,17 +58,17 @@ export function isPromise(value: unknown): boolean {
  * Throws if a value would not survive a JSON round trip. `name` is the root of the reported path. `usedBy` says who
  * uses the value and how, such as "Member 1 sends".
  */
-export function requirePlainJson(value: unknown, name: string, usage: string): void {
+export function requirePlainJson(value: unknown, name: string, usedBy: string): void {
   const invalidPart = findNonJson(value);
   if (invalidPart === null) return;
   const path =
     name +
     invalidPart.path.slice(0, MAX_PATH_SEGMENTS).join('') +
     (invalidPart.path.length > MAX_PATH_SEGMENTS ? ' …' : '');
-  const reason = `${usage} it, but it would not survive JSON serialization`;
+  const reason = `${usedBy} it, but it would not survive JSON serialization`;
   throw new ScenarioError(
     'NotPlainJson',
-    `${path}: ${invalidPart.description}. ${reason}: use ${invalidPart.replacement}`,
+    `${path}: ${invalidPart.description}. ${reason}: use ${invalidPart.suggestion}`,
   );
 }
 
@@ -84,7 +84,7 @@ function describeValue(value: unknown): string {
 interface NonJsonPart {
   readonly path: string[];
   readonly description: string;
-  readonly replacement: string;
+  readonly suggestion: string;
 }
 
 const MAX_PATH_SEGMENTS = 8;
@@ -123,7 +123,7 @@ function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
     const name = value.constructor?.name || 'class instance';
     return createNonJsonPart(
       /^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`,
-      REPLACEMENTS[name] ?? 'a plain object',
+      SUGGESTION_BY_CLASS[name] ?? 'a plain object',
     );
   }
   for (const name of Object.keys(value)) {
@@ -133,18 +133,18 @@ function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
   return null;
 }
 
-const REPLACEMENTS: Readonly<Record<string, string>> = {
+const SUGGESTION_BY_CLASS: Readonly<Record<string, string>> = {
   Map: 'a plain object or a list of pairs',
   Set: 'a list',
   Date: 'its number of milliseconds',
 };
 
-function createNonJsonPart(description: string, replacement: string): NonJsonPart {
-  return { path: [], description, replacement };
+function createNonJsonPart(description: string, suggestion: string): NonJsonPart {
+  return { path: [], description, suggestion };
 }
 
-function prependPath(name: string, invalidPart: NonJsonPart): NonJsonPart {
-  invalidPart.path.unshift(name);
+function prependPath(segment: string, invalidPart: NonJsonPart): NonJsonPart {
+  invalidPart.path.unshift(segment);
   return invalidPart;
 }
 

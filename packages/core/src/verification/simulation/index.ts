@@ -13,7 +13,7 @@ export * from './participants/index.ts';
 export type { ProgramAction, SourceLine } from './program-action.ts';
 export type {
   Activity,
-  Answer,
+  ClientResponse,
   Completion,
   Control,
   Environment,
@@ -21,9 +21,9 @@ export type {
   MemberStatus,
   Process,
   Protocol,
+  ProtocolFormatter,
   ProtocolRun,
   ProtocolTypes,
-  Readable,
   RunContext,
 } from './protocol.ts';
 export {
@@ -36,9 +36,15 @@ export {
   linearizable,
   strictlySerializable,
 } from './search/check.ts';
-export { type Evidence, type Novelty, noveltyOf, REJECTED_CALL, vacuityWarnings } from './search/evidence.ts';
+export {
+  type CoverageGrowth,
+  type Evidence,
+  measureCoverageGrowth,
+  REJECTED_CALL,
+  vacuityWarnings,
+} from './search/evidence.ts';
 export { addResponses, type ResponseCounts } from './search/responses.ts';
-export { HASH_EVERY, Run, type RunOptions, runOnce } from './search/run.ts';
+export { EVENTS_PER_HASH, Run, type RunOptions, runOnce } from './search/run.ts';
 export type { RunReport } from './search/run-state.ts';
 export { type ReplayOptions, Scenario, type Swarm, scenario, swarm } from './search/scenario.ts';
 export {
@@ -48,9 +54,9 @@ export {
   campaign,
   emptyReport,
   type FoundViolation,
-  idleFaults,
-  reportOf,
+  findUnfiredFaultSources,
   reproducibleViolations,
+  toCampaignReport,
   unreachedConditions,
 } from './search/search.ts';
 export {
@@ -69,7 +75,8 @@ export {
   type TracedFrame,
   type TracedViolation,
 } from './search/trace.ts';
-export { type Actor, type Observer, Simulation, type SimulationOptions } from './simulation.ts';
+export { Simulation } from './simulation.ts';
+export type { Actor, Observer, SimulationOptions } from './simulation-types.ts';
 export type { Step } from './step-log.ts';
 export * from './story/index.ts';
 export { Timeline, type TimelineOptions } from './timeline.ts';
@@ -85,5 +92,5 @@ export {
   NORMAL_NETWORK,
   SimulatedNetwork,
 } from './world/network.ts';
-export { CONCERN, RandomStreams } from './world/random-streams.ts';
+export { RandomStreams, STREAM_IDS } from './world/random-streams.ts';
 export { hashOf, RollingHash } from './world/rolling-hash.ts';

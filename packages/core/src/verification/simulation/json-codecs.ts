@@ -11,18 +11,18 @@ export function deepCopy<Value>(value: Value): Value {
 }
 
 export function jsonMap<Key, Value>(): Codec<Map<Key, Value>> {
-  const entries = json<[Key, Value][]>();
+  const entriesCodec = json<[Key, Value][]>();
   return {
-    encode: (writer, saved) => entries.encode(writer, [...saved]),
-    decode: (reader) => new Map(entries.decode(reader)),
+    encode: (writer, map) => entriesCodec.encode(writer, [...map]),
+    decode: (reader) => new Map(entriesCodec.decode(reader)),
   };
 }
 
 export function jsonSet<T>(): Codec<Set<T>> {
-  const items = json<T[]>();
+  const itemsCodec = json<T[]>();
   return {
-    encode: (writer, saved) => items.encode(writer, [...saved]),
-    decode: (reader) => new Set(items.decode(reader)),
+    encode: (writer, set) => itemsCodec.encode(writer, [...set]),
+    decode: (reader) => new Set(itemsCodec.decode(reader)),
   };
 }
 

@@ -3,7 +3,7 @@ import { Archivable, type Archive, bool, list, objectCodec, orNull, varint } fro
 import type { Activity, Control, Process, ProtocolRun, ProtocolTypes } from './protocol.ts';
 import { eventCodec, type WorldEvent } from './world/event-queue.ts';
 import { type DiskSpeed, MemberWorld, type SharedWorld } from './world/member-world.ts';
-import { CONCERN } from './world/random-streams.ts';
+import { STREAM_IDS } from './world/random-streams.ts';
 
 type TurnEvent = Extract<WorldEvent, { type: 'turn' }>;
 type ProcessEvent = Exclude<WorldEvent, { type: 'timer' | 'turn' }>;
@@ -42,7 +42,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
     super();
     this.#options = options;
     this.world = new MemberWorld(options.shared, options.id, options.diskSpeed);
-    this.#directoryId = this.#newDirectoryId();
+    this.#directoryId = this.#generateDirectoryId();
   }
 
   get id(): number {
@@ -71,7 +71,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
   }
 
   start(): void {
-    this.#process = this.#newProcess();
+    this.#process = this.#createProcess();
     this.#process.start();
     this.#scheduleTurn();
   }
@@ -89,13 +89,13 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
 
   wipe(): void {
     this.world.wipe();
-    this.#directoryId = this.#newDirectoryId();
+    this.#directoryId = this.#generateDirectoryId();
     this.#options.run.onWiped(this.id);
   }
 
   /** Removes the last `bytes` bytes of a file. Returns false if the file does not exist. */
   truncate(file: string, bytes: number): boolean {
-    if (!this.world.files.loseEnd(file, bytes)) return false;
+    if (!this.world.files.truncateTail(file, bytes)) return false;
     this.#options.run.onWiped(this.id);
     return true;
   }
@@ -147,7 +147,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
     this.#isTurnQueued = field(bool, this.#isTurnQueued);
     this.#inbox = field(list(eventCodec), this.#inbox) as ProcessEvent[];
     this.#backlog = field(list(eventCodec), this.#backlog) as (ProcessEvent | TurnEvent)[];
-    this.#process = field(orNull(objectCodec(() => this.#newProcess())), this.#process);
+    this.#process = field(orNull(objectCodec(() => this.#createProcess())), this.#process);
   }
 
   /**
@@ -187,15 +187,15 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
     if (this.#isTurnQueued || this.#process === null) return;
     this.#isTurnQueued = true;
     const { shared } = this.#options;
-    const delayUs = shared.random.below(CONCERN.turnDelay, this.id, 20);
+    const delayUs = shared.random.nextInt(STREAM_IDS.turnDelay, this.id, 20);
     shared.queue.push(shared.nowUs() + delayUs, { type: 'turn', member: this.id, epoch: this.world.epoch });
   }
 
-  #newDirectoryId(): number {
-    return 1 + this.#options.shared.random.below(CONCERN.directory, this.id, 1 << 30);
+  #generateDirectoryId(): number {
+    return 1 + this.#options.shared.random.nextInt(STREAM_IDS.directory, this.id, 1 << 30);
   }
 
-  #newProcess(): Process<Types['status']> {
+  #createProcess(): Process<Types['status']> {
     const { id, members, run, onAnswered, onStopped, onActivity, isTold = () => false } = this.#options;
     const { epoch } = this.world;
     return run.createProcess({

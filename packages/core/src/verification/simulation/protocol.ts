@@ -85,7 +85,7 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
 export type Completion = 'ok' | 'fail' | 'info';
 
 /** The response to a client's operation. */
-export interface Answer {
+export interface ClientResponse {
   readonly completion: Completion;
   readonly value: Json;
   /** With `fail`: the member to which the client is redirected, or 0 if it is not known. */
@@ -112,7 +112,7 @@ export interface MemberStatus {
 }
 
 /** Formats the protocol's frames and states for reports. */
-export interface Readable<Status> {
+export interface ProtocolFormatter<Status> {
   /** Returns the content of a frame, without its kind. */
   readonly message: (frame: Uint8Array) => Json;
   /** Returns the parts of a member's state that reports show. */
@@ -135,7 +135,7 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly frameKinds: readonly string[];
   readonly kindOf: (frame: Uint8Array) => number;
   readonly encodeRequest: (request: Types['request']) => Uint8Array;
-  readonly answerOf: (outcome: Types['outcome']) => Answer;
+  readonly answerOf: (outcome: Types['outcome']) => ClientResponse;
   /**
    * Returns the frame that a member receives after a bit flip, or null if the corruption is detected and the frame is
    * dropped. `word` is a random number that selects the bit. By default, the real transport's checksum detects
@@ -148,7 +148,7 @@ export interface Protocol<Types extends ProtocolTypes> {
    */
   readonly faultRules?: 1 | 2;
   /** Lets reports show messages and states. Without it, they show only the kinds of messages and which member leads. */
-  readonly readable?: Readable<Types['status']>;
+  readonly readable?: ProtocolFormatter<Types['status']>;
   /** Invariants over all members, checked after every event in addition to those of the `ProtocolRun`. */
   readonly always?: readonly {
     readonly name: string;

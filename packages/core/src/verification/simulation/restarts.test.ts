@@ -1,26 +1,26 @@
 import { describe, expect, it } from 'vitest';
 import { paxosRestarts } from '../protocols/paxos/searches.ts';
 import { raftRestarts } from '../protocols/raft/searches.ts';
-import { noSabotage } from '../protocols/store/sabotage.ts';
+import { createEmptyBugHooks } from '../protocols/store/sabotage.ts';
 import { unreachedConditions } from './search/search.ts';
 
-const SEEDS = 8;
+const SEED_COUNT = 8;
 
 describe('restarting all members simultaneously while new members join', () => {
   it.each([
     ['Raft', raftRestarts()],
     ['Paxos', paxosRestarts()],
   ])('clients never see an older state than before (%s)', (_, scenario) => {
-    const report = scenario.run({ seeds: SEEDS });
+    const report = scenario.run({ seeds: SEED_COUNT });
     expect(report.violations, `polder hunt --protocol ${scenario.name} --seeds 1 --from SEED`).toEqual([]);
     expect(unreachedConditions(report)).toEqual([]);
-    expect(report.counts['watched']).toBeGreaterThan(100 * SEEDS);
+    expect(report.counts['watched']).toBeGreaterThan(100 * SEED_COUNT);
   });
 
   it('clients see an older state if a member serves them before it has recovered its data', () => {
-    const buggyScenario = raftRestarts({ sabotage: { ...noSabotage(), servesAtOnce: true } });
-    const rules = buggyScenario.run({ seeds: SEEDS }).violations.map(({ rule }) => rule);
+    const buggyScenario = raftRestarts({ sabotage: { ...createEmptyBugHooks(), servesAtOnce: true } });
+    const rules = buggyScenario.run({ seeds: SEED_COUNT }).violations.map(({ rule }) => rule);
     expect(new Set(rules)).toContain('Watch');
-    expect(rules.length).toBeGreaterThan(SEEDS / 2);
+    expect(rules.length).toBeGreaterThan(SEED_COUNT / 2);
   });
 });

@@ -11,21 +11,21 @@ import { kv } from '../protocols/store/workloads/kv.ts';
 import { detect } from '../protocols/zoo/bug.ts';
 import type { CampaignReport } from './search/search.ts';
 
-const range = { seeds: 2, from: 1_001 };
+const seedRange = { seeds: 2, from: 1_001 };
 
 describe('under random faults', () => {
   it.each<[protocol: string, run: () => CampaignReport]>([
-    ['Raft', () => generalRaft().run(range)],
-    ['Raft, with leases', () => raftLeases().run(range)],
-    ['Raft, with a bank', () => generalRaft().workload(kv.bank()).run(range)],
-    ['Paxos', () => generalPaxos().run(range)],
-    ['PBFT', () => generalPbft({}, { faultPhaseUs: 1_500_000 }).run(range)],
-    ['the registers', () => generalRegisters().run(range)],
+    ['Raft', () => generalRaft().run(seedRange)],
+    ['Raft, with leases', () => raftLeases().run(seedRange)],
+    ['Raft, with a bank', () => generalRaft().workload(kv.bank()).run(seedRange)],
+    ['Paxos', () => generalPaxos().run(seedRange)],
+    ['PBFT', () => generalPbft({}, { faultPhaseUs: 1_500_000 }).run(seedRange)],
+    ['the registers', () => generalRegisters().run(seedRange)],
   ])('%s: every invariant holds', (_, run) => {
     const report = run();
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);
-    expect(report.operations.ok).toBeGreaterThan(50 * range.seeds);
+    expect(report.operations.ok).toBeGreaterThan(50 * seedRange.seeds);
   });
 });
 
@@ -40,9 +40,9 @@ describe('a sample of the injected bugs', () => {
     ['b7-executes-repeats', 1],
     ['g1-half-is-a-majority', 2],
     ['s5-seed-reads-count-only-holders', 34],
-  ])('%s is caught', (id, from) => {
+  ])('%s is caught', (id, firstSeed) => {
     const bug = BUGS.find((each) => each.id === id);
     if (bug === undefined) throw new Error(`no bug is called ${id}`);
-    expect(detect(bug, { from, seeds: 40 }).caught).toBe(true);
+    expect(detect(bug, { from: firstSeed, seeds: 40 }).caught).toBe(true);
   });
 });

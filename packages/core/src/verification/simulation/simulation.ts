@@ -2,17 +2,17 @@
 
 import {
   ANYTHING,
+  BOOLEAN,
   BYTES,
   checkArgument,
   createValidator,
   describeArgument,
-  FLAG,
   FUNCTION,
   INTEGER,
   invalidArgument,
   listOf,
+  looseFields,
   objectWith,
-  openFields,
   type Validator,
 } from '../../base/argument-checks.ts';
 import { AssertionError, assert } from '../../base/assert.ts';
@@ -36,64 +36,29 @@ import type { ShutdownMode } from './faults/fault.ts';
 import { linksBetweenGroups, randomSplit } from './faults/partitions.ts';
 import { SimulatedMember } from './member.ts';
 import type { Activity, Control, Protocol, ProtocolRun, ProtocolTypes } from './protocol.ts';
+import type { Actor, Observer, SimulationOptions } from './simulation-types.ts';
 import { EVENT_KINDS, EventQueue, type QueuedEvent } from './world/event-queue.ts';
-import type { Latency } from './world/latency.ts';
 import type { DiskSpeed, SharedWorld } from './world/member-world.ts';
 import {
   damageFrame,
   LOCAL_LATENCY,
   type NetworkConditions,
-  type NetworkObserver,
   NORMAL_NETWORK,
   SimulatedNetwork,
 } from './world/network.ts';
-import { CONCERN, RandomStreams } from './world/random-streams.ts';
+import { RandomStreams, STREAM_IDS } from './world/random-streams.ts';
 import { RollingHash } from './world/rolling-hash.ts';
-
-/** Options of a simulation. */
-export interface SimulationOptions<Types extends ProtocolTypes> {
-  readonly protocol: Protocol<Types>;
-  readonly seed: number;
-  /** The network latency in the absence of faults. */
-  readonly latency?: Latency;
-  readonly diskSpeed?: DiskSpeed;
-  /** Whether members may stop by themselves. Otherwise, a member that stops is a violation. */
-  readonly mayStop?: boolean;
-  /** Names of the protocol's own invariants to check. Default: all. */
-  readonly rules?: ReadonlySet<string>;
-}
-
-/**
- * Something that acts on the cluster from outside, such as clients. It has timers and receives the outcomes of all
- * requests.
- */
-export interface Actor<Outcome> {
-  onTimer(token: number): void;
-  /** Called with the outcome of a request. It is never called from within `ask`. */
-  onOutcome(id: number, outcome: Outcome): void;
-  save(writer: ByteWriter): void;
-  load(reader: ByteReader): void;
-}
-
-/** Observes a simulation from within its steps. It must not change anything. */
-export interface Observer extends NetworkObserver {
-  /** Called before an event is processed, while the time is still that of the previous event. */
-  onEvent(queued: QueuedEvent): void;
-  onActivity(member: number, activity: Activity | null): void;
-  /** Called just before a member crashes, and again just after with `isOver` set. */
-  onCrash?(member: number, isOver: boolean): void;
-}
 
 type Callback = Extract<Activity, { type: 'callback' }>;
 
-const DISK_SPEED: DiskSpeed = { minLatencyUs: 20, maxLatencyUs: 400 };
-const OPTIONS = openFields({ protocol: PROTOCOL, seed: INTEGER }, 'protocol', 'seed');
-const CONDITIONS = openFields(
+const DEFAULT_DISK_SPEED: DiskSpeed = { minLatencyUs: 20, maxLatencyUs: 400 };
+const OPTIONS_VALIDATOR = looseFields({ protocol: PROTOCOL, seed: INTEGER }, 'protocol', 'seed');
+const CONDITIONS_VALIDATOR = looseFields(
   Object.fromEntries(Object.keys(NORMAL_NETWORK).map((name) => [name, ANYTHING])),
   ...Object.keys(NORMAL_NETWORK),
 );
 /** Limit on queued events. Only message amplification, where each message causes several others, exceeds it. */
-const MAX_QUEUED = 200_000;
+const MAX_QUEUED_EVENTS = 200_000;
 
 /**
  * Key of a step counter in shared memory, which a watchdog thread uses to detect hangs. It is a global symbol, because
@@ -106,7 +71,7 @@ interface PendingRequest {
   readonly request: Uint8Array;
 }
 
-const PENDING_REQUEST = record<PendingRequest>({ member: varint, request: bytes });
+const PENDING_REQUEST_CODEC = record<PendingRequest>({ member: varint, request: bytes });
 const ERROR_CODEC: Codec<Error> = {
   encode: (writer, { message }) => writer.string(message),
   decode: (reader) => new Error(reader.string()),
@@ -129,13 +94,13 @@ export class Simulation<Types extends ProtocolTypes> {
   onTurn: ((member: number) => void) | null = null;
   #observer: Observer | null = null;
   /** The callback in progress, or null. */
-  #callback: { readonly member: number; readonly call: Callback } | null = null;
+  #activeCallback: { readonly member: number; readonly call: Callback } | null = null;
   readonly #queue = new EventQueue();
   readonly #hash = new RollingHash();
   readonly #members: SimulatedMember<Types>[] = [];
   readonly #mayStop: boolean;
   readonly #actors: Actor<Types['outcome']>[] = [];
-  #stopped = new Map<number, Error>();
+  #stopReasons = new Map<number, Error>();
   /** Members whose disk a fault has damaged. They may stop or refuse to start without causing a violation. */
   #damagedMembers = new Set<number>();
   readonly #stepCounter = (globalThis as { readonly [STEP_COUNTER]?: Int32Array })[STEP_COUNTER] ?? null;
@@ -143,13 +108,13 @@ export class Simulation<Types extends ProtocolTypes> {
   #steps = 0;
   #events = 0;
   #turns = 0;
-  #lastId = 0;
+  #lastRequestId = 0;
   /** Requests without an outcome, by ID. */
-  #pending = new Map<number, PendingRequest>();
+  #pendingRequests = new Map<number, PendingRequest>();
 
   constructor(options: SimulationOptions<Types>) {
     const usage = 'new Simulation({ protocol: raft(5), seed: 1 })';
-    checkArgument(OPTIONS, options, 'options', usage);
+    checkArgument(OPTIONS_VALIDATOR, options, 'options', usage);
     const { seed, protocol } = options;
     checkArgument(MEMBER_COUNT, protocol.members, 'protocol.members', usage);
     this.seed = seed;
@@ -173,7 +138,7 @@ export class Simulation<Types extends ProtocolTypes> {
         throw new Violation(rule, sentence, this.#nowUs, undefined, details);
       },
     });
-    for (const id of this.ids) this.#members[id] = this.#newMember(id, options.diskSpeed ?? DISK_SPEED);
+    for (const id of this.ids) this.#members[id] = this.#createMember(id, options.diskSpeed ?? DEFAULT_DISK_SPEED);
     for (const id of this.ids) this.member(id).start();
   }
 
@@ -222,23 +187,23 @@ export class Simulation<Types extends ProtocolTypes> {
    * has not returned yet, with its arguments.
    */
   get present(): { readonly seed: number; readonly step: number; readonly member: number; readonly callback: string } {
-    const callback = this.#callback === null ? '' : describeCallback(this.#callback.call);
-    return { seed: this.seed, step: this.#steps, member: this.#callback?.member ?? 0, callback };
+    const callback = this.#activeCallback === null ? '' : describeCallback(this.#activeCallback.call);
+    return { seed: this.seed, step: this.#steps, member: this.#activeCallback?.member ?? 0, callback };
   }
 
   /** The members that stopped by themselves, with the reasons. */
   get stopped(): ReadonlyMap<number, Error> {
-    return this.#stopped;
+    return this.#stopReasons;
   }
 
   /** Members whose disk a fault has damaged. They may stop without causing a violation. */
-  get excused(): ReadonlySet<number> {
+  get damagedMembers(): ReadonlySet<number> {
     return this.#damagedMembers;
   }
 
   /** Whether a member has accepted this request and neither answered it nor crashed since. */
-  isOpen(id: number): boolean {
-    return this.#pending.has(id);
+  isPending(id: number): boolean {
+    return this.#pendingRequests.has(id);
   }
 
   /** Sets the observer. Not part of the saved state. */
@@ -263,7 +228,7 @@ export class Simulation<Types extends ProtocolTypes> {
   step(): boolean {
     const queued = this.#queue.pop();
     if (queued === null) return false;
-    if (this.#queue.size > MAX_QUEUED) this.#throwEndlessRun();
+    if (this.#queue.size > MAX_QUEUED_EVENTS) this.#throwEndlessRun();
     const { timeUs, sequence, event } = queued;
     assert(timeUs >= this.#nowUs, 'virtual time never goes back');
     this.#observer?.onEvent(queued);
@@ -277,7 +242,7 @@ export class Simulation<Types extends ProtocolTypes> {
     }
     try {
       if (this.member(event.member).handle(event) && event.type !== 'turn') this.#events++;
-      if (this.#stopped.size > 0 && this.member(event.member).alive) this.#crashIfStopped(event.member);
+      if (this.#stopReasons.size > 0 && this.member(event.member).alive) this.#crashIfStopped(event.member);
     } catch (error) {
       if (error instanceof Violation || error instanceof ScenarioError) throw error;
       const description = describeCrash(error, this.present.callback);
@@ -297,7 +262,7 @@ export class Simulation<Types extends ProtocolTypes> {
 
   /** Treats a stopped process as crashed: its pending requests are lost. */
   #crashIfStopped(id: number): void {
-    const error = this.#stopped.get(id);
+    const error = this.#stopReasons.get(id);
     if (error === undefined) return;
     this.crash(id);
     const recovery = this.protocolRun.recover?.(id, error) ?? null;
@@ -313,7 +278,7 @@ export class Simulation<Types extends ProtocolTypes> {
     while (next !== null && next.event.type !== 'frame') next = this.#queue.pop();
     const frameKind = next?.event.type === 'frame' ? this.protocol.kindOf(next.event.frame) : -1;
     const example = `such as "${this.protocol.frameKinds[frameKind] ?? 'timer'}"`;
-    const problem = `seed ${this.seed} does not end: at ${atMs} ms more than ${MAX_QUEUED} events are waiting, ${example}`;
+    const problem = `seed ${this.seed} does not end: at ${atMs} ms more than ${MAX_QUEUED_EVENTS} events are waiting, ${example}`;
     throw new PolderError('EndlessRun', `${problem}; do members answer each message with several others?`);
   }
 
@@ -353,11 +318,11 @@ export class Simulation<Types extends ProtocolTypes> {
    * Sends a request to a member. Returns the ID under which the actors receive the outcome. Returns 0 if the member is
    * down, in which case the request had no effect.
    */
-  ask(member: number, request: Types['request']): number {
+  sendRequest(member: number, request: Types['request']): number {
     if (!this.member(member).alive) return 0;
-    const id = ++this.#lastId;
+    const id = ++this.#lastRequestId;
     const bytes = this.protocol.encodeRequest(request);
-    this.#pending.set(id, { member, request: bytes });
+    this.#pendingRequests.set(id, { member, request: bytes });
     const { epoch } = this.member(member).world;
     this.#queue.push(this.#nowUs, { type: 'request', member, epoch, id, request: bytes });
     return id;
@@ -378,7 +343,7 @@ export class Simulation<Types extends ProtocolTypes> {
 
   /** Splits the members into two groups that the seed chooses, cuts the links between them, and returns the groups. */
   partitionRandomly(): [number[], number[]] {
-    const groups = randomSplit(this.ids, (bound) => this.decisions.below(CONCERN.nemesis, 0, bound));
+    const groups = randomSplit(this.ids, (bound) => this.decisions.nextInt(STREAM_IDS.nemesis, 0, bound));
     this.partition(...groups);
     return groups;
   }
@@ -395,21 +360,21 @@ export class Simulation<Types extends ProtocolTypes> {
     this.network.unblockAll();
   }
 
-  setWeather(weather: NetworkConditions): void {
+  setNetworkConditions(conditions: NetworkConditions): void {
     checkArgument(
-      CONDITIONS,
-      weather,
-      'weather',
-      'simulation.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 100_000 })',
+      CONDITIONS_VALIDATOR,
+      conditions,
+      'conditions',
+      'simulation.setNetworkConditions({ ...NORMAL_NETWORK, lossPerMillion: 100_000 })',
     );
-    this.network.setWeather(weather);
+    this.network.setConditions(conditions);
   }
 
   /** Ends the effects of all faults on links, disks and clocks. Members that are down or paused remain so. */
   repair(): void {
-    this.setWeather(NORMAL_NETWORK);
+    this.setNetworkConditions(NORMAL_NETWORK);
     this.heal();
-    if (this.protocol.faultRules === 2) this.network.hasten(this.#nowUs);
+    if (this.protocol.faultRules === 2) this.network.cancelDelays(this.#nowUs);
     for (const id of this.ids) this.member(id).world.repair();
   }
 
@@ -418,19 +383,24 @@ export class Simulation<Types extends ProtocolTypes> {
    * too.
    */
   crash(id: number, power = true): void {
-    checkArgument(FLAG, power, 'power', 'simulation.crash(1), or simulation.crash(1, false) to keep unsynced writes');
+    checkArgument(
+      BOOLEAN,
+      power,
+      'power',
+      'simulation.crash(1), or simulation.crash(1, false) to keep unsynced writes',
+    );
     if (!this.member(id).alive) return;
     this.#observer?.onCrash?.(id, false);
     this.member(id).crash(power);
     this.#observer?.onCrash?.(id, true);
-    for (const [requestId, { member, request }] of [...this.#pending]) {
-      if (member === id) this.#finish(requestId, this.protocolRun.lost(request));
+    for (const [requestId, { member, request }] of [...this.#pendingRequests]) {
+      if (member === id) this.#completeRequest(requestId, this.protocolRun.lost(request));
     }
   }
 
   restart(id: number): void {
     if (this.member(id).alive) return;
-    this.#stopped.delete(id);
+    this.#stopReasons.delete(id);
     this.member(id).start();
   }
 
@@ -465,7 +435,7 @@ export class Simulation<Types extends ProtocolTypes> {
    */
   truncate(id: number, file: string, bytes: number): void {
     if (this.member(id).alive || !this.member(id).truncate(file, bytes)) return;
-    this.excuse(id);
+    this.markDamaged(id);
   }
 
   pause(id: number): void {
@@ -484,7 +454,7 @@ export class Simulation<Types extends ProtocolTypes> {
    * Marks the member's disk as damaged. From now on, the member may stop or fail to start without violating an
    * invariant.
    */
-  excuse(id: number): void {
+  markDamaged(id: number): void {
     this.#damagedMembers.add(id);
     this.protocolRun.onDamaged?.(id);
   }
@@ -541,17 +511,17 @@ export class Simulation<Types extends ProtocolTypes> {
     this.#nowUs = field(varint, this.#nowUs);
     this.#steps = field(varint, this.#steps);
     this.#events = field(varint, this.#events);
-    this.#lastId = field(varint, this.#lastId);
+    this.#lastRequestId = field(varint, this.#lastRequestId);
     const members = this.ids.map((id) => this.member(id));
     const parts = [this.#hash, this.random, this.decisions, this.#queue, this.network, ...members];
     for (const each of parts) archiveObject(field, each);
-    this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
+    this.#pendingRequests = field(map(varint, PENDING_REQUEST_CODEC), this.#pendingRequests);
     this.#damagedMembers = field(sortedSet, this.#damagedMembers);
-    this.#stopped = field(map(varint, ERROR_CODEC), this.#stopped);
+    this.#stopReasons = field(map(varint, ERROR_CODEC), this.#stopReasons);
     for (const each of [this.protocolRun, ...this.#actors]) archiveObject(field, each);
   }
 
-  #newMember(id: number, diskSpeed: DiskSpeed): SimulatedMember<Types> {
+  #createMember(id: number, diskSpeed: DiskSpeed): SimulatedMember<Types> {
     const shared: SharedWorld = {
       queue: this.#queue,
       random: this.random,
@@ -575,17 +545,17 @@ export class Simulation<Types extends ProtocolTypes> {
   #onAnswered(id: number, outcome: Types['outcome']): void {
     this.protocolRun.onAnswered(outcome);
     // A request that was reported as lost may still get a response, which is ignored.
-    if (this.#pending.has(id)) this.#finish(id, outcome);
+    if (this.#pendingRequests.has(id)) this.#completeRequest(id, outcome);
   }
 
-  #finish(id: number, outcome: Types['outcome']): void {
-    this.#pending.delete(id);
+  #completeRequest(id: number, outcome: Types['outcome']): void {
+    this.#pendingRequests.delete(id);
     for (const actor of this.#actors) actor.onOutcome(id, outcome);
   }
 
   #onActivity(member: number, activity: Activity | null): void {
-    if (activity === null) this.#callback = null;
-    else if (activity.type === 'callback') this.#callback = { member, call: activity };
+    if (activity === null) this.#activeCallback = null;
+    else if (activity.type === 'callback') this.#activeCallback = { member, call: activity };
     this.#observer?.onActivity(member, activity);
   }
 
@@ -595,6 +565,31 @@ export class Simulation<Types extends ProtocolTypes> {
     if (!this.#mayStop && !isExpectedStop && this.protocolRun.mayStop?.(member, error) !== true) {
       throw new Violation('No stop', `member ${member} stopped: ${error.message}`, this.#nowUs, error);
     }
-    this.#stopped.set(member, error);
+    this.#stopReasons.set(member, error);
+  }
+
+  /** @deprecated Use `sendRequest`. */
+  ask(member: number, request: Types['request']): number {
+    return this.sendRequest(member, request);
+  }
+
+  /** @deprecated Use `isPending`. */
+  isOpen(id: number): boolean {
+    return this.isPending(id);
+  }
+
+  /** @deprecated Use `markDamaged`. */
+  excuse(id: number): void {
+    this.markDamaged(id);
+  }
+
+  /** @deprecated Use `damagedMembers`. */
+  get excused(): ReadonlySet<number> {
+    return this.damagedMembers;
+  }
+
+  /** @deprecated Use `setNetworkConditions`. */
+  setWeather(conditions: NetworkConditions): void {
+    this.setNetworkConditions(conditions);
   }
 }

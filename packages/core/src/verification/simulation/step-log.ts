@@ -31,7 +31,9 @@ const COLUMNS = 6;
 const MEMBER_LIMIT = 32;
 const FRAME_KIND_LIMIT = 64;
 
-const KINDS = new Map(Object.entries(EVENT_KINDS).map(([type, kind]) => [kind, type as WorldEvent['type']]));
+const EVENT_TYPE_BY_CODE = new Map(
+  Object.entries(EVENT_KINDS).map(([type, kind]) => [kind, type as WorldEvent['type']]),
+);
 
 export class StepLog {
   readonly #frameKinds: readonly string[];
@@ -47,8 +49,8 @@ export class StepLog {
   }
 
   /** Number of events in the log. */
-  get events(): number {
-    return this.#length === 0 ? 0 : this.#value(this.#length - 1, 4);
+  get eventCount(): number {
+    return this.#length === 0 ? 0 : this.#readCell(this.#length - 1, 4);
   }
 
   push(
@@ -70,29 +72,29 @@ export class StepLog {
     this.#length++;
   }
 
-  fingerprint(index: number): number {
-    return index < 0 ? 0 : this.#value(index, 5);
+  fingerprintAt(index: number): number {
+    return index < 0 ? 0 : this.#readCell(index, 5);
   }
 
-  at(index: number): Step {
-    const packed = this.#value(index, 2);
+  stepAt(index: number): Step {
+    const packed = this.#readCell(index, 2);
     const frameKind = packed % FRAME_KIND_LIMIT;
     const packedIds = Math.floor(packed / FRAME_KIND_LIMIT);
     const kind = defined(
-      KINDS.get(Math.floor(packedIds / (MEMBER_LIMIT * MEMBER_LIMIT))),
+      EVENT_TYPE_BY_CODE.get(Math.floor(packedIds / (MEMBER_LIMIT * MEMBER_LIMIT))),
       'a logged step is of a known kind',
     );
     assert(kind !== 'timer', 'timers are not logged');
     return {
-      timeUs: this.#value(index, 0),
-      sequence: this.#value(index, 1),
+      timeUs: this.#readCell(index, 0),
+      sequence: this.#readCell(index, 1),
       member: Math.floor(packedIds / MEMBER_LIMIT) % MEMBER_LIMIT,
       kind,
       from: packedIds % MEMBER_LIMIT,
       frameKind: kind === 'frame' ? (this.#frameKinds[frameKind] ?? '') : '',
-      draws: this.#value(index, 3),
-      events: this.#value(index, 4),
-      fingerprint: this.#value(index, 5),
+      draws: this.#readCell(index, 3),
+      events: this.#readCell(index, 4),
+      fingerprint: this.#readCell(index, 5),
     };
   }
 
@@ -100,28 +102,28 @@ export class StepLog {
    * Returns the index of the step for the given event number. Returns the last index if there are fewer events, and -1
    * for event 0.
    */
-  indexOf(event: number): number {
+  indexOfEvent(event: number): number {
     if (event <= 0) return -1;
-    if (event > this.events) return this.#length - 1;
+    if (event > this.eventCount) return this.#length - 1;
     let low = 0;
     let high = this.#length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (this.#value(middle, 4) < event) low = middle + 1;
+      if (this.#readCell(middle, 4) < event) low = middle + 1;
       else high = middle;
     }
     return low;
   }
 
   /** Returns a copy of the first `length` steps. */
-  copy(length: number): StepLog {
+  copyPrefix(length: number): StepLog {
     const copy = new StepLog(this.#frameKinds);
     copy.#values = this.#values.slice(0, Math.max(1_024, length) * COLUMNS);
     copy.#length = length;
     return copy;
   }
 
-  #value(index: number, column: number): number {
+  #readCell(index: number, column: number): number {
     assert(index < this.#length, 'the index is within the log');
     return this.#values[index * COLUMNS + column] as number;
   }

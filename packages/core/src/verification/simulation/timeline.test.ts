@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   crash,
-  direct,
+  directWorkload,
   type Fault,
   type Participant,
   type ParticipantTypes,
@@ -14,9 +14,9 @@ import {
 } from '../index.ts';
 import { generalPaxos } from '../protocols/paxos/searches.ts';
 import { generalRaft } from '../protocols/raft/searches.ts';
-import { HASH_EVERY, Run } from './search/run.ts';
+import { EVENTS_PER_HASH, Run } from './search/run.ts';
 import { Timeline } from './timeline.ts';
-import { CONCERN, RandomStreams } from './world/random-streams.ts';
+import { RandomStreams, STREAM_IDS } from './world/random-streams.ts';
 import { hashOf } from './world/rolling-hash.ts';
 
 type Ping = { readonly type: 'ping'; readonly round: number };
@@ -61,7 +61,7 @@ function pingScenario(usesUnsavedState = false): Scenario<ParticipantTypes> {
     }),
     faultPhaseUs: seconds(1),
   })
-    .workload(direct('rounds', 'none', () => ({ f: 'read', key: '', value: null })))
+    .workload(directWorkload('rounds', 'none', () => ({ f: 'read', key: '', value: null })))
     .faults(swarm(crash()))
     .eventually('something was answered', { withinUs: seconds(1), holds: ({ operations }) => operations.ok > 0 });
 }
@@ -91,7 +91,7 @@ describe('a timeline', () => {
       const { spec } = scenario as unknown as Scenario<never>;
       const { events } = new Run(spec, seed).play();
       const random = new RandomStreams(seed);
-      const seekTargets = Array.from({ length: 8 }, () => random.below(CONCERN.plan, 0, events));
+      const seekTargets = Array.from({ length: 8 }, () => random.nextInt(STREAM_IDS.plan, 0, events));
       seekTargets.push(0, events - 1, 1, events);
       const { saved, report } = runUninterrupted(spec, seed, seekTargets);
       const timeline = new Timeline(() => new Run(spec, seed, { record: true }), { checkpointEvents: 500 });
@@ -126,7 +126,7 @@ describe('a timeline', () => {
     const { hashes, events } = generalRaft().record(4);
     const timeline = generalRaft().timeline(4);
     for (const [i, hash] of hashes.entries()) {
-      timeline.seek((i + 1) * HASH_EVERY);
+      timeline.seek((i + 1) * EVENTS_PER_HASH);
       expect(Number.parseInt(timeline.run.simulation.hash.slice(0, 12), 16)).toBe(hash);
     }
     expect(timeline.reaches(events)).toBe(true);
@@ -161,7 +161,7 @@ describe('a timeline', () => {
     const timeline = pingScenario(true).timeline(1, { checkpointEvents: 25 });
     timeline.end();
     const seekAll = (): void => {
-      for (let event = timeline.known - 1; event > 0; event -= 20) timeline.seek(event);
+      for (let event = timeline.computedEvents - 1; event > 0; event -= 20) timeline.seek(event);
     };
     expect(seekAll).toThrow(expect.objectContaining({ code: 'RunDiffers' }));
   });
@@ -170,15 +170,15 @@ describe('a timeline', () => {
 describe('a fork', () => {
   it('can be changed without affecting the original timeline', () => {
     const timeline = generalRaft().timeline(5);
-    const before = timeline.end();
+    const originalReport = timeline.end();
     timeline.seek(1_234);
     const fork = timeline.fork();
     fork.change((run) => run.inject(CRASH));
-    const after = fork.end();
-    expect(after.hash).not.toBe(before.hash);
-    expect(after.faults.crash).toBeGreaterThanOrEqual(1);
-    expect(after.faultTimes).toContainEqual({ atUs: timeline.run.simulation.nowUs, fault: CRASH });
-    expect(timeline.end()).toEqual(before);
+    const forkReport = fork.end();
+    expect(forkReport.hash).not.toBe(originalReport.hash);
+    expect(forkReport.faults.crash).toBeGreaterThanOrEqual(1);
+    expect(forkReport.faultTimes).toContainEqual({ atUs: timeline.run.simulation.nowUs, fault: CRASH });
+    expect(timeline.end()).toEqual(originalReport);
     expect(fork.hashAt(1_233)).toBe(timeline.hashAt(1_233));
   });
 
@@ -199,14 +199,14 @@ describe('a fork', () => {
       fork.seek(event);
       fork.change((run) => run.inject({ type: 'clock', member, driftPpm: 77, stepMs: 0 }));
     }
-    const end = fork.end();
-    const changes = [0, 999, 2_001, 1_000, 1_999, 2_000].map((event) => {
+    const finalReport = fork.end();
+    const changeCounts = [0, 999, 2_001, 1_000, 1_999, 2_000].map((event) => {
       fork.seek(event);
       const { faultTimes } = fork.run.report();
       return [event, faultTimes.filter(({ fault }) => fault.type === 'clock' && fault.driftPpm === 77).length];
     });
-    expect(Object.fromEntries(changes)).toEqual({ 0: 1, 999: 1, 1_000: 2, 1_999: 2, 2_000: 4, 2_001: 4 });
-    expect(fork.end()).toEqual(end);
+    expect(Object.fromEntries(changeCounts)).toEqual({ 0: 1, 999: 1, 1_000: 2, 1_999: 2, 2_000: 4, 2_001: 4 });
+    expect(fork.end()).toEqual(finalReport);
   });
 
   it('discards the events after a change', () => {

@@ -29,10 +29,10 @@ export interface TimelineOptions {
 interface Checkpoint {
   readonly event: number;
   /** The length of the step log when the checkpoint was taken. */
-  readonly steps: number;
+  readonly stepCount: number;
   readonly bytes: Uint8Array;
   /** A pinned checkpoint is never dropped. It holds the initial state, or a change that a rerun would not reproduce. */
-  readonly pinned: boolean;
+  readonly isPinned: boolean;
 }
 
 const CHECKPOINT_EVENTS = 1_000;
@@ -43,7 +43,7 @@ const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
 export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   readonly #createRun: () => Run<Types>;
   readonly #memoryBytesMax: number;
-  #spacing: number;
+  #checkpointInterval: number;
   #run: Run<Types>;
   #log: StepLog;
   #checkpoints: Checkpoint[];
@@ -53,7 +53,7 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
    */
   #recentCheckpoint: Checkpoint | null = null;
   /** How many logged steps come before the current position. */
-  #steps = 0;
+  #logPosition = 0;
   /** Whether the run is positioned exactly at the current event, with no further steps taken. */
   #isAtEvent = true;
 
@@ -62,8 +62,8 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
     checkArgument(FUNCTION, begin, 'begin', 'scenario.timeline(7)');
     this.#createRun = begin;
     this.#memoryBytesMax = options.memoryBytesMax ?? MEMORY_BYTES_MAX;
-    this.#spacing = options.checkpointEvents ?? CHECKPOINT_EVENTS;
-    assert(this.#spacing >= 1, 'checkpoints are at least one event apart');
+    this.#checkpointInterval = options.checkpointEvents ?? CHECKPOINT_EVENTS;
+    assert(this.#checkpointInterval >= 1, 'checkpoints are at least one event apart');
     this.#run = begin();
     assert(this.#run.simulation.steps === 0, 'a timeline begins with a run in which nothing has happened');
     this.#log = new StepLog(this.#run.simulation.protocol.frameKinds);
@@ -82,8 +82,8 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   }
 
   /** Number of events that the timeline has already run. Seeking to any of these events is fast. */
-  get known(): number {
-    return this.#log.events;
+  get computedEvents(): number {
+    return this.#log.eventCount;
   }
 
   /** Memory that the checkpoints use now, in bytes. */
@@ -116,19 +116,19 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   }
 
   /**
-   * Modifies the run at the current position, for example with `run.inject(fault)` or `run.simulation.setWeather(...)`.
+   * Modifies the run at the current position, for example with `run.inject(fault)` or `run.simulation.setNetworkConditions(...)`.
    * Later events and checkpoints are discarded. Throws `RunIsOver` at the end of the run.
    */
   change(alter: (run: Run<Types>) => void): void {
     checkArgument(FUNCTION, alter, 'alter', "timeline.change((run) => run.inject({ type: 'heal' }))");
-    if (this.#run.over) {
+    if (this.#run.hasEnded) {
       throw new PolderError('RunIsOver', 'cannot change a run that has ended: seek to an earlier event first');
     }
     alter(this.#run);
     this.#checkpoints = this.#checkpoints.filter(({ event }) => event === 0 || event < this.event);
     if (this.event === 0) this.#checkpoints = [];
     this.#recentCheckpoint = null;
-    this.#log = this.#log.copy(this.#steps);
+    this.#log = this.#log.copyPrefix(this.#logPosition);
     this.#checkpoints.push(this.#takeCheckpoint(true));
     this.#thinCheckpoints();
   }
@@ -137,9 +137,9 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   fork(): Timeline<Types> {
     const fork = new Timeline(this.#createRun, {
       memoryBytesMax: this.#memoryBytesMax,
-      checkpointEvents: this.#spacing,
+      checkpointEvents: this.#checkpointInterval,
     });
-    fork.#log = this.#log.copy(this.#log.length);
+    fork.#log = this.#log.copyPrefix(this.#log.length);
     fork.#checkpoints = [...this.#checkpoints];
     fork.#load(this.#takeCheckpoint(false));
     fork.#isAtEvent = this.#isAtEvent;
@@ -152,22 +152,22 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
    */
   hashAt(event: number): number {
     this.#runAheadTo(event);
-    return this.#log.fingerprint(this.#log.indexOf(event));
+    return this.#log.fingerprintAt(this.#log.indexOfEvent(event));
   }
 
   /** Returns what happened after the previous event, up to and including this one. Runs ahead if necessary. */
   stepsAt(event: number): readonly Step[] {
     this.#runAheadTo(event);
     const steps: Step[] = [];
-    const last = this.#log.indexOf(event);
-    for (let i = this.#log.indexOf(event - 1) + 1; i <= last; i++) steps.push(this.#log.at(i));
+    const last = this.#log.indexOfEvent(event);
+    for (let i = this.#log.indexOfEvent(event - 1) + 1; i <= last; i++) steps.push(this.#log.stepAt(i));
     return steps;
   }
 
   /** Whether the run has at least this many events. */
   reaches(event: number): boolean {
     this.#runAheadTo(event);
-    return this.#log.events >= event;
+    return this.#log.eventCount >= event;
   }
 
   #findCheckpoint(event: number): Checkpoint {
@@ -178,23 +178,23 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   }
 
   #runAheadTo(event: number): void {
-    if (event <= this.#log.events) return;
-    if (this.#steps < this.#log.length || !this.#run.over) this.seek(event);
+    if (event <= this.#log.eventCount) return;
+    if (this.#logPosition < this.#log.length || !this.#run.hasEnded) this.seek(event);
   }
 
   /** Executes one step of the run. Returns false if the run is over. */
   #step(): boolean {
     const { event } = this;
     // Logged steps have already been checked, so a replay skips the checks.
-    this.#run.judging = this.#steps === this.#log.length;
-    const continues = this.#run.step();
+    this.#run.judging = this.#logPosition === this.#log.length;
+    const isRunning = this.#run.step();
     this.#isAtEvent = this.event !== event;
-    const last = defined(this.#checkpoints.at(-1), 'the initial state has a checkpoint');
-    if (this.#isAtEvent && this.event > last.event && this.event % this.#spacing === 0) {
+    const lastCheckpoint = defined(this.#checkpoints.at(-1), 'the initial state has a checkpoint');
+    if (this.#isAtEvent && this.event > lastCheckpoint.event && this.event % this.#checkpointInterval === 0) {
       this.#checkpoints.push(this.#takeCheckpoint(false));
       this.#thinCheckpoints();
     }
-    return continues;
+    return isRunning;
   }
 
   #traceSteps(): void {
@@ -206,34 +206,41 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   /** Logs a new step, or compares a replayed one with the log. */
   #logStep(queued: QueuedEvent): void {
     const { protocol, random, events, fingerprint } = this.#run.simulation;
-    const index = this.#steps++;
+    const index = this.#logPosition++;
     if (index === this.#log.length) {
       const frameKind = queued.event.type === 'frame' ? protocol.kindOf(queued.event.frame) : 0;
       this.#log.push(queued, frameKind, random.draws, events, fingerprint);
-    } else if (this.#log.fingerprint(index) !== fingerprint) {
-      const where = `at event ${events}, ${queued.timeUs} µs`;
+    } else if (this.#log.fingerprintAt(index) !== fingerprint) {
+      const position = `at event ${events}, ${queued.timeUs} µs`;
       const advice = 'some state is not saved with the processes, or some randomness comes from outside the simulator';
-      throw new PolderError('RunDiffers', `the run diverges after it is loaded, ${where}: ${advice}`);
+      throw new PolderError('RunDiffers', `the run diverges after it is loaded, ${position}: ${advice}`);
     }
   }
 
-  #takeCheckpoint(pinned: boolean): Checkpoint {
-    return { event: this.event, steps: this.#steps, bytes: this.#run.save(), pinned };
+  #takeCheckpoint(isPinned: boolean): Checkpoint {
+    return { event: this.event, stepCount: this.#logPosition, bytes: this.#run.save(), isPinned };
   }
 
-  #load({ steps, bytes }: Checkpoint): void {
+  #load({ stepCount, bytes }: Checkpoint): void {
     this.#run = this.#createRun();
     this.#run.load(bytes);
-    this.#steps = steps;
+    this.#logPosition = stepCount;
     this.#isAtEvent = true;
     this.#traceSteps();
   }
 
   /** Drops every other checkpoint, doubling their spacing, until they fit within the memory limit. */
   #thinCheckpoints(): void {
-    while (this.memoryBytes > this.#memoryBytesMax && this.#checkpoints.some(({ pinned }) => !pinned)) {
-      this.#spacing *= 2;
-      this.#checkpoints = this.#checkpoints.filter(({ event, pinned }) => pinned || event % this.#spacing === 0);
+    while (this.memoryBytes > this.#memoryBytesMax && this.#checkpoints.some(({ isPinned }) => !isPinned)) {
+      this.#checkpointInterval *= 2;
+      this.#checkpoints = this.#checkpoints.filter(
+        ({ event, isPinned }) => isPinned || event % this.#checkpointInterval === 0,
+      );
     }
+  }
+
+  /** @deprecated Use `computedEvents`. */
+  get known(): number {
+    return this.computedEvents;
   }
 }

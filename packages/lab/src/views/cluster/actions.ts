@@ -1,6 +1,6 @@
 /** The actions that the user can take now. Every button names its target. */
 import type { IconName } from '../../page/icons.tsx';
-import { cutBetween, partitionGroups } from '../../ring/river.ts';
+import { linksIsolating, partitionGroups } from '../../ring/river.ts';
 import type { Change } from '../../run/changes.ts';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
 import { leadingCandidate } from './caption.ts';
@@ -38,7 +38,7 @@ function networkAction(scene: Scene): Action {
   if (scene.cuts.length > 0) {
     return { icon: 'heal', label: 'Heal the network', shortcut: 'H', change: { type: 'cut', links: [] } };
   }
-  const links = cutBetween(pickMinority(scene), scene.members.length);
+  const links = linksIsolating(pickMinority(scene), scene.members.length);
   return { icon: 'cut', label: 'Cut the network', shortcut: 'P', change: { type: 'cut', links } };
 }
 
@@ -67,8 +67,8 @@ function writeActions(scene: Scene, value: number): Action[] {
 }
 
 function startActions({ members }: Scene): Action[] {
-  const stopped = members.find(({ up }) => !up);
-  if (stopped === undefined) return [];
-  const { id, name } = stopped;
+  const stoppedMember = members.find(({ up }) => !up);
+  if (stoppedMember === undefined) return [];
+  const { id, name } = stoppedMember;
   return [{ icon: 'start', label: `Bring back ${name}`, shortcut: 'R', change: { type: 'start', member: id } }];
 }

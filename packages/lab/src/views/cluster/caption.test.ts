@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { newRun } from '../../engine/session.test-support.ts';
+import { createTestRun } from '../../engine/session.test-support.ts';
 import { computeLayout } from '../../ring/layout.ts';
 import { toPlainText as text } from '../../ring/names.tsx';
-import { cutBetween, getRiver } from '../../ring/river.ts';
+import { getRiver, linksIsolating } from '../../ring/river.ts';
 import { sideLabelShapes } from '../../ring/sides.ts';
 import { DARE_SETUP } from '../../run/dare.ts';
 import { enterView } from '../../run/enter-view.ts';
@@ -16,7 +16,7 @@ async function collectCaptions(
   userAction: (run: RunStore, scene: Scene) => void,
   setup = DEFAULT_SETUP,
 ): Promise<string[]> {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   run.begin(setup);
   await settle();
   const captions: string[] = [];
@@ -24,8 +24,8 @@ async function collectCaptions(
   for (let frame = 0; frame < 60 * 18; frame++) {
     const scene = run.scene.value;
     if (scene === null) expect.fail('nothing is shown');
-    const { main } = buildCaption(scene);
-    if (captions.at(-1) !== text(main)) captions.push(text(main));
+    const { headline } = buildCaption(scene);
+    if (captions.at(-1) !== text(headline)) captions.push(text(headline));
     if (!hasActed && scene.members.some(({ hasQuorum }) => hasQuorum) && scene.flights.length === 0) {
       userAction(run, scene);
       hasActed = true;
@@ -59,12 +59,12 @@ describe('the caption', () => {
   });
 
   test('says that seven PBFT replicas need a quorum of five', async () => {
-    const { run, settle } = newRun();
+    const { run, settle } = createTestRun();
     const changes = [5, 6, 7].map((member) => ({ atUs: 50_000, change: { type: 'stop', member } as const }));
     run.open({ setup: { ...DEFAULT_SETUP, protocol: 'pbft', members: 7 }, changes, first: null }, 60_000, '');
     await settle();
     const scene = run.scene.value ?? expect.fail('nothing is shown');
-    expect(text(buildCaption(scene).more)).toBe(
+    expect(text(buildCaption(scene).detail)).toBe(
       'Four of seven are too few. Some may lie, so it takes five to save anything.',
     );
     expect(scene.members.filter(({ hasQuorum }) => hasQuorum)).toEqual([]);
@@ -76,19 +76,19 @@ describe('the caption', () => {
   });
 
   test('says that a partitioned leader only thinks it leads', async () => {
-    const captions = await collectCaptions((run) => run.cut(cutBetween([1, 2], 5)));
+    const captions = await collectCaptions((run) => run.cut(linksIsolating([1, 2], 5)));
     expect(captions).toContain('The network is cut. B still thinks it leads, but only A can hear it.');
   });
 });
 
 /** Opens the default run, and returns it with helpers for playing it and reading its caption. */
 async function watchRun() {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   run.begin(DEFAULT_SETUP);
   await settle();
   const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
   // Returns the current caption as plain text.
-  const told = (): string => text([...buildCaption(scene()).main, ' ', ...buildCaption(scene()).more]);
+  const told = (): string => text([...buildCaption(scene()).headline, ' ', ...buildCaption(scene()).detail]);
   /** Plays until the caption matches, and returns the playback time in seconds. */
   const until = async (pattern: RegExp): Promise<number> => {
     let frames = 0;
@@ -106,9 +106,9 @@ test('playback pauses while the user reads who has won the election', async () =
   const { run, until } = await watchRun();
   run.setNarrator(buildNarration);
   await until(/^B has three votes/);
-  const wonUs = run.atUs.value;
+  const electedAtUs = run.atUs.value;
   for (let frame = 0; frame < 30; frame++) run.tick(1 / 20);
-  expect(run.atUs.value).toBe(wonUs);
+  expect(run.atUs.value).toBe(electedAtUs);
   await until(/^B leads/);
 });
 
@@ -156,7 +156,7 @@ test('rapid writes stay in order and do not fork the run, even if the engine lag
 
 describe('entering the Cluster view', () => {
   test('coming from a lesson drops the lesson’s remaining changes', async () => {
-    const { run, settle } = newRun();
+    const { run, settle } = createTestRun();
     const changes = [200_000, 500_000].map((atUs, i) => ({ atUs, change: { type: 'stop', member: i + 2 } as const }));
     run.open({ setup: DEFAULT_SETUP, changes, first: null }, 300_000, '');
     await settle();
@@ -168,7 +168,7 @@ describe('entering the Cluster view', () => {
   });
 
   test('coming from the Dare view switches to a run without the Dare’s clients', async () => {
-    const { run, settle } = newRun();
+    const { run, settle } = createTestRun();
     enterView(run, 'dare', DEFAULT_SETUP);
     await settle();
     expect(run.setup.value).toEqual(DARE_SETUP);
@@ -179,13 +179,13 @@ describe('entering the Cluster view', () => {
 
 describe('the buttons', () => {
   test('name their target, and adapt to crashes and partitions', async () => {
-    const { run, settle } = newRun();
+    const { run, settle } = createTestRun();
     run.begin(DEFAULT_SETUP);
     await settle();
     const labels = () => (run.scene.value === null ? [] : listActions(run.scene.value, 4).map(({ label }) => label));
     expect(labels()).toEqual(['Stop B', 'Cut the network', 'Write x = 4']);
     run.stop(1);
-    run.cut(cutBetween([1, 2], 5));
+    run.cut(linksIsolating([1, 2], 5));
     await settle();
     expect(labels()).toEqual(['Stop B', 'Heal the network', 'Write x = 4 to B', 'Write x = 4 to C', 'Bring back A']);
   });

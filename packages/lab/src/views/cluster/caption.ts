@@ -1,5 +1,5 @@
 /** Builds the caption for the current moment: at most two sentences, and a hint about what the user can do. */
-import { toPlainText, type Words } from '../../ring/names.tsx';
+import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
 import type { Narration } from '../../run/pace.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
@@ -7,10 +7,10 @@ import { findLeader, memberName, type Scene, type SceneMember } from '../../run/
 
 /** A headline and its explanation. */
 export interface Caption {
-  readonly main: Words;
-  readonly more: Words;
+  readonly headline: SentenceParts;
+  readonly detail: SentenceParts;
   /** Whether a member has just won an election. */
-  readonly isWin?: boolean;
+  readonly isElectionWon?: boolean;
 }
 
 export const NUMBER_WORDS = [
@@ -37,8 +37,10 @@ const RECENT_EVENTS = 64;
 export function withWaitingWrites(scene: Scene, recording: Recording | null): Scene {
   const history = recording?.history ?? [];
   const count = countUntil(history, scene.atUs, ({ time }) => time);
-  const last = new Map(history.slice(Math.max(0, count - RECENT_EVENTS), count).map((event) => [event.process, event]));
-  const pendingWrites = [...last.values()].filter(({ type, f }) => type === 'invoke' && f === 'write');
+  const latestByClient = new Map(
+    history.slice(Math.max(0, count - RECENT_EVENTS), count).map((event) => [event.process, event]),
+  );
+  const pendingWrites = [...latestByClient.values()].filter(({ type, f }) => type === 'invoke' && f === 'write');
   const inLeaderLog = findLeader(scene)?.log.map(({ text }) => text) ?? [];
   const members = scene.members.map((member) => {
     const texts = pendingWrites
@@ -52,20 +54,20 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
 
 /** Returns the narration that playback waits for: the main sentence, with a short pause after an election. */
 export function buildNarration(scene: Scene, recording: Recording): Narration {
-  const { main, isWin } = buildCaption(withWaitingWrites(scene, recording));
-  return { text: toPlainText(main), pauseS: isWin === true ? 2 : 0 };
+  const { headline, isElectionWon } = buildCaption(withWaitingWrites(scene, recording));
+  return { text: toPlainText(headline), pauseSeconds: isElectionWon === true ? 2 : 0 };
 }
 
 export function buildCaption(scene: Scene): Caption {
-  const { members, majority } = scene;
+  const { members, quorumSize } = scene;
   const runningMembers = members.filter((member) => member.up);
-  const isolated = members.find(({ up: isUp, role, hasQuorum }) => isUp && role === 'leader' && !hasQuorum);
+  const isolatedLeader = members.find(({ up: isUp, role, hasQuorum }) => isUp && role === 'leader' && !hasQuorum);
   const leader = findLeader(scene);
-  if (runningMembers.length < majority) return describeNoQuorum(scene, runningMembers);
-  if (isolated !== undefined) return describeIsolatedLeader(scene, isolated, leader);
+  if (runningMembers.length < quorumSize) return describeNoQuorum(scene, runningMembers);
+  if (isolatedLeader !== undefined) return describeIsolatedLeader(scene, isolatedLeader, leader);
   if (leader !== null) return describeLeader(scene, leader);
   const candidate = leadingCandidate(scene);
-  if (candidate !== null) return describeCampaign(scene, candidate);
+  if (candidate !== null) return describeElection(scene, candidate);
   return describeWaiting(scene);
 }
 
@@ -76,7 +78,7 @@ export function leadingCandidate({ members }: Scene): SceneMember | null {
   return candidates.sort((a, b) => weight(b) - weight(a))[0] ?? null;
 }
 
-function describeNoQuorum({ members, majority }: Scene, runningMembers: readonly SceneMember[]): Caption {
+function describeNoQuorum({ members, quorumSize }: Scene, runningMembers: readonly SceneMember[]): Caption {
   const running =
     runningMembers.length === 0
       ? ['All replicas have stopped.']
@@ -86,74 +88,79 @@ function describeNoQuorum({ members, majority }: Scene, runningMembers: readonly
       ? 'None'
       : capitalize(NUMBER_WORDS[runningMembers.length] ?? String(runningMembers.length));
   if (runningMembers.length * 2 > members.length) {
-    const more = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[majority]} to save anything.`;
-    return { main: running, more: [more] };
+    const more = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[quorumSize]} to save anything.`;
+    return { headline: running, detail: [more] };
   }
-  const more = `${count} of ${NUMBER_WORDS[members.length]} is no majority. Nothing can be saved until ${NUMBER_WORDS[majority]} run.`;
-  return { main: running, more: [more] };
+  const more = `${count} of ${NUMBER_WORDS[members.length]} is no majority. Nothing can be saved until ${NUMBER_WORDS[quorumSize]} run.`;
+  return { headline: running, detail: [more] };
 }
 
-function describeIsolatedLeader(scene: Scene, isolated: SceneMember, leader: SceneMember | null): Caption {
-  const reachable = scene.members.filter(({ id }) => id !== isolated.id && isolated.reaches.includes(id));
+function describeIsolatedLeader(scene: Scene, isolatedLeader: SceneMember, leader: SceneMember | null): Caption {
+  const reachable = scene.members.filter(({ id }) => id !== isolatedLeader.id && isolatedLeader.reaches.includes(id));
   const audience =
     reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
   const isCut = scene.cuts.length > 0;
-  const main = [isCut ? 'The network is cut. ' : '', isolated.id, ' still thinks it leads, but ', ...audience];
-  const uncommittedEntry = isolated.log.find(({ isSaved }) => !isSaved);
+  const headline = [
+    isCut ? 'The network is cut. ' : '',
+    isolatedLeader.id,
+    ' still thinks it leads, but ',
+    ...audience,
+  ];
+  const uncommittedEntry = isolatedLeader.log.find(({ isSaved }) => !isSaved);
   const uncommittedText =
     uncommittedEntry === undefined
       ? ''
-      : `${formatWrite(uncommittedEntry.text)} lacks a majority, so ${isolated.name} does not confirm it. `;
+      : `${formatWrite(uncommittedEntry.text)} lacks a majority, so ${isolatedLeader.name} does not confirm it. `;
   if (leader !== null)
-    return { main, more: [`${uncommittedText}Across the water, `, leader.id, ' has a majority and leads.'] };
+    return { headline, detail: [`${uncommittedText}Across the water, `, leader.id, ' has a majority and leads.'] };
   const majorityGroup = partitionGroups(scene.members.length, scene.cuts).find(
-    (group) => group.length >= scene.majority,
+    (group) => group.length >= scene.quorumSize,
   );
   const rest =
     majorityGroup === undefined
       ? 'No side has a majority.'
       : 'Across the water, the others wait until one of them loses patience.';
-  return { main, more: [`${uncommittedText}${rest}`] };
+  return { headline, detail: [`${uncommittedText}${rest}`] };
 }
 
 function describeLeader(scene: Scene, leader: SceneMember): Caption {
-  const { members, majority } = scene;
-  const newest = leader.log.at(-1);
+  const { members, quorumSize } = scene;
+  const newestEntry = leader.log.at(-1);
   const followers = members.filter(({ id, up, leader: followed }) => up && id !== leader.id && followed === leader.id);
-  if (newest !== undefined && !newest.isSaved) {
+  if (newestEntry !== undefined && !newestEntry.isSaved) {
     const copies = members.filter(({ log }) =>
-      log.some(({ index, term }) => index === newest.index && term === newest.term),
+      log.some(({ index, term }) => index === newestEntry.index && term === newestEntry.term),
     );
-    const main = [leader.id, ` copies ${formatWrite(newest.text)} to the others.`];
+    const headline = [leader.id, ` copies ${formatWrite(newestEntry.text)} to the others.`];
     const count = NUMBER_WORDS[copies.length] ?? '';
-    if (copies.length >= majority)
+    if (copies.length >= quorumSize)
       return {
-        main,
-        more: [`${capitalize(count)} have it. `, leader.id, ' waits until it has heard so from a majority.'],
+        headline,
+        detail: [`${capitalize(count)} have it. `, leader.id, ' waits until it has heard so from a majority.'],
       };
     return {
-      main,
-      more: [
-        `There ${copies.length === 1 ? 'is one copy' : `are ${count} copies`}, and it takes ${NUMBER_WORDS[majority]}.`,
+      headline,
+      detail: [
+        `There ${copies.length === 1 ? 'is one copy' : `are ${count} copies`}, and it takes ${NUMBER_WORDS[quorumSize]}.`,
       ],
     };
   }
-  if (followers.length + 1 < majority) {
-    const main = [
+  if (followers.length + 1 < quorumSize) {
+    const headline = [
       leader.id,
       ` has ${NUMBER_WORDS[leader.votes.length]} ${voteNoun(leader)}s, a majority. Now it leads.`,
     ];
-    return { main, more: ['It tells the others before they lose patience, too.'], isWin: true };
+    return { headline, detail: ['It tells the others before they lose patience, too.'], isElectionWon: true };
   }
   const partitionCaption = describePartition(scene, leader);
   if (partitionCaption !== null) return partitionCaption;
-  if (newest !== undefined) {
-    const main = [`${formatWrite(newest.text)} is saved. `, leader.id, ' leads.'];
-    return { main, more: ['A majority has it, so it survives whatever happens to the rest.'] };
+  if (newestEntry !== undefined) {
+    const headline = [`${formatWrite(newestEntry.text)} is saved. `, leader.id, ' leads.'];
+    return { headline, detail: ['A majority has it, so it survives whatever happens to the rest.'] };
   }
   return {
-    main: [leader.id, ' leads. Its messages keep the others patient.'],
-    more: [
+    headline: [leader.id, ' leads. Its messages keep the others patient.'],
+    detail: [
       `Each election begins a new term, and this is term ${leader.term}. Stop the leader, or draw a line through the ring to cut the network.`,
     ],
   };
@@ -162,61 +169,70 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
 /** Describes a partition in which the leader keeps its quorum, and any write that waits at another member. */
 function describePartition({ members, cuts }: Scene, leader: SceneMember): Caption | null {
   const unreachable = members.filter(({ id, up }) => up && !leader.reaches.includes(id));
-  const holder = members.find(({ pendingWrite }) => pendingWrite !== undefined);
-  const write = formatWrite(holder?.pendingWrite ?? '');
-  if (holder !== undefined && holder.id !== leader.id && !unreachable.includes(holder)) {
+  const waitingMember = members.find(({ pendingWrite }) => pendingWrite !== undefined);
+  const write = formatWrite(waitingMember?.pendingWrite ?? '');
+  if (waitingMember !== undefined && waitingMember.id !== leader.id && !unreachable.includes(waitingMember)) {
     return {
-      main: [`${write} has waited at `, holder.id, '. Now it can travel to ', leader.id, ', which leads.'],
-      more: ['It is saved once a majority has it.'],
+      headline: [`${write} has waited at `, waitingMember.id, '. Now it can travel to ', leader.id, ', which leads.'],
+      detail: ['It is saved once a majority has it.'],
     };
   }
   if (cuts.length === 0) return null;
-  const main = ['The network is cut. ', leader.id, ' has a majority and goes on.'];
-  if (unreachable.length === 0) return { main, more: ['All replicas that run can hear it.'] };
+  const headline = ['The network is cut. ', leader.id, ' has a majority and goes on.'];
+  if (unreachable.length === 0) return { headline, detail: ['All replicas that run can hear it.'] };
   const waitPhrase =
-    holder === undefined || !unreachable.includes(holder) ? 'Writes there wait' : `${write} waits there`;
+    waitingMember === undefined || !unreachable.includes(waitingMember) ? 'Writes there wait' : `${write} waits there`;
   const verb = unreachable.length === 1 ? ' is' : ' are';
   return {
-    main,
-    more: [...listNames(unreachable), `${verb} cut off, and no majority. ${waitPhrase} until the network heals.`],
+    headline,
+    detail: [...listNames(unreachable), `${verb} cut off, and no majority. ${waitPhrase} until the network heals.`],
   };
 }
 
-function describeCampaign({ majority, members }: Scene, candidate: SceneMember): Caption {
+function describeElection({ quorumSize, members }: Scene, candidate: SceneMember): Caption {
   const { id, role, votes, reaches } = candidate;
   const vote = voteNoun(candidate);
-  if (reaches.length < majority) {
+  if (reaches.length < quorumSize) {
     const reachable = members.filter((member) => member.id !== id && reaches.includes(member.id));
     const audience =
       reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
     return {
-      main: [id, ` asks for ${vote}s, but `, ...audience],
-      more: [`It needs ${NUMBER_WORDS[majority]} ${vote}s, itself included.`],
+      headline: [id, ` asks for ${vote}s, but `, ...audience],
+      detail: [`It needs ${NUMBER_WORDS[quorumSize]} ${vote}s, itself included.`],
     };
   }
   const rivals = members.filter(({ up, role: other }) => up && other === 'candidate');
   const preCandidates = members.filter(({ up, role: other }) => up && other === 'precandidate');
   if (role === 'precandidate' && preCandidates.length > 1) {
-    const main = [
+    const headline = [
       'Nobody leads. ',
       ...listNames(preCandidates),
       ' have lost patience, and ask who would vote for them.',
     ];
-    return { main, more: [`One of them needs ${NUMBER_WORDS[majority]}, itself included, to begin an election.`] };
+    return {
+      headline,
+      detail: [`One of them needs ${NUMBER_WORDS[quorumSize]}, itself included, to begin an election.`],
+    };
   }
   if (role === 'precandidate') {
-    const main = ['Nobody leads. ', id, ' is the first to lose patience. It asks who would vote for it.'];
+    const headline = ['Nobody leads. ', id, ' is the first to lose patience. It asks who would vote for it.'];
     const others = NUMBER_WORDS[votes.length - 1] ?? '';
     const supportText = votes.length === 1 ? '' : `${capitalize(others)} of the others would. `;
-    return { main, more: [`${supportText}With itself it needs ${NUMBER_WORDS[majority]} to begin an election.`] };
+    return {
+      headline,
+      detail: [`${supportText}With itself it needs ${NUMBER_WORDS[quorumSize]} to begin an election.`],
+    };
   }
   const rule = vote === 'vote' ? 'Each replica has only one.' : 'The highest number wins.';
-  const main =
+  const headline =
     rivals.length > 1
       ? [...listNames(rivals), ` ${rivals.length === 2 ? 'both' : 'all'} ask for ${vote}s. ${rule}`]
       : ['Nobody leads yet. ', id, ` asks the others for their ${vote}.`];
   const voteCountText = `${votes.length} ${vote}${votes.length === 1 ? '' : 's'}`;
-  return { main, more: [rivals.length > 1 ? memberName(id) : 'It', ` has ${voteCountText} and needs ${majority}.`] };
+  return {
+    headline,
+    detail: [rivals.length > 1 ? memberName(id) : 'It', ` has ${voteCountText} and needs ${quorumSize}.`],
+  };
 }
 
 function describeWaiting({ members }: Scene): Caption {
@@ -226,13 +242,13 @@ function describeWaiting({ members }: Scene): Caption {
       ? ['Nobody leads.']
       : [...listNames(stopped), stopped.length === 1 ? ' has stopped.' : ' have stopped.'];
   return {
-    main: [...main, ' The others wait to hear from a leader.'],
-    more: [`The first to lose patience asks for ${voteNoun(members[0])}s.`],
+    headline: [...main, ' The others wait to hear from a leader.'],
+    detail: [`The first to lose patience asks for ${voteNoun(members[0])}s.`],
   };
 }
 
 function voteNoun(member: SceneMember | undefined): string {
-  return member?.quorumRule?.by ?? 'vote';
+  return member?.quorumRule?.electedBy ?? 'vote';
 }
 
 function listNames(members: readonly SceneMember[]): (string | number)[] {

@@ -25,19 +25,19 @@ onmessage = async ({ data: { type, bug: target, seed } }: MessageEvent<SearchReq
 };
 
 async function loadScenario({ setup, code }: HuntTarget): Promise<AnyScenario> {
-  const campaigns = await (await loadEngine(setup, code)).campaigns();
+  const campaigns = await (await loadEngine(setup, code)).loadCampaigns();
   return defined(
     Object.values(campaigns)[0],
     'every protocol has a campaign',
   )({
-    tap: () => null,
+    getRecorder: () => null,
     bug: undefined,
   });
 }
 
 function handleRequest(type: SearchRequest['type'], loadedScenario: AnyScenario, seed: number): SearchResponse {
   const { events, violation, trace } = loadedScenario.record(seed);
-  if (type === 'try') return { type: 'tried', trial: { seed, events, isFailure: violation !== null } };
+  if (type === 'try') return { type: 'tried', trial: { seed, eventCount: events, isFailure: violation !== null } };
   const shrunkTrace = shrinkTrace(loadedScenario, defined(trace ?? undefined, 'the run was recorded'));
   return { type: 'shortened', shrunk: { seed, trace: formatTrace(shrunkTrace), receivers: [] } satisfies ShrunkRun };
 }

@@ -14,13 +14,16 @@ export interface MessagePanelProps {
 }
 
 export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Element {
-  const { from, to, facts, word, lost } = flight;
-  const says = word === '' ? 'says that it is alive' : `says “${formatWrite(word)}”`;
+  const { from, to, facts, label, lost } = flight;
+  const verbPhrase = label === '' ? 'says that it is alive' : `says “${formatWrite(label)}”`;
   return (
     <>
       <div class="caption" aria-live="polite">
         <h1>
-          <Sentence words={[from, ` ${says} to `, to, lost === null ? '.' : '. It never arrives.']} scene={scene} />
+          <Sentence
+            words={[from, ` ${verbPhrase} to `, to, lost === null ? '.' : '. It never arrives.']}
+            scene={scene}
+          />
         </h1>
         <table class="facts">
           <tbody>
@@ -75,23 +78,23 @@ function senderFields({ recording }: RunStore, { from, sentUs }: SceneFlight): F
 }
 
 /** The extra delay of a delayed message, in multiples of the typical latency. */
-const DELAY_LATENCIES = 6;
+const DELAY_FACTOR = 6;
 
-function deliveryActions({ recording, atUs }: RunStore, { arrivesUs, isLost, copy }: SceneFlight) {
-  const dueUs = arrivesUs[copy];
+function deliveryActions({ recording, atUs }: RunStore, { arrivesUs, isLost, copyIndex }: SceneFlight) {
+  const dueUs = arrivesUs[copyIndex];
   if (dueUs === undefined || isLost) return [];
   const typicalUs = Math.round(recording?.typicalLatencyUs ?? 0);
   return [
     { icon: 'drop', label: 'Drop it', shortcut: 'D', arrivesUs: [] },
-    { icon: 'clock', label: 'Delay it', shortcut: 'Z', arrivesUs: [dueUs + DELAY_LATENCIES * typicalUs] },
+    { icon: 'clock', label: 'Delay it', shortcut: 'Z', arrivesUs: [dueUs + DELAY_FACTOR * typicalUs] },
     { icon: 'repeat', label: 'Deliver it twice', shortcut: 'V', arrivesUs: [dueUs, dueUs + typicalUs] },
     { icon: 'deliver', label: 'Deliver it now', shortcut: 'N', arrivesUs: [Math.round(atUs.value) + 1] },
   ] as const;
 }
 
 function overrideDelivery(run: RunStore, flight: SceneFlight, arrivesUs: readonly number[]): void {
-  const { from, to, copy } = flight;
-  const dueUs = flight.arrivesUs[copy];
+  const { from, to, copyIndex } = flight;
+  const dueUs = flight.arrivesUs[copyIndex];
   if (dueUs !== undefined) run.change({ type: 'message', from, to, dueUs, arrivesUs });
   run.selection.value = '';
   run.play();

@@ -1,21 +1,21 @@
 /** The caption for protocols shown as plain text. It only describes what the clients see. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { countUntil } from '../../run/recording.ts';
-import { printableText, valueText } from '../runs/format.ts';
+import { formatValue, printableText } from '../runs/format.ts';
 
 export interface PlainCaption {
   readonly headline: string;
   readonly detail: string;
 }
 
-export function plainCaption(history: readonly HistoryEvent[], atUs: number): PlainCaption {
-  const past = history.slice(
+export function buildPlainCaption(history: readonly HistoryEvent[], atUs: number): PlainCaption {
+  const pastEvents = history.slice(
     0,
     countUntil(history, atUs, ({ time }) => time),
   );
-  const last = past.at(-1);
-  if (last === undefined) return { headline: 'No client has asked for anything yet.', detail: HINT };
-  const count = (type: HistoryEvent['type']): number => past.filter((event) => event.type === type).length;
+  const lastEvent = pastEvents.at(-1);
+  if (lastEvent === undefined) return { headline: 'No client has asked for anything yet.', detail: HINT };
+  const count = (type: HistoryEvent['type']): number => pastEvents.filter((event) => event.type === type).length;
   const pending = count('invoke') - count('ok') - count('fail') - count('info');
   const parts = [
     `${count('ok')} answered`,
@@ -23,7 +23,7 @@ export function plainCaption(history: readonly HistoryEvent[], atUs: number): Pl
     ...(count('info') > 0 ? [`${count('info')} unknown`] : []),
     ...(pending > 0 ? [`${pending} waiting`] : []),
   ];
-  return { headline: describeEvent(last), detail: `Requests so far: ${parts.join(', ')}.` };
+  return { headline: describeEvent(lastEvent), detail: `Requests so far: ${parts.join(', ')}.` };
 }
 
 const HINT = 'Click a replica to stop it, or draw a line through the ring to cut the network.';
@@ -33,9 +33,9 @@ function describeEvent({ type, process, f, key, value }: HistoryEvent): string {
   const name = [unwrapped.level, printableText(f), printableText(key)].filter((part) => part !== '').join(' ');
   switch (type) {
     case 'invoke':
-      return `Client ${process} asks: ${name}${unwrapped.value === null ? '' : ` ${valueText(unwrapped.value)}`}.`;
+      return `Client ${process} asks: ${name}${unwrapped.value === null ? '' : ` ${formatValue(unwrapped.value)}`}.`;
     case 'ok':
-      return `Client ${process} has its answer to ${name}: ${valueText(unwrapped.value)}.`;
+      return `Client ${process} has its answer to ${name}: ${formatValue(unwrapped.value)}.`;
     case 'fail':
       return `Client ${process} hears that ${name} has failed.`;
     case 'info':

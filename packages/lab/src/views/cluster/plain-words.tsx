@@ -6,13 +6,13 @@ import { ActionButton } from '../../page/action-button.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import type { Scene } from '../../run/scene.ts';
 import { focusedMember, listActions } from './actions.ts';
-import { plainCaption } from './plain-caption.ts';
+import { buildPlainCaption } from './plain-caption.ts';
 import { getSeedHunt } from './seed-hunt.ts';
 
 export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
   const hunt = getSeedHunt(run);
   useEffect(() => () => hunt.search.stop(), []);
-  const { headline, detail } = plainCaption(run.recording?.history ?? [], scene.atUs);
+  const { headline, detail } = buildPlainCaption(run.recording?.history ?? [], scene.atUs);
   const { id, name, up } = focusedMember(scene);
   const isHunting = hunt.search.isWaiting.value;
   const trials = [...hunt.search.trials.value.values()];
@@ -35,12 +35,12 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
         {isHunting ? (
           <ActionButton icon="stop" label="Stop the hunt" shortcut="G" onClick={() => hunt.search.stop()} />
         ) : (
-          <ActionButton icon="repeat" label="Hunt for a broken promise" shortcut="G" onClick={() => hunt.find()} />
+          <ActionButton icon="repeat" label="Hunt for a broken promise" shortcut="G" onClick={() => hunt.start()} />
         )}
         {listActions(scene, 0)
           .filter(({ change }) => change.type !== 'write')
-          .map(({ change, ...act }) => (
-            <ActionButton key={act.shortcut} {...act} onClick={() => run.change(change)} />
+          .map(({ change, ...action }) => (
+            <ActionButton key={action.shortcut} {...action} onClick={() => run.change(change)} />
           ))}
         {up && (
           <ActionButton

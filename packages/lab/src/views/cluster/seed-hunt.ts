@@ -4,7 +4,7 @@ import { findCodePath, ownScenario } from '../../run/own-scenario.ts';
 import type { Setup } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
-import { Search, type Searcher } from '../zoo/search.ts';
+import { Search, type SearchWorker } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 
 /** The scenario that the workers run. `Search` sends this object to the workers as JSON. */
@@ -24,11 +24,11 @@ export class SeedHunt {
   readonly search: Search;
   /** The last failing seed. The next hunt begins after it. */
   readonly lastFailingSeed = signal(0);
-  #target = '';
+  #targetJson = '';
 
   constructor(run: RunStore) {
     this.#run = run;
-    const newSearcher = (): Searcher => {
+    const newSearcher = (): SearchWorker => {
       const worker = new Worker(new URL('./hunt-worker.ts', import.meta.url), { type: 'module' });
       worker.onerror = ({ message }) => {
         this.search.stop();
@@ -42,11 +42,11 @@ export class SeedHunt {
         terminate: () => worker.terminate(),
       };
     };
-    const count = Math.min(MAX_WORKERS, navigator.hardwareConcurrency);
-    this.search = new Search(newSearcher, count, (shrunk) => void this.#onFound(shrunk));
+    const workerCount = Math.min(MAX_WORKERS, navigator.hardwareConcurrency);
+    this.search = new Search(newSearcher, workerCount, (shrunk) => void this.#onFound(shrunk));
   }
 
-  find(): void {
+  start(): void {
     const { protocol, scenario, members } = this.#run.setup.peek();
     const setup = {
       protocol,
@@ -56,8 +56,8 @@ export class SeedHunt {
       ...(scenario === undefined ? {} : { scenario }),
     } as const;
     const target = JSON.stringify({ setup, code: findCodePath(setup) } satisfies HuntTarget);
-    if (target !== this.#target) this.lastFailingSeed.value = 0;
-    this.#target = target;
+    if (target !== this.#targetJson) this.lastFailingSeed.value = 0;
+    this.#targetJson = target;
     this.search.find(target, this.lastFailingSeed.peek());
   }
 

@@ -11,11 +11,11 @@ import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
 import { MembersTable } from './members-table.tsx';
 import { MessagePanel } from './message-panel.tsx';
 
-export function Words({ run }: ViewProps): JSX.Element | null {
+export function Sidebar({ run }: ViewProps): JSX.Element | null {
   const scene = run.scene.value;
   const { course, protocol } = run.setup.value;
   // Runs with generated faults change too often for playback to wait for each caption.
-  const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isPlain;
+  const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isShownAsText;
   useEffect(() => (isNarrated ? run.setNarrator(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
   const flight = scene.flights.find(({ id }) => String(id) === run.selection.value);
@@ -23,22 +23,22 @@ export function Words({ run }: ViewProps): JSX.Element | null {
   const { recording } = run;
   if (recording !== null && recording.ending !== null && scene.atUs >= recording.endUs)
     return <Ending run={run} ending={recording.ending} />;
-  if (PROTOCOLS[protocol].isPlain) return <Plain run={run} scene={scene} />;
-  const { main, more } = buildCaption(withWaitingWrites(scene, recording));
+  if (PROTOCOLS[protocol].isShownAsText) return <LazyPlainSidebar run={run} scene={scene} />;
+  const { headline, detail } = buildCaption(withWaitingWrites(scene, recording));
   const writeCount = run.changes.value.filter(({ change }) => change.type === 'write').length;
   return (
     <>
       <div class="caption" aria-live="polite">
         <h1>
-          <Sentence words={main} scene={scene} />
+          <Sentence words={headline} scene={scene} />
         </h1>
         <p class="more">
-          <Sentence words={more} scene={scene} />
+          <Sentence words={detail} scene={scene} />
         </p>
       </div>
       <div class="acts">
-        {listActions(scene, writeCount + 1).map(({ change, ...act }) => (
-          <ActionButton key={act.shortcut} {...act} onClick={() => run.change(change)} />
+        {listActions(scene, writeCount + 1).map(({ change, ...action }) => (
+          <ActionButton key={action.shortcut} {...action} onClick={() => run.change(change)} />
         ))}
       </div>
       {!run.isPlaying.value && <Explanation run={run} />}
@@ -50,13 +50,13 @@ export function Words({ run }: ViewProps): JSX.Element | null {
 type PlainView = typeof import('./plain-words.tsx').PlainWords;
 
 /** The sidebar for protocols that are shown as text. It is loaded lazily, because most users never need it. */
-function Plain({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
-  const [Plain, setPlain] = useState<PlainView | null>(null);
-  useEffect(() => void import('./plain-words.tsx').then(({ PlainWords }) => setPlain(() => PlainWords)), []);
-  if (Plain === null) return <div class="caption" />;
+function LazyPlainSidebar({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
+  const [Component, setComponent] = useState<PlainView | null>(null);
+  useEffect(() => void import('./plain-words.tsx').then(({ PlainWords }) => setComponent(() => PlainWords)), []);
+  if (Component === null) return <div class="caption" />;
   return (
     <>
-      <Plain run={run} scene={scene} />
+      <Component run={run} scene={scene} />
       {!run.isPlaying.value && <Explanation run={run} />}
     </>
   );
@@ -82,11 +82,11 @@ function Explanation({ run }: ViewProps): JSX.Element {
 /** The sidebar at the end of a run with generated or replayed faults. Fault-free runs never end. */
 function Ending({ run, ending }: ViewProps & { readonly ending: NonNullable<Recording['ending']> }): JSX.Element {
   const { violation } = ending;
-  const main = violation === null ? 'This run is over. It kept every promise.' : `${violation.rule} is broken.`;
+  const headline = violation === null ? 'This run is over. It kept every promise.' : `${violation.rule} is broken.`;
   return (
     <>
       <div class="caption" aria-live="polite">
-        <h1 class={violation === null ? '' : 'broken'}>{main}</h1>
+        <h1 class={violation === null ? '' : 'broken'}>{headline}</h1>
         {violation !== null && <p class="more">{replaceIdsWithNames(violation.sentence)}</p>}
       </div>
       <div class="acts">

@@ -1,13 +1,13 @@
-import { draw, scaled } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core';
 import { describe, expect, test } from 'vitest';
-import { newRun } from '../../engine/session.test-support.ts';
+import { createTestRun } from '../../engine/session.test-support.ts';
 import { toPlainText } from '../../ring/names.tsx';
-import { cutBetween } from '../../ring/river.ts';
+import { linksIsolating } from '../../ring/river.ts';
 import { parseAddress } from '../../run/address.ts';
 import { DARE_BUG, DARE_SETUP } from '../../run/dare.ts';
 import { findLeader } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
-import { listMoves, stop } from './moves.ts';
+import { listMoves, stopMember } from './moves.ts';
 import { countStoppedLeaders, scoreAt } from './score.ts';
 import { captionAt, dareScene, formatResult } from './story.ts';
 
@@ -33,8 +33,8 @@ function observe(run: RunStore) {
   };
 }
 
-async function visit(seed: number, hasBug = false) {
-  const { run, settle } = newRun();
+async function openDare(seed: number, hasBug = false) {
+  const { run, settle } = createTestRun();
   run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
   await settle();
   const view = () => observe(run);
@@ -51,18 +51,18 @@ async function visit(seed: number, hasBug = false) {
     await settle();
   };
   const waitForConfirmedWrite = async (): Promise<void> => {
-    const before = view().score.confirmed.length;
-    for (let i = 0; view().score.confirmed.length === before; i++) {
+    const confirmedBefore = view().score.confirmed.length;
+    for (let i = 0; view().score.confirmed.length === confirmedBefore; i++) {
       expect(i, `no write is confirmed: ${run.address('dare')}`).toBeLessThan(100);
       await wait(50_000);
     }
   };
-  return { run, view, moves, wait, press, recover: waitForConfirmedWrite };
+  return { run, view, moves, wait, press, waitForConfirmedWrite };
 }
 
 describe('without the bug', () => {
   test('Ann and Ben write the next number in turn', async () => {
-    const { view, wait } = await visit(DARE_SETUP.seed);
+    const { view, wait } = await openDare(DARE_SETUP.seed);
     await wait(500_000);
     const writes = view().score.confirmed.slice(0, 4);
     expect(writes.map(({ value }) => value)).toEqual([1, 2, 3, 4]);
@@ -70,9 +70,9 @@ describe('without the bug', () => {
   });
 
   test.each(seeds)('random crashes and partitions never lose a confirmed write: seed %i', async (seed) => {
-    const { run, view, wait, recover: waitForConfirmedWrite } = await visit(seed);
+    const { run, view, wait, waitForConfirmedWrite } = await openDare(seed);
     let draws = 0;
-    const randomBelow = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
+    const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 0, 0, draws++), bound);
     const startAll = () => view().scene.members.forEach(({ id, up }) => void (up || run.start(id)));
     for (let move = 0; move < 14; move++) {
       const randomMember = 1 + randomBelow(5);
@@ -81,7 +81,7 @@ describe('without the bug', () => {
         () => run.stop(randomMember),
         () =>
           run.cut(
-            cutBetween(
+            linksIsolating(
               [randomMember, 1 + randomBelow(5)].filter((id, i) => i === 0 || id !== randomMember),
               5,
             ),
@@ -104,22 +104,24 @@ describe('without the bug', () => {
   });
 
   test('a partition blocks one client but not the other, and the blocked one resumes after healing', async () => {
-    const { view, wait, press } = await visit(DARE_SETUP.seed);
+    const { view, wait, press } = await openDare(DARE_SETUP.seed);
     await wait(200_000);
     await press(/^Cut the network/);
     await wait(900_000);
-    const waiting = view().score.turns.findIndex((turn) => turn !== null && view().scene.atUs - turn.sinceUs > 700_000);
+    const blockedClient = view().score.pendingIncrements.findIndex(
+      (request) => request !== null && view().scene.atUs - request.sinceUs > 700_000,
+    );
     const writers = () => view().score.confirmed.map(({ writer }) => writer);
-    expect(writers().slice(-3)).toEqual(Array(3).fill(1 - waiting));
-    expect(view().scene.clients?.[waiting]?.says).toMatch(/ … 0\.[7-9]\d s$/);
-    expect(view().caption).toMatch(new RegExp(`${['Ann', 'Ben'][waiting]} waits\\.$`));
+    expect(writers().slice(-3)).toEqual(Array(3).fill(1 - blockedClient));
+    expect(view().scene.clients?.[blockedClient]?.bubbleText).toMatch(/ … 0\.[7-9]\d s$/);
+    expect(view().caption).toMatch(new RegExp(`${['Ann', 'Ben'][blockedClient]} waits\\.$`));
     await press(/^Heal the network/);
     await wait(700_000);
-    expect(writers().slice(-3)).toContain(waiting);
+    expect(writers().slice(-3)).toContain(blockedClient);
   });
 
   test('without a quorum the main button restarts the stopped members, even if all are down', async () => {
-    const { run, view, moves, wait, press, recover: waitForConfirmedWrite } = await visit(DARE_SETUP.seed);
+    const { run, view, moves, wait, press, waitForConfirmedWrite } = await openDare(DARE_SETUP.seed);
     for (let stopped = 0; stopped < 3; stopped++) {
       await waitForConfirmedWrite();
       await press(/^Stop [A-E], which leads$/);
@@ -135,7 +137,7 @@ describe('without the bug', () => {
   });
 });
 
-type Visit = Awaited<ReturnType<typeof visit>>;
+type Visit = Awaited<ReturnType<typeof openDare>>;
 
 /**
  * Presses the main button until a write is confirmed. The button may offer to stop the leader only while writes are
@@ -150,9 +152,9 @@ async function followMainButton({ run, view, moves, wait }: Visit, priorMoves: s
     expect(others.map(({ extraClasses }) => extraClasses)).not.toContain('main');
     if (main === undefined) return;
     if (main.label.startsWith('Stop')) {
-      const before = view().score.confirmed.length;
+      const confirmedBefore = view().score.confirmed.length;
       for (let i = 0; moves()[0]?.label === main.label; i++) {
-        if (view().score.confirmed.length > before) return;
+        if (view().score.confirmed.length > confirmedBefore) return;
         expect(i, `no write is confirmed: ${describeContext()}`).toBeLessThan(50);
         await wait(50_000);
       }
@@ -173,7 +175,7 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
   test.each([0, 400_000])('after every sequence of up to three buttons, %i µs apart', async (gapUs) => {
     const sequences: number[][] = [[]];
     for (const sequence of sequences) {
-      const visitor = await visit(DARE_SETUP.seed, hasBug);
+      const visitor = await openDare(DARE_SETUP.seed, hasBug);
       const labels: string[] = [];
       for (const choice of sequence) {
         const move = faultButtons(visitor)[choice] ?? expect.fail('the same moves give the same buttons');
@@ -190,9 +192,9 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
 
   test.each(seeds)('after random buttons, clicks, cuts and rewinds: seed %i', async (seed) => {
     let draws = 0;
-    const randomBelow = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
+    const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 1, 0, draws++), bound);
     for (let length = 1; length <= MAX_WALK_LENGTH; length++) {
-      const visitor = await visit(seed * 100 + length, hasBug);
+      const visitor = await openDare(seed * 100 + length, hasBug);
       const { run, view, wait } = visitor;
       for (let count = 1; count <= length; count++) {
         if (randomBelow(6) === 0) run.seek(run.atUs.value - randomBelow(200_000));
@@ -203,9 +205,9 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
         if (buttons.length === 0) break;
         const kind = randomBelow(7);
         if (kind < 3) buttons[randomBelow(buttons.length)]?.onClick();
-        else if (kind === 3) run.cut(cutBetween(side, 5));
-        else if (kind === 4) run.cut(cutBetween(side, 5).filter(() => randomBelow(3) > 0));
-        else if (member.up) stop(run, member.id);
+        else if (kind === 3) run.cut(linksIsolating(side, 5));
+        else if (kind === 4) run.cut(linksIsolating(side, 5).filter(() => randomBelow(3) > 0));
+        else if (member.up) stopMember(run, member.id);
         else run.start(member.id);
         await wait(randomBelow(2) * randomBelow(500_000));
         expect(hasBugButton(visitor), run.address('dare')).toBe(hasBug || count >= 2);
@@ -216,10 +218,10 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
 });
 
 test.each([
-  ['a cut', (run: RunStore) => run.cut(cutBetween([2, 3], 5))],
+  ['a cut', (run: RunStore) => run.cut(linksIsolating([2, 3], 5))],
   ['two stops', (run: RunStore) => [2, 3].forEach((id) => run.stop(id))],
 ])('the main button leads to a confirmed write after %s before the first election', async (name, move) => {
-  const visitor = await visit(DARE_SETUP.seed);
+  const visitor = await openDare(DARE_SETUP.seed);
   visitor.run.seek(0);
   move(visitor.run);
   await visitor.wait(0);
@@ -227,7 +229,7 @@ test.each([
 });
 
 test('a move made after rewinding discards later moves, even if no event lies between them', async () => {
-  const { run, view, wait } = await visit(DARE_SETUP.seed);
+  const { run, view, wait } = await openDare(DARE_SETUP.seed);
   const { events } = view().recording;
   const quietUs = events.find((atUs, i) => atUs > run.atUs.value && (events[i + 1] ?? 0) > atUs + 10) ?? 0;
   for (const [afterUs, member] of [
@@ -245,7 +247,7 @@ test('a move made after rewinding discards later moves, even if no event lies be
 });
 
 test('if a crash and a partition leave no majority, the main button heals the network', async () => {
-  const { view, moves, wait, press, recover: waitForConfirmedWrite } = await visit(DARE_SETUP.seed);
+  const { view, moves, wait, press, waitForConfirmedWrite } = await openDare(DARE_SETUP.seed);
   await press(/^Stop/);
   await waitForConfirmedWrite();
   await press(/^Cut/);
@@ -261,13 +263,13 @@ test('if a crash and a partition leave no majority, the main button heals the ne
 
 describe('with the bug', () => {
   test.each(seeds)('the first leader crash loses a write, and the run continues: seed %i', async (seed) => {
-    const { run, view, wait, press, recover: waitForConfirmedWrite } = await visit(seed, true);
+    const { run, view, wait, press, waitForConfirmedWrite } = await openDare(seed, true);
     await wait((seed * 37_001) % 900_000);
     await press(/^Stop [A-E], which leads$/);
     for (let i = 0; i < 300 && view().score.lost.length === 0; i++) await wait(10_000);
     const { score, scene, caption } = view();
     const { writer, value } = score.lost.at(-1) ?? expect.fail(`nothing is lost: ${run.address('dare')}`);
-    expect(scene.clients?.[writer]).toMatchObject({ says: `You said ${value} was saved!`, mood: 'protests' });
+    expect(scene.clients?.[writer]).toMatchObject({ bubbleText: `You said ${value} was saved!`, mood: 'protests' });
     expect(caption).toMatch(/^The number is back at \d+\./);
     expect(scene.members.filter(({ log }) => log[0]?.text === `x=${value}`)).toMatchObject([{ up: false }]);
     await press(/^Bring back/);
@@ -278,7 +280,7 @@ describe('with the bug', () => {
 });
 
 test.each([false, true])('a link reproduces the score without encoding the writes (bug: %s)', async (hasBug) => {
-  const { run, view, wait, press, recover: waitForConfirmedWrite } = await visit(3, hasBug);
+  const { run, view, wait, press, waitForConfirmedWrite } = await openDare(3, hasBug);
   for (const label of [/^Stop/, /^Bring back/, /^Stop/, /^Bring back/, /^Cut/, /^Heal/]) {
     await press(label);
     await wait(600_000);
@@ -286,12 +288,12 @@ test.each([false, true])('a link reproduces the score without encoding the write
   }
   const address = run.address('dare');
   expect(address.length).toBeLessThan(260);
-  const other = newRun();
+  const other = createTestRun();
   const { plan, atUs, runHash } = parseAddress(address);
   other.run.open(plan, atUs, runHash);
   await other.settle();
   expect(observe(other.run).score).toEqual(view().score);
-  expect(other.run.linkedUs.value).toBe(atUs);
+  expect(other.run.openedFromLinkAtUs.value).toBe(atUs);
   const { lost, confirmed } = view().score;
   expect(lost.length > 0).toBe(hasBug);
   const verbPhrase = hasBug ? 'gave them a bug, stopped' : 'stopped';

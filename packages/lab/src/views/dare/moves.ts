@@ -11,26 +11,26 @@ export interface Move extends ActionButtonProps {
   readonly extraClasses: string;
 }
 
-const MOVES_BEFORE_BUG = 2;
+const MOVES_BEFORE_BUG_BUTTON = 2;
 /** If there is no leader this long after the last move, the main button offers a repair instead of waiting. */
 const STALLED_US = 700_000;
 
 /** How many times the visitor has skipped ahead. A skip counts as a move, but does not change the run. */
-const skips = new WeakMap<RunStore, number>();
+const skipCounts = new WeakMap<RunStore, number>();
 
 /** Returns the member that is scheduled to be stopped, or null. */
-function plannedStop(run: RunStore): number | null {
-  const last = run.changes.value.at(-1);
-  return last?.change.type === 'stop' && run.isPlanned(last) ? last.change.member : null;
+function findScheduledStop(run: RunStore): number | null {
+  const lastChange = run.changes.value.at(-1);
+  return lastChange?.change.type === 'stop' && run.isPlanned(lastChange) ? lastChange.change.member : null;
 }
 
 /**
  * Stops a member. With the bug enabled, the stop is delayed until the leader has acknowledged an unreplicated write, so
  * that the visitor's first attempt loses data.
  */
-export function stop(run: RunStore, member: number): void {
+export function stopMember(run: RunStore, member: number): void {
   const { recording } = run;
-  if (plannedStop(run) === member) return;
+  if (findScheduledStop(run) === member) return;
   const shouldDelay = recording !== null && run.setup.value.bug === DARE_BUG && run.isPlaying.value;
   run.change(
     { type: 'stop', member },
@@ -48,20 +48,20 @@ export function startNewRun(run: RunStore, hasBug: boolean): void {
  * Returns the buttons under the caption. The first is the main button, which is never disabled: while no write can be
  * confirmed, it offers to repair the cause. `hasSeenBug` says whether the visitor has already seen a run with the bug.
  */
-export function listMoves(run: RunStore, scene: Scene, knowsBug = false): Move[] {
+export function listMoves(run: RunStore, scene: Scene, hasSeenBug = false): Move[] {
   const { recording } = run;
   const isOver = recording?.ending != null && scene.atUs >= recording.endUs;
-  const bug = toggleBugMove(run);
-  if (isOver) return [{ ...bug, extraClasses: 'main' }];
+  const bugMove = toggleBugMove(run);
+  if (isOver) return [{ ...bugMove, extraClasses: 'main' }];
   const [main, ...others] = faultMoves(run, scene);
-  const offersBug = knowsBug || run.setup.value.bug !== undefined || countMoves(run) >= MOVES_BEFORE_BUG;
-  return [{ ...main, extraClasses: 'main' }, ...others, ...(offersBug ? [bug] : [])];
+  const offersBug = hasSeenBug || run.setup.value.bug !== undefined || countMoves(run) >= MOVES_BEFORE_BUG_BUTTON;
+  return [{ ...main, extraClasses: 'main' }, ...others, ...(offersBug ? [bugMove] : [])];
 }
 
 /** Counts skips, changes, and changes that the visitor has undone by going back in time. */
 function countMoves(run: RunStore): number {
   const { changes, first } = run.plan;
-  return new Set([...changes, ...(first?.changes ?? [])]).size + (skips.get(run) ?? 0);
+  return new Set([...changes, ...(first?.changes ?? [])]).size + (skipCounts.get(run) ?? 0);
 }
 
 function toggleBugMove(run: RunStore): Move {
@@ -74,14 +74,14 @@ function toggleBugMove(run: RunStore): Move {
 
 function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
   const stopped = scene.members.filter(({ up }) => !up);
-  const start: Move = {
+  const restartMove: Move = {
     icon: 'start',
     label: stopped.length === 0 ? 'All computers are running' : `Bring back ${listNames(stopped)}`,
     shortcut: 'R',
     extraClasses: stopped.length === 0 ? 'idle' : '',
     onClick: () => stopped.forEach(({ id }) => run.start(id)),
   };
-  const network: Move =
+  const networkMove: Move =
     scene.cuts.length > 0
       ? { icon: 'heal', label: 'Heal the network', shortcut: 'H', extraClasses: '', onClick: () => run.cut([]) }
       : {
@@ -92,24 +92,26 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
           onClick: () => run.cut(choosePartition(scene)),
         };
   const stopLeader = stopLeaderMove(run, scene);
-  if (scene.members.length - stopped.length < scene.majority) return [start, network, stopLeader];
+  if (scene.members.length - stopped.length < scene.quorumSize) return [restartMove, networkMove, stopLeader];
   // Once the restart button has appeared it stays, so that the other buttons do not move.
   const showsRestart = stopped.length > 0 || run.changes.value.some(({ change }) => change.type === 'start');
-  const trailingMoves = showsRestart ? [start] : [];
-  if (!canConfirm(scene)) return [network, stopLeader, ...trailingMoves];
+  const trailingMoves = showsRestart ? [restartMove] : [];
+  if (!canConfirm(scene)) return [networkMove, stopLeader, ...trailingMoves];
   if (isStalled(run, scene)) {
-    if (scene.cuts.length > 0) return [network, stopLeader, ...trailingMoves];
-    if (stopped.length > 0) return [start, network, stopLeader];
+    if (scene.cuts.length > 0) return [networkMove, stopLeader, ...trailingMoves];
+    if (stopped.length > 0) return [restartMove, networkMove, stopLeader];
   }
-  return [stopLeader.extraClasses === 'idle' ? skipMove(run) : stopLeader, network, ...trailingMoves];
+  return [stopLeader.extraClasses === 'idle' ? skipMove(run) : stopLeader, networkMove, ...trailingMoves];
 }
 
 /** Whether a client shares its side of the partition with a majority of running members that all reach each other. */
-function canConfirm({ members, cuts, majority }: Scene): boolean {
+function canConfirm({ members, cuts, quorumSize }: Scene): boolean {
   return partitionGroups(members.length, cuts).some((side) => {
     const running = members.filter(({ id, up }) => up && side.includes(id));
-    const hasClient = WRITERS.some(({ homeOf }) => side.includes(homeOf(members.length)));
-    return hasClient && running.length >= majority && running.every(({ reaches }) => reaches.length === running.length);
+    const hasClient = WRITERS.some(({ getHomeMember }) => side.includes(getHomeMember(members.length)));
+    return (
+      hasClient && running.length >= quorumSize && running.every(({ reaches }) => reaches.length === running.length)
+    );
   });
 }
 
@@ -125,26 +127,26 @@ function isStalled(run: RunStore, scene: Scene): boolean {
 function stopLeaderMove(run: RunStore, scene: Scene): Move {
   const leader = findLeader(scene);
   const disabled = { icon: 'stop', shortcut: 'K', extraClasses: 'idle', onClick: () => {} } as const;
-  if (plannedStop(run) !== null) return { ...disabled, label: 'Waiting for the next “saved” …' };
+  if (findScheduledStop(run) !== null) return { ...disabled, label: 'Waiting for the next “saved” …' };
   if (leader === null) return { ...disabled, label: 'No leader has a majority' };
   return {
     ...disabled,
     label: `Stop ${leader.name}, which leads`,
     extraClasses: '',
-    onClick: () => stop(run, leader.id),
+    onClick: () => stopMember(run, leader.id),
   };
 }
 
 /** Returns the button that skips ahead to a scheduled stop or to the next election. */
 function skipMove(run: RunStore): Move {
-  const plannedUs = plannedStop(run) === null ? undefined : run.changes.value.at(-1)?.atUs;
+  const plannedUs = findScheduledStop(run) === null ? undefined : run.changes.value.at(-1)?.atUs;
   const onClick = (): void => {
     const { recording } = run;
     const nowUs = run.atUs.value;
-    const elected = recording?.moments.find(({ type, atUs }) => type === 'elected' && atUs > nowUs);
+    const nextElection = recording?.moments.find(({ type, atUs }) => type === 'elected' && atUs > nowUs);
     // Just after a change, the recording may end before the present moment.
-    const toUs = Math.min(plannedUs ?? elected?.atUs ?? Infinity, recording?.endUs ?? 0);
-    skips.set(run, (skips.get(run) ?? 0) + 1);
+    const toUs = Math.min(plannedUs ?? nextElection?.atUs ?? Infinity, recording?.endUs ?? 0);
+    skipCounts.set(run, (skipCounts.get(run) ?? 0) + 1);
     if (toUs > nowUs) run.seek(toUs);
     run.play();
   };

@@ -16,12 +16,12 @@ export interface Write {
 
 export interface Loss extends Write {
   /** When a client revealed the loss by reading a smaller number, `readValue`. */
-  readonly seenUs: number;
+  readonly detectedAtUs: number;
   readonly readValue: number;
 }
 
 /** A client's attempt to increment the number: a read, then a write, including retries. */
-export interface Turn {
+export interface PendingIncrement {
   readonly sinceUs: number;
   /** When the client's current operation began. */
   readonly invokedUs: number;
@@ -35,7 +35,7 @@ export interface Score {
   readonly confirmed: readonly Write[];
   readonly lost: readonly Loss[];
   /** Each client's increment in progress, or null if the client is idle. */
-  readonly turns: readonly (Turn | null)[];
+  readonly pendingIncrements: readonly (PendingIncrement | null)[];
 }
 
 /** Caches the score, because most frames have the same history as the previous one. */
@@ -43,9 +43,9 @@ const scoreCache = new WeakMap<object, Score>();
 
 export function scoreAt({ history }: Recording, atUs: number): Score {
   const count = countUntil(history, atUs, ({ time }) => time);
-  const last = history[count - 1] ?? history;
-  const score = scoreCache.get(last) ?? computeScore(history.slice(0, count));
-  scoreCache.set(last, score);
+  const cacheKey = history[count - 1] ?? history;
+  const score = scoreCache.get(cacheKey) ?? computeScore(history.slice(0, count));
+  scoreCache.set(cacheKey, score);
   return score;
 }
 
@@ -53,32 +53,33 @@ export function scoreAt({ history }: Recording, atUs: number): Score {
 function computeScore(history: Recording['history']): Score {
   const confirmed: Write[] = [];
   const lost: Loss[] = [];
-  const turns: (Turn | null)[] = WRITERS.map(() => null);
+  const pendingIncrements: (PendingIncrement | null)[] = WRITERS.map(() => null);
   /** The confirmed writes that are not lost, and the highest of them. */
   let surviving: Write[] = [];
   let highest = 0;
   for (const { process, type, value, time, member = 0 } of history) {
     const writer = process % CLIENTS;
-    const turn = turns[writer];
-    const written = Array.isArray(value) ? Number(value[1]) : null;
-    if (turn === undefined) continue;
-    if (type === 'invoke') turns[writer] = { sinceUs: turn?.sinceUs ?? time, invokedUs: time, member, value: written };
-    else if (turn === null) continue;
-    else if (type !== 'ok') turns[writer] = { ...turn, member: 0 };
-    else if (written !== null) {
-      const write = { writer, value: written, atUs: time, member: turn.member };
+    const pending = pendingIncrements[writer];
+    const writtenValue = Array.isArray(value) ? Number(value[1]) : null;
+    if (pending === undefined) continue;
+    if (type === 'invoke')
+      pendingIncrements[writer] = { sinceUs: pending?.sinceUs ?? time, invokedUs: time, member, value: writtenValue };
+    else if (pending === null) continue;
+    else if (type !== 'ok') pendingIncrements[writer] = { ...pending, member: 0 };
+    else if (writtenValue !== null) {
+      const write = { writer, value: writtenValue, atUs: time, member: pending.member };
       confirmed.push(write);
       surviving.push(write);
-      highest = Math.max(highest, written);
-      turns[writer] = null;
+      highest = Math.max(highest, writtenValue);
+      pendingIncrements[writer] = null;
     } else if (Number(value) < highest) {
       const readValue = Number(value);
-      const lostWrites = surviving.filter((write) => write.value > readValue && write.atUs < turn.invokedUs);
-      lost.push(...lostWrites.map((write) => ({ ...write, seenUs: time, readValue })));
+      const lostWrites = surviving.filter((write) => write.value > readValue && write.atUs < pending.invokedUs);
+      lost.push(...lostWrites.map((write) => ({ ...write, detectedAtUs: time, readValue })));
       surviving = surviving.filter((write) => !lostWrites.includes(write));
     }
   }
-  return { confirmed, lost, turns };
+  return { confirmed, lost, pendingIncrements };
 }
 
 /** Counts the crashes of members that were leader at the time. */
@@ -96,8 +97,10 @@ export function countStoppedLeaders({ faults, members }: Recording, untilUs: num
 export function findUnreplicatedAck(recording: Recording, leader: number, fromUs: number): number | null {
   const write = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {
     if (atUs < fromUs || member !== leader) return false;
-    const isCopy = (word: string): boolean => word.split(' ')[0] === `x=${value}`;
-    return !recording.flights.some(({ from, sentUs, word }) => from === leader && sentUs <= atUs + 1 && isCopy(word));
+    const carriesWrite = (label: string): boolean => label.split(' ')[0] === `x=${value}`;
+    return !recording.flights.some(
+      ({ from, sentUs, label }) => from === leader && sentUs <= atUs + 1 && carriesWrite(label),
+    );
   });
   return write === undefined ? null : write.atUs + 1;
 }

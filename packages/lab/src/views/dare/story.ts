@@ -1,6 +1,6 @@
 /** The scene and the caption of the Dare (the lab's opening challenge) at a given moment. */
-import type { Words } from '../../ring/names.tsx';
-import { cutBetween, partitionGroups } from '../../ring/river.ts';
+import type { SentenceParts } from '../../ring/names.tsx';
+import { linksIsolating, partitionGroups } from '../../ring/river.ts';
 import { WRITERS } from '../../run/dare.ts';
 import type { Link, Recording } from '../../run/recording.ts';
 import { findLeader, type Scene, type SceneClient, type SceneMember } from '../../run/scene.ts';
@@ -13,17 +13,17 @@ const ANNOUNCEMENT_US = 60_000;
 
 /** Adds Ann and Ben to the scene, and reduces each member's log to its highest number. */
 export function dareScene(scene: Scene, score: Score): Scene {
-  const newest = scene.members.map(({ log }) => log.toSorted((a, b) => entryValue(a) - entryValue(b)).at(-1));
+  const newestEntries = scene.members.map(({ log }) => log.toSorted((a, b) => entryValue(a) - entryValue(b)).at(-1));
   const members = scene.members.map((member, i): SceneMember => {
-    const entry = newest[i];
+    const entry = newestEntries[i];
     if (entry === undefined) return member;
     const value = entryValue(entry);
-    const copies = newest.filter((other) => other !== undefined && entryValue(other) >= value).length;
-    const isSaved = copies >= scene.majority && !score.lost.some((loss) => loss.value === value);
+    const copies = newestEntries.filter((other) => other !== undefined && entryValue(other) >= value).length;
+    const isSaved = copies >= scene.quorumSize && !score.lost.some((loss) => loss.value === value);
     return { ...member, log: [{ ...entry, isSaved }] };
   });
   // Remove the labels of lost messages, which would cover the quorum labels of the partition's sides.
-  const flights = scene.flights.map((flight) => (flight.lost === null ? flight : { ...flight, word: '' }));
+  const flights = scene.flights.map((flight) => (flight.lost === null ? flight : { ...flight, label: '' }));
   return {
     ...scene,
     members,
@@ -39,37 +39,42 @@ function entryValue({ text }: { readonly text: string }): number {
 
 function describeClient(writer: number, scene: Scene, score: Score): Omit<SceneClient, 'name'> {
   const loss = recentLosses(scene, score).findLast((each) => each.writer === writer);
-  if (loss !== undefined) return { says: `You said ${loss.value} was saved!`, mood: 'protests', member: 0 };
-  const turn = score.turns[writer] ?? null;
-  if (turn !== null) {
-    const member = scene.members[turn.member - 1]?.up === true ? turn.member : 0;
-    const action = turn.value !== null && member !== 0 ? `writes ${turn.value}` : 'waits';
-    return { says: `${action} … ${((scene.atUs - turn.sinceUs) / 1e6).toFixed(2)} s`, mood: 'waits', member };
+  if (loss !== undefined)
+    return { bubbleText: `You said ${loss.value} was saved!`, bubbleStyle: 'protests', member: 0 };
+  const pending = score.pendingIncrements[writer] ?? null;
+  if (pending !== null) {
+    const member = scene.members[pending.member - 1]?.up === true ? pending.member : 0;
+    const action = pending.value !== null && member !== 0 ? `writes ${pending.value}` : 'waits';
+    return {
+      bubbleText: `${action} … ${((scene.atUs - pending.sinceUs) / 1e6).toFixed(2)} s`,
+      bubbleStyle: 'waits',
+      member,
+    };
   }
-  const last = score.confirmed.findLast((each) => each.writer === writer);
-  if (last === undefined || score.lost.some(({ atUs }) => atUs === last.atUs))
-    return { says: '', mood: 'waits', member: 0 };
-  return { says: `${last.value} is saved`, mood: 'saved', member: 0 };
+  const lastWrite = score.confirmed.findLast((each) => each.writer === writer);
+  if (lastWrite === undefined || score.lost.some(({ atUs }) => atUs === lastWrite.atUs))
+    return { bubbleText: '', bubbleStyle: 'waits', member: 0 };
+  return { bubbleText: `${lastWrite.value} is saved`, bubbleStyle: 'saved', member: 0 };
 }
 
 function recentLosses({ atUs }: Scene, { lost }: Score): readonly Loss[] {
-  return lost.filter(({ seenUs }) => atUs < seenUs + COMPLAINT_US);
+  return lost.filter(({ detectedAtUs }) => atUs < detectedAtUs + COMPLAINT_US);
 }
 
 export interface DareCaption {
-  readonly words: Words;
+  readonly words: SentenceParts;
   /** How long playback pauses when this sentence appears, in seconds. */
-  readonly stillS?: number;
+  readonly pauseSeconds?: number;
 }
 
 export function captionAt(recording: Recording, scene: Scene, score: Score, hasBug: boolean): DareCaption {
-  const { members, majority } = scene;
+  const { members, quorumSize } = scene;
   const loss = recentLosses(scene, score).at(-1);
   if (loss !== undefined) {
     const rollbackText = `The number is back at ${loss.readValue}. `;
     return {
       words: [rollbackText, loss.member, ` said “${loss.value} is saved” before a majority had a copy.`],
-      stillS: 4,
+      pauseSeconds: 4,
     };
   }
   const selfStopped = members.find(({ id, up, atUs }) => {
@@ -80,69 +85,77 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
   });
   if (selfStopped !== undefined && hasBug)
     return { words: [selfStopped.id, ' finds that its saved number differs from the others’. It stops itself.'] };
-  const running = members.filter(({ up }) => up).length;
-  if (running < majority) {
-    const quorumText = `${running} of ${members.length} ${running === 1 ? 'is running' : 'are running'}, which is not a majority.`;
+  const runningCount = members.filter(({ up }) => up).length;
+  if (runningCount < quorumSize) {
+    const quorumText = `${runningCount} of ${members.length} ${runningCount === 1 ? 'is running' : 'are running'}, which is not a majority.`;
     return { words: [`${quorumText} Nobody is told “saved”, so Ann and Ben wait.`] };
   }
   const leader = findLeader(scene);
   const groups = partitionGroups(members.length, scene.cuts);
-  const majoritySide = groups.find((group) => group.filter((id) => members[id - 1]?.up === true).length >= majority);
+  const majoritySide = groups.find((group) => group.filter((id) => members[id - 1]?.up === true).length >= quorumSize);
   if (majoritySide === undefined) return { words: ['No side of the water has a majority. Ann and Ben wait.'] };
   if (leader === null) {
-    const why =
+    const opening =
       groups.length > 1
         ? 'The side with the majority has no leader. It elects'
         : 'The leader is gone. The others elect';
-    return { words: [`${why} a new one, while Ann and Ben wait.`] };
+    return { words: [`${opening} a new one, while Ann and Ben wait.`] };
   }
-  const elected = recording.moments.findLast(({ type, atUs }) => type === 'elected' && atUs <= scene.atUs);
-  const isRecent = elected !== undefined && scene.atUs < elected.atUs + ANNOUNCEMENT_US;
-  if (isRecent && score.confirmed.some(({ atUs }) => atUs < elected.atUs)) {
-    const why = hasBug
+  const lastElection = recording.moments.findLast(({ type, atUs }) => type === 'elected' && atUs <= scene.atUs);
+  const isRecent = lastElection !== undefined && scene.atUs < lastElection.atUs + ANNOUNCEMENT_US;
+  if (isRecent && score.confirmed.some(({ atUs }) => atUs < lastElection.atUs)) {
+    const remark = hasBug
       ? 'Does it have the last number?'
       : 'Any majority includes somebody who has the last saved number.';
-    return { words: [leader.id, ` wins with ${leader.votes.length} of ${members.length} votes. ${why}`], stillS: 2 };
+    return {
+      words: [leader.id, ` wins with ${leader.votes.length} of ${members.length} votes. ${remark}`],
+      pauseSeconds: 2,
+    };
   }
   return { words: groups.length > 1 ? describePartition(scene, majoritySide) : describeLeader(scene, leader, hasBug) };
 }
 
-function describeLeader({ majority, members }: Scene, { id }: SceneMember, hasBug: boolean): Words {
+function describeLeader({ quorumSize, members }: Scene, { id }: SceneMember, hasBug: boolean): SentenceParts {
   if (hasBug)
     return [
       'With the bug, ',
       id,
       ' says “saved” at once and sends the copies later. If you stop it, it crashes between those two steps.',
     ];
-  const quorumRule = ` says “saved” only when a majority, ${majority} of ${members.length}, has a copy.`;
+  const quorumRule = ` says “saved” only when a majority, ${quorumSize} of ${members.length}, has a copy.`;
   return ['Ann and Ben write the next number in turn. ', id, quorumRule];
 }
 
-function describePartition({ members }: Scene, majoritySide: readonly number[]): Words {
-  const waiting = WRITERS.filter(({ homeOf }) => !majoritySide.includes(homeOf(members.length))).map(
-    ({ name }) => name,
-  );
+function describePartition({ members }: Scene, majoritySide: readonly number[]): SentenceParts {
+  const blockedClients = WRITERS.filter(
+    ({ getHomeMember }) => !majoritySide.includes(getHomeMember(members.length)),
+  ).map(({ name }) => name);
   const majorityRule = 'Only the side with a majority may say “saved”, so the two sides never disagree.';
-  if (waiting.length === 0) return [majorityRule];
-  return [`${majorityRule} ${waiting.join(' and ')} ${waiting.length === 1 ? 'waits' : 'wait'}.`];
+  if (blockedClients.length === 0) return [majorityRule];
+  return [`${majorityRule} ${blockedClients.join(' and ')} ${blockedClients.length === 1 ? 'waits' : 'wait'}.`];
 }
 
 /** Returns a partition that puts the leader and one client in the minority, and the other client in the majority. */
 export function choosePartition(scene: Scene): readonly Link[] {
   const size = scene.members.length;
   const leader = findLeader(scene)?.id ?? 1;
-  const homes = WRITERS.map(({ homeOf }) => homeOf(size));
-  const length = Math.max(1, scene.majority - 1);
+  const homeMembers = WRITERS.map(({ getHomeMember }) => getHomeMember(size));
+  const length = Math.max(1, scene.quorumSize - 1);
   const minorities = scene.members
     .map(({ id }) => Array.from({ length }, (_, i) => ((id - 1 + i) % size) + 1))
-    .filter((group) => homes.filter((home) => group.includes(home)).length === 1);
-  return cutBetween(minorities.findLast((group) => group.includes(leader)) ?? minorities[0] ?? [leader], size);
+    .filter((group) => homeMembers.filter((home) => group.includes(home)).length === 1);
+  return linksIsolating(minorities.findLast((group) => group.includes(leader)) ?? minorities[0] ?? [leader], size);
 }
 
 /** Returns the result line, worded for the visitor (`You`), a shared message (`I`), or its recipient (`Somebody`). */
-export function formatResult(who: 'You' | 'I' | 'Somebody', leaders: number, score: Score, hasBug: boolean): string {
+export function formatResult(
+  who: 'You' | 'I' | 'Somebody',
+  stoppedLeaders: number,
+  score: Score,
+  hasBug: boolean,
+): string {
   const { lost, confirmed } = score;
-  const stopped = `${hasBug ? 'gave them a bug and ' : ''}stopped ${leaders} ${leaders === 1 ? 'leader' : 'leaders'}`;
+  const stopped = `${hasBug ? 'gave them a bug and ' : ''}stopped ${stoppedLeaders} ${stoppedLeaders === 1 ? 'leader' : 'leaders'}`;
   const writes = `lost ${lost.length} of ${confirmed.length} ${confirmed.length === 1 ? 'write' : 'writes'}.`;
   if (who === 'You') return `You ${stopped}. They ${writes}`;
   return `${who} ${hasBug ? stopped.replace(' and', ',') : stopped} and ${writes} Can you?`;

@@ -10,11 +10,11 @@ import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import './dare.css';
-import { listMoves, startNewRun, stop } from './moves.ts';
+import { listMoves, startNewRun, stopMember } from './moves.ts';
 import { countStoppedLeaders, scoreAt } from './score.ts';
 import { captionAt, dareScene, formatResult } from './story.ts';
 
-export const view: View = { Words, Stage };
+export const view: View = { Sidebar, Stage };
 
 function Stage({ run }: ViewProps): JSX.Element {
   const { recording } = run;
@@ -23,27 +23,32 @@ function Stage({ run }: ViewProps): JSX.Element {
     <Ring
       scene={scene === null || recording === null ? null : dareScene(scene, scoreAt(recording, scene.atUs))}
       showsSideLabels
-      onReplica={(member) => (scene?.members[member - 1]?.up === true ? stop(run, member) : run.start(member))}
+      onReplica={(member) => (scene?.members[member - 1]?.up === true ? stopMember(run, member) : run.start(member))}
       onCut={(links) => run.cut(links)}
       onHeal={() => run.cut([])}
     />
   );
 }
 
-function Words({ run }: ViewProps): JSX.Element {
+function Sidebar({ run }: ViewProps): JSX.Element {
   const { recording } = run;
   const scene = run.scene.value;
   const score = recording === null || scene === null ? null : scoreAt(recording, scene.atUs);
   const [confirmed, lost] = [score?.confirmed.length ?? 0, score?.lost.length ?? 0];
   const hasBug = run.setup.value.bug !== undefined;
   // Once the visitor has seen the bug, its button remains visible in later runs.
-  const [knowsBug, setKnowsBug] = useState(false);
-  useEffect(() => setKnowsBug(knowsBug || hasBug), [hasBug]);
+  const [hasSeenBug, setHasSeenBug] = useState(false);
+  useEffect(() => setHasSeenBug(hasSeenBug || hasBug), [hasBug]);
   useEffect(
     () =>
-      run.setNarrator((now, fullRecording) => {
-        const { words, stillS = 0 } = captionAt(fullRecording, now, scoreAt(fullRecording, now.atUs), hasBug);
-        return { text: toPlainText(words), pauseS: stillS };
+      run.setNarrator((currentScene, fullRecording) => {
+        const { words, pauseSeconds = 0 } = captionAt(
+          fullRecording,
+          currentScene,
+          scoreAt(fullRecording, currentScene.atUs),
+          hasBug,
+        );
+        return { text: toPlainText(words), pauseSeconds };
       }),
     [hasBug],
   );
@@ -61,23 +66,23 @@ function Words({ run }: ViewProps): JSX.Element {
         </p>
       </div>
       {recording !== null && scene !== null && (
-        <Play run={run} recording={recording} scene={scene} knowsBug={knowsBug} />
+        <GamePanel run={run} recording={recording} scene={scene} hasSeenBug={hasSeenBug} />
       )}
     </>
   );
 }
 
-interface PlayProps extends ViewProps {
+interface GamePanelProps extends ViewProps {
   readonly recording: Recording;
   readonly scene: Scene;
-  readonly knowsBug: boolean;
+  readonly hasSeenBug: boolean;
 }
 
-function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
+function GamePanel({ run, recording, scene, hasSeenBug }: GamePanelProps): JSX.Element {
   const hasBug = run.setup.value.bug !== undefined;
   const score = scoreAt(recording, scene.atUs);
-  const leaders = countStoppedLeaders(recording, scene.atUs);
-  const linkedUs = run.linkedUs.value;
+  const stoppedLeaders = countStoppedLeaders(recording, scene.atUs);
+  const openedFromLinkAtUs = run.openedFromLinkAtUs.value;
   const isOver = recording.ending !== null && scene.atUs >= recording.endUs;
   const words = isOver
     ? ['The bug has damaged their data, and they cannot go on.']
@@ -87,10 +92,10 @@ function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
       <Sentence words={words} scene={scene} />
     </p>
   );
-  if (linkedUs !== null)
+  if (openedFromLinkAtUs !== null)
     return (
       <div class="play">
-        <Invitation run={run} recording={recording} atUs={linkedUs} />
+        <Invitation run={run} recording={recording} atUs={openedFromLinkAtUs} />
         {caption}
       </div>
     );
@@ -98,14 +103,14 @@ function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
     <div class="play">
       {caption}
       <div class="acts">
-        {listMoves(run, scene, knowsBug).map((move, i) => (
+        {listMoves(run, scene, hasSeenBug).map((move, i) => (
           <ActionButton key={i} {...move} />
         ))}
       </div>
-      {(leaders > 0 || score.lost.length > 0) && (
+      {(stoppedLeaders > 0 || score.lost.length > 0) && (
         <p class={score.lost.length > 0 ? 'result lost' : 'result'}>
-          {formatResult('You', leaders, score, hasBug)}{' '}
-          <Share run={run} text={formatResult('I', leaders, score, hasBug)} />
+          {formatResult('You', stoppedLeaders, score, hasBug)}{' '}
+          <Share run={run} text={formatResult('I', stoppedLeaders, score, hasBug)} />
         </p>
       )}
       <MembersTable scene={scene} />
@@ -113,13 +118,13 @@ function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
   );
 }
 
-const COPIED_MS = 2_000;
+const COPIED_NOTICE_MS = 2_000;
 
 function Share({ run, text }: ViewProps & { readonly text: string }): JSX.Element {
   const [isCopied, setCopied] = useState(false);
   const shareRun = async (): Promise<void> => {
     setCopied(await share(run, run.address('dare'), text));
-    setTimeout(() => setCopied(false), COPIED_MS);
+    setTimeout(() => setCopied(false), COPIED_NOTICE_MS);
   };
   return (
     <button type="button" aria-live="polite" onClick={() => void shareRun()}>

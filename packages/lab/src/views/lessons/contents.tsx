@@ -9,7 +9,7 @@ import { stepLinkTo } from './position.ts';
 const SHORTCUT_COUNT = 9;
 
 export function Welcome(): JSX.Element {
-  const finished = LESSONS.filter(isFinished).length;
+  const finishedCount = LESSONS.filter(isFinished).length;
   const next = LESSONS.find((lesson) => !isFinished(lesson));
   return (
     <div class="lesson">
@@ -17,14 +17,14 @@ export function Welcome(): JSX.Element {
         Guess what a cluster does, then watch it. You need to know nothing before the first lesson.
       </h1>
       <p class="answer">
-        {finished === 0
+        {finishedCount === 0
           ? 'Polder’s own code runs in each of them.'
-          : `You have finished ${finished} of ${LESSONS.length} lessons. Only this browser knows that.`}
+          : `You have finished ${finishedCount} of ${LESSONS.length} lessons. Only this browser knows that.`}
       </p>
       {next !== undefined && (
         <a class="act main" href={stepLinkTo(next, 0)}>
           <span>
-            {finished === 0 ? 'Begin' : 'Continue'} with lesson {LESSONS.indexOf(next) + 1}
+            {finishedCount === 0 ? 'Begin' : 'Continue'} with lesson {LESSONS.indexOf(next) + 1}
           </span>
           <Icon name="right" />
         </a>

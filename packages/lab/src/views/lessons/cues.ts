@@ -1,5 +1,5 @@
 /** The cues that script a lesson's run, and helpers that query the run's scenes. */
-import { cutBetween } from '../../ring/river.ts';
+import { linksIsolating } from '../../ring/river.ts';
 import type { MemberChanges } from '../../run/changes.ts';
 import type { Flight, Moment, Recording } from '../../run/recording.ts';
 import { memberName, type Scene, type SceneMember, sceneAt } from '../../run/scene.ts';
@@ -28,7 +28,7 @@ export const wait = (ms: number): Cue => ({ type: 'wait', ms });
 /** Separates these replicas from the others. */
 export const cutOff = (group: readonly number[], members: number): Cue => ({
   type: 'change',
-  change: { type: 'cut', links: cutBetween(group, members) },
+  change: { type: 'cut', links: linksIsolating(group, members) },
 });
 export const heal: Cue = { type: 'change', change: { type: 'cut', links: [] } };
 
@@ -38,7 +38,7 @@ function untilMoment(name: string, predicate: (moment: Moment) => boolean): Cue 
   return { type: 'event', name, find };
 }
 
-export const untilAnyCampaigns = untilMoment('a replica asks for votes', ({ type }) => type === 'asks');
+export const untilElectionStarts = untilMoment('a replica asks for votes', ({ type }) => type === 'asks');
 export const untilAnyElected = untilMoment('a leader is elected', ({ type }) => type === 'elected');
 export const untilElected = (member: number): Cue =>
   untilMoment(`${memberName(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
@@ -56,7 +56,7 @@ export function untilAcknowledged(leader: number, followers: readonly number[]):
   const find = (recording: Recording, afterUs: number): number | null => {
     const times = followers.map((follower) => {
       const arrivals = recording.flights
-        .filter(({ from, to, word }) => from === follower && to === leader && word === 'got it')
+        .filter(({ from, to, label }) => from === follower && to === leader && label === 'got it')
         .flatMap(({ arrivesUs }) => arrivesUs.filter((atUs) => atUs > afterUs));
       return Math.min(...arrivals);
     });
@@ -154,13 +154,13 @@ export function allReplicasHave(scene: Scene, ...values: readonly number[]): boo
 }
 
 /** The messages with this label that are sent between the question and the answer. */
-export function messagesLabelled({ recording, start: { atUs }, end }: Observation, word: string): Flight[] {
-  return recording.flights.filter((each) => each.word === word && each.sentUs >= atUs && each.sentUs <= end.atUs);
+export function messagesLabelled({ recording, start: { atUs }, end }: Observation, label: string): Flight[] {
+  return recording.flights.filter((each) => each.label === label && each.sentUs >= atUs && each.sentUs <= end.atUs);
 }
 
 /** The labels of the entries that one replica sends to another, in time order. */
 export function entriesSent({ recording, start: { atUs }, end }: Observation, from: number, to: number): string[] {
   return recording.flights
     .filter((each) => each.from === from && each.to === to && each.sentUs >= atUs && each.sentUs <= end.atUs)
-    .flatMap(({ word, tone }) => (tone === 'entry' ? [word] : []));
+    .flatMap(({ label, tone }) => (tone === 'entry' ? [label] : []));
 }

@@ -4,7 +4,7 @@ import { paxos } from './lessons/paxos.ts';
 let visits = 0;
 
 /** Imports a fresh instance of the module, as a newly opened page would. */
-function visit(): Promise<typeof import('./finished.ts')> {
+function openPage(): Promise<typeof import('./finished.ts')> {
   return import(new URL(`finished.ts?visit=${++visits}`, import.meta.url).href);
 }
 
@@ -13,18 +13,18 @@ afterEach(() => vi.unstubAllGlobals());
 test('a lesson is finished when all its answers were seen, even across tabs and visits', async () => {
   const stored = new Map<string, string>();
   vi.stubGlobal('localStorage', { getItem: stored.get.bind(stored), setItem: stored.set.bind(stored) });
-  const [firstTab, secondTab] = [await visit(), await visit()];
+  const [firstTab, secondTab] = [await openPage(), await openPage()];
   firstTab.markStepSeen(paxos, 2);
   secondTab.markStepSeen(paxos, 0);
   expect(firstTab.isFinished(paxos)).toBe(false);
   firstTab.markStepSeen(paxos, 1);
-  expect((await visit()).isFinished(paxos)).toBe(true);
+  expect((await openPage()).isFinished(paxos)).toBe(true);
 });
 
 test('without storage, a lesson stays finished until the page is closed', async () => {
   vi.stubGlobal('localStorage', undefined);
-  const page = await visit();
+  const page = await openPage();
   for (const index of paxos.steps.keys()) page.markStepSeen(paxos, index);
   expect(page.isFinished(paxos)).toBe(true);
-  expect((await visit()).isFinished(paxos)).toBe(false);
+  expect((await openPage()).isFinished(paxos)).toBe(false);
 });

@@ -12,18 +12,18 @@ const seenSteps = new Set<string>();
 
 /** Records that the user has answered this step's question and seen the result. */
 export function markStepSeen({ id }: AnyLesson, index: number): void {
-  load();
+  loadSeenSteps();
   seenSteps.add(`${id}/${index + 1}`);
   writeStored(STORAGE_KEY, [...seenSteps].join(' '));
 }
 
 /** Whether the user has seen all answers of a lesson. Following a link to its end does not count. */
 export function isFinished({ id, steps }: AnyLesson): boolean {
-  load();
+  loadSeenSteps();
   return steps.every((_, index) => seenSteps.has(`${id}/${index + 1}`));
 }
 
 /** Adds what earlier visits and other tabs have stored. */
-function load(): void {
+function loadSeenSteps(): void {
   for (const step of readStored(STORAGE_KEY)?.split(' ') ?? []) seenSteps.add(step);
 }

@@ -3,7 +3,7 @@
  * the answer. Most lessons use the cluster ring. Their scripts refer to events, never to times; rehearse.ts computes
  * the times. The remaining lessons have their own picture, from `pictures/`.
  */
-import type { Words } from '../../ring/names.tsx';
+import type { SentenceParts } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
@@ -34,7 +34,7 @@ export interface Observation {
 }
 
 /** A predicate on what the user has seen. */
-export type Check<Observed = Observation> = (seen: Observed) => boolean;
+export type Check<Observed = Observation> = (observed: Observed) => boolean;
 
 export interface Question<Observed = Observation> {
   readonly prompt: string;
@@ -50,11 +50,11 @@ interface BaseStep<Part, Observed> {
   readonly name: string;
   /** The cues before the question, which play while the caption is read. */
   readonly introCues: readonly Part[];
-  readonly caption: Words;
+  readonly caption: SentenceParts;
   readonly question: Question<Observed>;
   /** The cues that show the answer. */
   readonly answerCues: readonly Part[];
-  readonly explanation: Words;
+  readonly explanation: SentenceParts;
   /** Each claim in the step's text, with the check that verifies it against the run. */
   readonly claims: Readonly<Record<string, Check<Observed>>>;
 }
@@ -135,7 +135,7 @@ export function lessonTitle({ name, term }: AnyLesson): string {
 }
 
 /** A template tag for sentences. Interpolated member numbers are rendered as the members' names. */
-export function say(texts: TemplateStringsArray, ...members: readonly number[]): Words {
+export function say(texts: TemplateStringsArray, ...members: readonly number[]): SentenceParts {
   return texts.flatMap((text, i) => {
     const member = members[i];
     return member === undefined ? [preventLineBreaks(text)] : [preventLineBreaks(text), member];

@@ -1,10 +1,10 @@
 /** Runs each lesson, and checks its text against what the run does. */
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { newRun } from '../../engine/session.test-support.ts';
+import { createTestRun } from '../../engine/session.test-support.ts';
 import type { Size } from '../../page/size.ts';
 import { computeLayout } from '../../ring/layout.ts';
-import type { Words } from '../../ring/names.tsx';
+import type { SentenceParts } from '../../ring/names.tsx';
 import { ringShapes } from '../../ring/shapes.ts';
 import type { Plan } from '../../run/messages.ts';
 import { playbackSpeedAt } from '../../run/pace.ts';
@@ -15,18 +15,18 @@ import { LESSONS } from './catalog.ts';
 import { member, readResultAt } from './cues.ts';
 import type { Lesson } from './lesson.ts';
 import { decorateScene, findRun } from './position.ts';
-import { rehearse } from './rehearse.ts';
+import { computeSchedule } from './rehearse.ts';
 import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
 async function recordRun(plan: Plan, untilUs: number): Promise<Recording> {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   run.open(plan, untilUs, '');
   await settle();
   return run.recording ?? expect.fail(run.notice.value);
 }
 
 async function rehearseLesson(lesson: Lesson) {
-  const schedule = await rehearse(lesson, recordRun);
+  const schedule = await computeSchedule(lesson, recordRun);
   const recordings: Recording[] = [];
   for (const { first } of schedule.runs) {
     const { plan, lastStep } = findRun(lesson, schedule, first);
@@ -49,7 +49,7 @@ function playbackSeconds(recording: Recording, fromUs: number, toUs: number): nu
   return seconds;
 }
 
-const text = (words: Words): string =>
+const toPlainText = (words: SentenceParts): string =>
   words.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
 const countSentences = (words: string): number => words.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
 
@@ -95,14 +95,14 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
       const { getRecording, schedule } = await rehearsal;
       const recording = getRecording(i) ?? expect.fail('each step has a recording');
       const [startUs, endUs] = schedule.steps[i] as readonly [number, number];
-      const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
-      const falseClaims = Object.entries(step.claims).filter(([, check]) => !check(seen));
+      const observed = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
+      const falseClaims = Object.entries(step.claims).filter(([, check]) => !check(observed));
       const advice = `In seed ${lesson.setup.seed} these claims are false. Correct the step, or choose another seed`;
       expect(
         falseClaims.map(([claim]) => claim),
         advice,
       ).toEqual([]);
-      const correctOptions = step.question.options.filter(([, isRight]) => isRight(seen));
+      const correctOptions = step.question.options.filter(([, isRight]) => isRight(observed));
       expect(
         correctOptions.map(([option]) => option),
         'The run must agree with exactly one answer',
@@ -128,7 +128,7 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
       for (const size of STAGE_SIZES) {
         const [before, after] = [expectDrawn(start, size), expectDrawn(end, size)];
         expect(before.join(), 'No read is answered before the guess').not.toMatch(/I get/);
-        for (const [value] of text(step.explanation).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
+        for (const [value] of toPlainText(step.explanation).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
           const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
           if (isInLog) expect(after, `The answer mentions ${value}`).toContain(value);
         }
@@ -144,16 +144,18 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
         );
         expect(partitionedClients, 'No client talks across the partition').toEqual([]);
       }
-      const words = [text(step.caption), step.question.prompt, text(step.explanation)].join(' ');
+      const words = [toPlainText(step.caption), step.question.prompt, toPlainText(step.explanation)].join(' ');
       const { replicas } = ringShapes(end, computeLayout(recording.size, STAGE_SIZES[2]));
       if (/term \d|its term/.test(words)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
-      const marked = replicas.flatMap(({ cells }) => cells).filter(({ look }) => look === 'lost');
-      expect(marked.length > 0, 'A write is marked as lost exactly when the text says so').toBe(
+      const lostCells = replicas.flatMap(({ cells }) => cells).filter(({ look }) => look === 'lost');
+      expect(lostCells.length > 0, 'A write is marked as lost exactly when the text says so').toBe(
         /saved write is lost/.test(words),
       );
       if (!/client/i.test(words)) return;
-      const speaking = [start, end].flatMap(({ clients = [] }) => clients).filter(({ says }) => says !== '');
-      expect(speaking, 'The text mentions a client. Set hasClients').not.toEqual([]);
+      const speakingClients = [start, end]
+        .flatMap(({ clients = [] }) => clients)
+        .filter(({ bubbleText }) => bubbleText !== '');
+      expect(speakingClients, 'The text mentions a client. Set hasClients').not.toEqual([]);
     },
   );
 });
@@ -173,20 +175,20 @@ test('steps that compare two runs pause at the first difference and describe it'
       if (step.worlds === undefined) continue;
       const position = { lesson, schedule, index, step, number: 0 };
       const [startUs, endUs] = schedule.steps[index] as readonly [number, number];
-      const { plan, recordingsOf } = planOtherWorld(position, step.worlds);
-      const recordings = recordingsOf(
+      const { plan, labelRecordings } = planOtherWorld(position, step.worlds);
+      const recordings = labelRecordings(
         getRecording(index) ?? expect.fail('each step has a recording'),
         await recordRun(plan, endUs),
       );
       const { atUs, words } = findFirstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
       // A later step may show the consequences of a difference that an earlier step showed.
-      const isSeen = Object.values(summaries).some(({ difference }) => difference === text(words));
-      if (!isSeen) expect([startUs, endUs], step.name).toContain(atUs);
+      const wasShownEarlier = Object.values(summaries).some(({ difference }) => difference === toPlainText(words));
+      if (!wasShownEarlier) expect([startUs, endUs], step.name).toContain(atUs);
       expect(recordings.withRule.ending, step.name).toBe(null);
       const { withRule, withoutRule } = decorateWorlds(position, recordings, endUs);
       for (const size of WORLD_SIZES) for (const scene of [withRule, withoutRule]) expectDrawn(scene, size);
       summaries[`${lesson.id}/${index + 1}`] = {
-        difference: text(words),
+        difference: toPlainText(words),
         withRule: summarize(withRule),
         withoutRule: summarize(withoutRule),
       };
@@ -239,7 +241,7 @@ function summarize({ members, clients = [] }: Scene): string {
   return [
     ...members.filter(({ role }) => role === 'leader').map(({ name }) => `${name} leads`),
     ...new Set(entries.map((entry) => `${entry.text} ${entry.isLost === true ? 'lost' : 'saved'}`)),
-    ...clients.filter(({ says }) => says !== '').map(({ name, says }) => `${name}: ${says}`),
+    ...clients.filter(({ bubbleText }) => bubbleText !== '').map(({ name, bubbleText }) => `${name}: ${bubbleText}`),
   ].join(', ');
 }
 
@@ -248,8 +250,8 @@ test.each(LESSONS.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s
   expect(lesson.steps.length).toBeLessThanOrEqual(6);
   for (const { caption, question, explanation } of lesson.steps) {
     for (const [, , whyNot = ''] of question.options) expect(countSentences(whyNot), whyNot).toBeLessThanOrEqual(1);
-    expect(countSentences(text(caption)), text(caption)).toBeLessThanOrEqual(2);
-    expect(countSentences(text(explanation)), text(explanation)).toBeLessThanOrEqual(2);
+    expect(countSentences(toPlainText(caption)), toPlainText(caption)).toBeLessThanOrEqual(2);
+    expect(countSentences(toPlainText(explanation)), toPlainText(explanation)).toBeLessThanOrEqual(2);
   }
 });
 
@@ -267,11 +269,11 @@ test('schedules.ts is up to date', async () => {
   const schedules: string[] = [];
   for (const [{ id }, rehearsal] of rehearsals) {
     const { runs, steps } = (await rehearsal).schedule;
-    const texts = runs.map(({ first, changes }) => {
+    const serializedRuns = runs.map(({ first, changes }) => {
       const lines = changes.map((change) => JSON.stringify(change)).join(',\n');
       return `{ "first": ${first}, "changes": [\n${lines}\n] }`;
     });
-    schedules.push(`"${id}": { "runs": [${texts.join(', ')}], "steps": ${JSON.stringify(steps)} }`);
+    schedules.push(`"${id}": { "runs": [${serializedRuns.join(', ')}], "steps": ${JSON.stringify(steps)} }`);
   }
   const source = `/** The times of each lesson's events. Generated by lessons.test.ts. */
 import type { Schedule } from './rehearse.ts';

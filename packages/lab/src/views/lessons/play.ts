@@ -1,9 +1,9 @@
 /** Plays the run up to the current step's question or answer, and pauses it there. */
 import type { RunStore } from '../../run/store.ts';
 import { findCorrectOption, findRun, parsePosition, type RingPosition, stepTimes } from './position.ts';
-import { beginStep, getProgress, hasBegun, markSeen, type Player } from './progress.ts';
+import { beginStep, getProgress, hasStepBegun, markAnswerSeen, type Player } from './progress.ts';
 
-export function ringPlayer(run: RunStore, { step, schedule, index }: RingPosition): Player {
+export function createRingPlayer(run: RunStore, { step, schedule, index }: RingPosition): Player {
   const times = stepTimes(schedule, index);
   return {
     isPlaying: run.isPlaying.value,
@@ -13,7 +13,7 @@ export function ringPlayer(run: RunStore, { step, schedule, index }: RingPositio
       run.seek(times.startUs);
       run.play();
     },
-    correctOption: () =>
+    getCorrectOption: () =>
       run.recording === null || step === null ? null : findCorrectOption(step.question, run.recording, times),
   };
 }
@@ -24,12 +24,12 @@ const MAX_GAP_US = 150_000;
 /** Starts a step. If the user comes from the previous step, the time in between is played too. */
 export function enterStep(run: RunStore, position: RingPosition): void {
   const { lesson, schedule, index } = position;
-  const { previousEndUs, fromUs, startUs } = stepTimes(schedule, index);
+  const { previousEndUs, playbackStartUs, startUs } = stepTimes(schedule, index);
   beginStep(run.viewState.peek());
   const atUs = run.atUs.peek();
   if (!isStepRunOpen(run, position) || (run.recording?.endUs ?? 0) < startUs) {
-    run.open(findRun(lesson, schedule, index).plan, fromUs, '');
-  } else if (atUs < Math.max(previousEndUs, startUs - MAX_GAP_US) || atUs > startUs) run.seek(fromUs);
+    run.open(findRun(lesson, schedule, index).plan, playbackStartUs, '');
+  } else if (atUs < Math.max(previousEndUs, startUs - MAX_GAP_US) || atUs > startUs) run.seek(playbackStartUs);
   run.play();
 }
 
@@ -39,11 +39,11 @@ function isStepRunOpen(run: RunStore, { lesson, schedule, index }: RingPosition)
 }
 
 /** Whether the user has switched to a run that does not belong to the lesson. */
-export function isOtherRun(run: RunStore): boolean {
+export function hasLeftLessonRun(run: RunStore): boolean {
   const setup = run.setup.value;
   const viewState = run.viewState.peek();
   const position = parsePosition(viewState);
-  if (position === null || position.schedule === null || !hasBegun(viewState)) return false;
+  if (position === null || position.schedule === null || !hasStepBegun(viewState)) return false;
   return (
     JSON.stringify(setup) !== JSON.stringify(findRun(position.lesson, position.schedule, position.index).plan.setup)
   );
@@ -58,7 +58,7 @@ export function pauseAtStepTarget(run: RunStore): void {
   const { viewState, guess, isAnswerSeen } = getProgress(run.viewState.value);
   const untilUs = guess === null ? startUs : endUs;
   if (atUs < untilUs) return;
-  if (guess !== null && !isAnswerSeen) markSeen(viewState);
+  if (guess !== null && !isAnswerSeen) markAnswerSeen(viewState);
   if (!run.isPlaying.value) return;
   run.pause();
   run.seek(untilUs);

@@ -41,8 +41,8 @@ export function parsePosition(viewState: string): LessonPosition | null {
   const lessonIndex = LESSONS.findIndex((each) => each.id === id);
   const lesson = LESSONS[lessonIndex];
   if (lesson === undefined) return null;
-  const last = lesson.steps.length;
-  const index = /^\d{1,2}$/.test(stepNumber) ? Math.max(0, Math.min(last, Number(stepNumber) - 1)) : 0;
+  const summaryIndex = lesson.steps.length;
+  const index = /^\d{1,2}$/.test(stepNumber) ? Math.max(0, Math.min(summaryIndex, Number(stepNumber) - 1)) : 0;
   const number = lessonIndex + 1;
   if ('picture' in lesson) return { lesson, schedule: null, number, index, step: lesson.steps[index] ?? null };
   const schedule = SCHEDULES[lesson.id];
@@ -62,14 +62,18 @@ export interface LessonRun {
 /** Returns the run to which a step belongs. */
 export function findRun({ steps, setup }: Lesson, { runs }: Schedule, index: number): LessonRun {
   const { first, changes } = runs.findLast((run) => run.first <= index) ?? { first: 0, changes: [] };
-  const next = runs.find((run) => run.first > index)?.first ?? steps.length;
-  return { plan: { setup: steps[first]?.setup ?? setup, changes, first: null }, firstStep: first, lastStep: next - 1 };
+  const nextRunFirstStep = runs.find((run) => run.first > index)?.first ?? steps.length;
+  return {
+    plan: { setup: steps[first]?.setup ?? setup, changes, first: null },
+    firstStep: first,
+    lastStep: nextRunFirstStep - 1,
+  };
 }
 
 export interface StepTimes {
   /** When the previous step ended, if it belongs to the same run; otherwise 0. */
   readonly previousEndUs: number;
-  readonly fromUs: number;
+  readonly playbackStartUs: number;
   /** The moment of the question. */
   readonly startUs: number;
   /** The moment at which the answer has finished playing. */
@@ -79,7 +83,7 @@ export interface StepTimes {
 export function stepTimes({ steps, runs }: Schedule, index: number): StepTimes {
   const previousEndUs = runs.some(({ first }) => first === index) ? 0 : (steps[index - 1]?.[1] ?? 0);
   const [startUs, endUs] = steps[index] ?? [previousEndUs, Number.POSITIVE_INFINITY];
-  return { previousEndUs, fromUs: Math.max(previousEndUs, startUs - LEAD_IN_US), startUs, endUs };
+  return { previousEndUs, playbackStartUs: Math.max(previousEndUs, startUs - LEAD_IN_US), startUs, endUs };
 }
 
 /**

@@ -20,7 +20,7 @@ export function beginStep(viewState: string): void {
   progress.value = { viewState, guess: null, isAnswerSeen: false };
 }
 
-export function hasBegun(viewState: string): boolean {
+export function hasStepBegun(viewState: string): boolean {
   return progress.peek().viewState === viewState;
 }
 
@@ -32,7 +32,7 @@ export function recordGuess(viewState: string, option: number): boolean {
   return true;
 }
 
-export function markSeen(viewState: string): void {
+export function markAnswerSeen(viewState: string): void {
   progress.value = { ...getProgress(viewState), isAnswerSeen: true };
 }
 
@@ -44,5 +44,5 @@ export interface Player {
   /** Replays the answer, starting from the question. */
   readonly replay: () => void;
   /** Returns the index of the option that is correct for the run. */
-  readonly correctOption: () => number | null;
+  readonly getCorrectOption: () => number | null;
 }

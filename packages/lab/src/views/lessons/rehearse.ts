@@ -26,23 +26,23 @@ const PAUSE_US = 1_000;
 /** The maximum wait for a cue's event. It is short because the user has to watch the wait. */
 const MAX_WAIT_US = 2_000_000;
 
-export async function rehearse(lesson: Lesson, recordRun: RecordRun): Promise<Schedule> {
+export async function computeSchedule(lesson: Lesson, recordRun: RecordRun): Promise<Schedule> {
   let { setup } = lesson;
   let changes: TimedChange[] = [];
   let nowUs = 0;
   const runs = [{ first: 0, changes }];
-  const play = async (cues: readonly Cue[], where: string, worlds: Step['worlds']): Promise<number> => {
+  const scheduleCues = async (cues: readonly Cue[], stepLabel: string, worlds: Step['worlds']): Promise<number> => {
     nowUs += PAUSE_US;
     for (const cue of cues) {
       if (cue.type === 'change') changes.push({ atUs: nowUs, change: cue.change });
       else if (cue.type === 'wait') nowUs += cue.ms * 1_000;
-      else if (cue.type === 'difference') nowUs = await findDifferenceUs(worlds, changes, nowUs, recordRun, where);
+      else if (cue.type === 'difference') nowUs = await findDifferenceUs(worlds, changes, nowUs, recordRun, stepLabel);
       else {
         const recording = await recordRun({ setup, changes, first: null }, nowUs + MAX_WAIT_US);
         const foundUs = cue.find(recording, nowUs);
         if (foundUs === null || foundUs > nowUs + MAX_WAIT_US) {
-          const sentence = `${where}: "${cue.name}" does not happen within ${MAX_WAIT_US / 1e6} s after ${nowUs} us.`;
-          throw new Error(`${sentence} Change the lesson's seed, or what it waits for.`);
+          const problem = `${stepLabel}: "${cue.name}" does not happen within ${MAX_WAIT_US / 1e6} s after ${nowUs} us.`;
+          throw new Error(`${problem} Change the lesson's seed, or what it waits for.`);
         }
         nowUs = foundUs;
       }
@@ -55,8 +55,8 @@ export async function rehearse(lesson: Lesson, recordRun: RecordRun): Promise<Sc
       [setup, changes, nowUs] = [stepSetup, [], 0];
       runs.push({ first: i, changes });
     }
-    const where = `Lesson "${lesson.id}", step "${name}"`;
-    steps.push([await play(introCues, where, worlds), await play(answerCues, where, worlds)]);
+    const stepLabel = `Lesson "${lesson.id}", step "${name}"`;
+    steps.push([await scheduleCues(introCues, stepLabel, worlds), await scheduleCues(answerCues, stepLabel, worlds)]);
   }
   return { runs, steps };
 }
@@ -66,9 +66,10 @@ async function findDifferenceUs(
   changes: readonly TimedChange[],
   nowUs: number,
   recordRun: RecordRun,
-  where: string,
+  stepLabel: string,
 ): Promise<number> {
-  if (worlds === undefined) throw new Error(`${where} waits for two runs to diverge, but has only one run. Set "worlds".`);
+  if (worlds === undefined)
+    throw new Error(`${stepLabel} waits for two runs to diverge, but has only one run. Set "worlds".`);
   const untilUs = nowUs + MAX_WAIT_US;
   const withRule = await recordRun({ setup: worlds.withRule.setup, changes, first: null }, untilUs);
   const withoutRule = await recordRun({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);
@@ -76,5 +77,7 @@ async function findDifferenceUs(
   if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
   const problem =
     difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
-  throw new Error(`${where}: the worlds ${problem}, but the step waits from ${nowUs} us. Change the lesson's seed.`);
+  throw new Error(
+    `${stepLabel}: the worlds ${problem}, but the step waits from ${nowUs} us. Change the lesson's seed.`,
+  );
 }

@@ -24,7 +24,7 @@ const ROW_HEIGHT = 17;
 const MERGE_DISTANCE = 24;
 
 /** Returns the timeline of a lesson with its own picture, which shows only the steps and the current position. */
-export function pictureStrip({ lesson, index }: PicturePosition, width: number): LessonStrip {
+export function layOutPictureStrip({ lesson, index }: PicturePosition, width: number): LessonStrip {
   const steps = layOutSteps(lesson, width);
   return { steps, bands: [], partitions: [], crashes: [], nowX: steps[index]?.x ?? 0 };
 }
@@ -35,25 +35,30 @@ function layOutSteps({ steps }: AnyLesson, width: number): LessonStrip['steps'] 
 }
 
 /** Returns the timeline up to the current moment. Later events would give the answers away. */
-export function lessonStrip(recording: Recording, position: RingPosition, atUs: number, width: number): LessonStrip {
+export function layOutLessonStrip(
+  recording: Recording,
+  position: RingPosition,
+  atUs: number,
+  width: number,
+): LessonStrip {
   const { lesson, schedule, index } = position;
   const steps = layOutSteps(lesson, width);
   const stepWidth = width / steps.length;
   // Only the steps of the current run have anything to show.
   const { firstStep, lastStep } = findRun(lesson, schedule, index);
-  const firstUs = stepTimes(schedule, firstStep).fromUs;
+  const firstUs = stepTimes(schedule, firstStep).playbackStartUs;
   const boundaries = [firstUs, ...schedule.steps.slice(firstStep, lastStep + 1).map(([, endUs]) => endUs)];
-  const x = (us: number): number => {
+  const timeToX = (us: number): number => {
     const step = boundaries.findLastIndex((boundary) => boundary <= us);
     const [fromUs = 0, toUs] = boundaries.slice(Math.max(0, step));
     if (step < 0) return stepWidth * firstStep;
     // Times after the last step all map to that step's end.
     return stepWidth * (firstStep + step + (toUs === undefined ? 0 : (us - fromUs) / (toUs - fromUs)));
   };
-  const nowX = index === lesson.steps.length ? stepWidth * (index + 0.5) : x(atUs);
+  const nowX = index === lesson.steps.length ? stepWidth * (index + 0.5) : timeToX(atUs);
   const visibleExtent = (fromUs: number, toUs: number): { x: number; width: number } => {
-    const left = Math.min(nowX, x(fromUs));
-    return { x: left, width: Math.max(0, Math.min(nowX, toUs >= atUs ? nowX : x(toUs)) - left) };
+    const left = Math.min(nowX, timeToX(fromUs));
+    return { x: left, width: Math.max(0, Math.min(nowX, toUs >= atUs ? nowX : timeToX(toUs)) - left) };
   };
   const bands = computeBands(recording).filter((band) => band.fromUs < atUs && band.toUs > firstUs);
   return {
@@ -71,12 +76,12 @@ export function lessonStrip(recording: Recording, position: RingPosition, atUs: 
     }),
     partitions: findPartitions(recording, atUs).map(([fromUs, toUs]) => visibleExtent(fromUs, toUs)),
     crashes: findCrashes(recording, firstUs, atUs).reduce<{ x: number; name: string }[]>(
-      (stops, { atUs: stopUs, member }) => {
-        const last = stops.at(-1);
+      (markers, { atUs: stopUs, member }) => {
+        const last = markers.at(-1);
         // Replicas that crash at almost the same time share one marker.
-        if (last !== undefined && x(stopUs) - last.x < MERGE_DISTANCE) last.name += `, ${memberName(member)}`;
-        else stops.push({ x: x(stopUs), name: memberName(member) });
-        return stops;
+        if (last !== undefined && timeToX(stopUs) - last.x < MERGE_DISTANCE) last.name += `, ${memberName(member)}`;
+        else markers.push({ x: timeToX(stopUs), name: memberName(member) });
+        return markers;
       },
       [],
     ),
@@ -97,6 +102,8 @@ function bandLabel({ type, member }: Band, width: number): string {
 }
 
 function findPartitions({ cuts }: Recording, atUs: number): [fromUs: number, toUs: number][] {
-  const past = cuts.filter((each) => each.atUs <= atUs);
-  return past.flatMap(({ atUs: fromUs, links }, i) => (links.length > 0 ? [[fromUs, past[i + 1]?.atUs ?? atUs]] : []));
+  const pastCuts = cuts.filter((each) => each.atUs <= atUs);
+  return pastCuts.flatMap(({ atUs: fromUs, links }, i) =>
+    links.length > 0 ? [[fromUs, pastCuts[i + 1]?.atUs ?? atUs]] : [],
+  );
 }

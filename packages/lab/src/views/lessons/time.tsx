@@ -5,35 +5,35 @@ import { useSize } from '../../page/size.ts';
 import type { ViewProps } from '../../page/views.ts';
 import type { RunStore } from '../../run/store.ts';
 import { PauseRun } from '../controls/pause-run.tsx';
-import { picturePlayer } from './pictures/playback.ts';
-import { ringPlayer } from './play.ts';
+import { createPicturePlayer } from './pictures/playback.ts';
+import { createRingPlayer } from './play.ts';
 import { type LessonPosition, type PicturePosition, parsePosition, type RingPosition, stepLinkTo } from './position.ts';
 import { getProgress, type Player } from './progress.ts';
-import { type LessonStrip, lessonStrip, pictureStrip } from './strip-shapes.ts';
+import { type LessonStrip, layOutLessonStrip, layOutPictureStrip } from './strip-shapes.ts';
 
 export function Time({ run }: ViewProps): JSX.Element {
   const position = parsePosition(run.viewState.value);
   if (position === null) return <PauseRun run={run} />;
-  const player = position.schedule === null ? picturePlayer(position) : ringPlayer(run, position);
+  const player = position.schedule === null ? createPicturePlayer(position) : createRingPlayer(run, position);
   return (
     <>
-      <Steps viewState={run.viewState.value} position={position} player={player} />
+      <StepControls viewState={run.viewState.value} position={position} player={player} />
       {position.schedule === null ? (
-        <PictureTime run={run} position={position} />
+        <PictureTimeline run={run} position={position} />
       ) : (
-        <LessonTime run={run} position={position} />
+        <RingTimeline run={run} position={position} />
       )}
     </>
   );
 }
 
-interface StepsProps {
+interface StepControlsProps {
   readonly viewState: string;
   readonly position: LessonPosition;
   readonly player: Player;
 }
 
-function Steps({ viewState, position, player }: StepsProps): JSX.Element {
+function StepControls({ viewState, position, player }: StepControlsProps): JSX.Element {
   const { lesson, index } = position;
   const { isPlaying } = player;
   const { isAnswerSeen } = getProgress(viewState);
@@ -75,33 +75,37 @@ function StepLink({ position: { lesson }, index, icon, label, shortcut }: StepLi
   );
 }
 
-interface LessonTimeProps<Position extends LessonPosition> {
+interface TimelineProps<Position extends LessonPosition> {
   readonly run: RunStore;
   readonly position: Position;
 }
 
-function LessonTime({ run, position }: LessonTimeProps<RingPosition>): JSX.Element {
+function RingTimeline({ run, position }: TimelineProps<RingPosition>): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;
   const { recording } = run;
-  const isAvailable = recording !== null && run.scene.value !== null && width > 0;
+  const canDraw = recording !== null && run.scene.value !== null && width > 0;
   return (
     <div class="strip lesson-strip" ref={box}>
-      {isAvailable && (
-        <Drawing position={position} strip={lessonStrip(recording, position, run.atUs.value, width)} width={width} />
+      {canDraw && (
+        <Drawing
+          position={position}
+          strip={layOutLessonStrip(recording, position, run.atUs.value, width)}
+          width={width}
+        />
       )}
     </div>
   );
 }
 
 /** A lesson with its own picture has no run to draw, so its timeline only names the steps. */
-function PictureTime({ run, position }: LessonTimeProps<PicturePosition>): JSX.Element {
+function PictureTimeline({ run, position }: TimelineProps<PicturePosition>): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;
   return (
     <div class="strip lesson-strip" ref={box}>
       <PauseRun run={run} />
-      {width > 0 && <Drawing position={position} strip={pictureStrip(position, width)} width={width} />}
+      {width > 0 && <Drawing position={position} strip={layOutPictureStrip(position, width)} width={width} />}
     </div>
   );
 }

@@ -17,7 +17,7 @@ import { Time } from './time.tsx';
 import { Words } from './words.tsx';
 import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
-export const view: View = { Words, Stage, Time };
+export const view: View = { Sidebar: Words, Stage, Footer: Time };
 
 function Stage({ run }: ViewProps): JSX.Element {
   const viewState = run.viewState.value;
@@ -43,18 +43,18 @@ interface WorldsStageProps extends ViewProps {
 
 function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
   const { endUs } = stepTimes(position.schedule, position.index);
-  const { plan, recordingsOf } = planOtherWorld(position, worlds);
+  const { plan, labelRecordings } = planOtherWorld(position, worlds);
   const { recording } = run;
   const otherRecording = getOtherRecording(run, plan, endUs);
   const atUs = run.scene.value?.atUs;
   const recordings =
     recording === null || otherRecording === null || atUs === undefined
       ? null
-      : recordingsOf(recording, otherRecording);
-  const lengths = [recordings?.withRule.endUs, recordings?.withoutRule.endUs];
+      : labelRecordings(recording, otherRecording);
+  const recordedEndTimes = [recordings?.withRule.endUs, recordings?.withoutRule.endUs];
   const difference = useMemo(
     () => recordings && findFirstDifference(recordings, endUs),
-    [recording, otherRecording, ...lengths],
+    [recording, otherRecording, ...recordedEndTimes],
   );
   // If the question comes before the runs diverge, showing the second run would hint at the answer.
   if (

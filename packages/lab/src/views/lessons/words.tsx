@@ -12,8 +12,8 @@ import { LESSONS } from './catalog.ts';
 import { Welcome } from './contents.tsx';
 import { markStepSeen } from './finished.ts';
 import { lessonTitle, preventLineBreaks } from './lesson.ts';
-import { enterPicture, picturePlayer } from './pictures/playback.ts';
-import { enterStep, isOtherRun, pauseAtStepTarget, ringPlayer } from './play.ts';
+import { createPicturePlayer, enterPicture } from './pictures/playback.ts';
+import { createRingPlayer, enterStep, hasLeftLessonRun, pauseAtStepTarget } from './play.ts';
 import {
   type LessonPosition,
   type PicturePosition,
@@ -28,38 +28,38 @@ export function Words({ run }: ViewProps): JSX.Element {
   const position = parsePosition(run.viewState.value);
   useSignalEffect(() => pauseAtStepTarget(run));
   useSignalEffect(() => {
-    if (isOtherRun(run)) location.hash = '#cluster';
+    if (hasLeftLessonRun(run)) location.hash = '#cluster';
   });
   if (position === null) return <Welcome />;
   return position.schedule === null ? (
-    <PictureWords run={run} position={position} />
+    <PictureLessonText run={run} position={position} />
   ) : (
-    <RingWords run={run} position={position} />
+    <RingLessonText run={run} position={position} />
   );
 }
 
-const EMPTY_SCENE: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
+const EMPTY_SCENE: Scene = { atUs: 0, quorumSize: 0, members: [], flights: [], cuts: [] };
 
 interface PositionProps<Position extends LessonPosition> {
   readonly run: RunStore;
   readonly position: Position;
 }
 
-function PictureWords({ run, position }: PositionProps<PicturePosition>): JSX.Element {
+function PictureLessonText({ run, position }: PositionProps<PicturePosition>): JSX.Element {
   const viewState = run.viewState.value;
   useEffect(() => enterPicture(viewState, position), [stepLinkTo(position.lesson, position.index)]);
   return (
     <LessonText
       viewState={viewState}
       position={position}
-      player={picturePlayer(position)}
+      player={createPicturePlayer(position)}
       questionScene={EMPTY_SCENE}
       scene={EMPTY_SCENE}
     />
   );
 }
 
-function RingWords({ run, position }: PositionProps<RingPosition>): JSX.Element {
+function RingLessonText({ run, position }: PositionProps<RingPosition>): JSX.Element {
   const { recording } = run;
   const scene = run.scene.value;
   const { startUs } = stepTimes(position.schedule, position.index);
@@ -68,7 +68,7 @@ function RingWords({ run, position }: PositionProps<RingPosition>): JSX.Element 
   // The text describes the moment of the question, even when the picture shows a later one.
   const isRecorded = recording !== null && recording.endUs >= startUs;
   const questionScene = useMemo(() => (isRecorded ? sceneAt(recording, startUs, 0) : scene), [stepLink, isRecorded]);
-  const textProps = { viewState: run.viewState.value, position, player: ringPlayer(run, position) };
+  const textProps = { viewState: run.viewState.value, position, player: createRingPlayer(run, position) };
   return (
     <>
       <LessonText {...textProps} questionScene={questionScene ?? EMPTY_SCENE} scene={scene ?? EMPTY_SCENE} />
@@ -106,8 +106,8 @@ function Quiz(props: QuizProps): JSX.Element {
   const { viewState, position, player, questionScene, step } = props;
   const { question, caption } = step;
   const box = useRef<HTMLDivElement>(null);
-  const { guess: guessed, isAnswerSeen } = getProgress(viewState);
-  const correctOption = isAnswerSeen ? player.correctOption() : null;
+  const { guess, isAnswerSeen } = getProgress(viewState);
+  const correctOption = isAnswerSeen ? player.getCorrectOption() : null;
   useEffect(() => {
     if (isAnswerSeen) markStepSeen(position.lesson, position.index);
     // Moves the focus to the next step's link, so that users who answered by keyboard can continue by keyboard.
@@ -115,12 +115,12 @@ function Quiz(props: QuizProps): JSX.Element {
     const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
     box.current.querySelector<HTMLElement>('.main')?.focus();
     // Focusing the link scrolls the picture out of view. Scroll back, unless a keyboard user needs to see the link.
-    if (!usesKeyboard) showPicture();
+    if (!usesKeyboard) scrollToPicture();
   }, [isAnswerSeen]);
   useEffect(() => {
     // Scrolls back, because in a small window the user has scrolled past the picture to reach the answers.
-    if (guessed !== null) showPicture();
-  }, [guessed]);
+    if (guess !== null) scrollToPicture();
+  }, [guess]);
   return (
     <div ref={box}>
       <h1 class="lead-text" aria-live="polite">
@@ -134,14 +134,14 @@ function Quiz(props: QuizProps): JSX.Element {
             type="button"
             class={`act option${i === correctOption ? ' right' : ''}`}
             aria-keyshortcuts={String(i + 1)}
-            aria-pressed={guessed === i}
-            aria-disabled={guessed !== null}
+            aria-pressed={guess === i}
+            aria-disabled={guess !== null}
             onClick={() => recordGuess(viewState, i) && player.play()}
           >
             <i aria-hidden="true" />
             <span>{text}</span>
             {i === correctOption && <b>Right</b>}
-            {guessed === null && <kbd aria-hidden="true">{i + 1}</kbd>}
+            {guess === null && <kbd aria-hidden="true">{i + 1}</kbd>}
           </button>
         ))}
       </div>
@@ -150,28 +150,28 @@ function Quiz(props: QuizProps): JSX.Element {
   );
 }
 
-function showPicture(): void {
+function scrollToPicture(): void {
   document.querySelector('.stage')?.scrollIntoView({ block: 'nearest' });
 }
 
 function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.Element {
   const { lesson, index } = position;
-  const next = lesson.steps[index + 1];
-  const { guess: guessed, isAnswerSeen } = getProgress(viewState);
-  const whyNot = step.question.options[guessed ?? -1]?.[2];
+  const nextStep = lesson.steps[index + 1];
+  const { guess, isAnswerSeen } = getProgress(viewState);
+  const wrongGuessExplanation = step.question.options[guess ?? -1]?.[2];
   return (
     <>
       <p class={isAnswerSeen ? 'answer because' : 'answer'} role="status">
         {isAnswerSeen ? (
           <>
-            {whyNot !== undefined && (
+            {wrongGuessExplanation !== undefined && (
               <span class="why-not">
-                <b>Why not your guess?</b> {preventLineBreaks(whyNot)}{' '}
+                <b>Why not your guess?</b> {preventLineBreaks(wrongGuessExplanation)}{' '}
               </span>
             )}
             <Sentence words={step.explanation} scene={scene} />
           </>
-        ) : guessed === null ? (
+        ) : guess === null ? (
           'Guess first. Then you will see it happen.'
         ) : (
           'Watch what happens.'
@@ -179,7 +179,7 @@ function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.El
       </p>
       {isAnswerSeen && (
         <a class="act main" href={stepLinkTo(lesson, index + 1)} aria-keyshortcuts="Enter">
-          <span>{next === undefined ? 'What to remember' : `Next: ${next.name}`}</span>
+          <span>{nextStep === undefined ? 'What to remember' : `Next: ${nextStep.name}`}</span>
           <Icon name="right" />
         </a>
       )}
@@ -193,7 +193,7 @@ function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.El
 }
 
 function LessonSummary({ position: { lesson, number } }: { readonly position: LessonPosition }): JSX.Element {
-  const next = LESSONS[number];
+  const nextLesson = LESSONS[number];
   const { link, text } = lesson.view ?? { link: '#cluster', text: 'Break this cluster yourself' };
   return (
     <>
@@ -204,9 +204,9 @@ function LessonSummary({ position: { lesson, number } }: { readonly position: Le
         ))}
       </ol>
       <div class="acts">
-        {next !== undefined && (
-          <a class="act main" href={stepLinkTo(next, 0)} aria-keyshortcuts="Enter">
-            <span>Next lesson: {next.name}</span>
+        {nextLesson !== undefined && (
+          <a class="act main" href={stepLinkTo(nextLesson, 0)} aria-keyshortcuts="Enter">
+            <span>Next lesson: {nextLesson.name}</span>
             <Icon name="right" />
           </a>
         )}

@@ -6,7 +6,7 @@
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
-import { shownScene } from '../../run/store.ts';
+import { displaySceneAt } from '../../run/store.ts';
 import type { Worlds } from '../../worlds/difference.ts';
 import type { Step } from './lesson.ts';
 import { decorateScene, findRun, type RingPosition, stepTimes } from './position.ts';
@@ -24,7 +24,7 @@ export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds
   };
   const labelRecordings = (pageRun: Recording, otherRun: Recording): Worlds<Recording> =>
     pageRunFollowsRule ? { withRule: pageRun, withoutRule: otherRun } : { withRule: otherRun, withoutRule: pageRun };
-  return { plan: otherPlan, recordingsOf: labelRecordings };
+  return { plan: otherPlan, labelRecordings };
 }
 
 /** Returns the scenes of both worlds at this time. Only the world without the rule marks a write as lost. */
@@ -34,7 +34,7 @@ export function decorateWorlds(
   atUs: number,
 ): Worlds<Scene> {
   return {
-    withRule: decorateScene({ ...position, step: null }, withRule, shownScene(withRule, atUs)),
-    withoutRule: decorateScene(position, withoutRule, shownScene(withoutRule, atUs)),
+    withRule: decorateScene({ ...position, step: null }, withRule, displaySceneAt(withRule, atUs)),
+    withoutRule: decorateScene(position, withoutRule, displaySceneAt(withoutRule, atUs)),
   };
 }

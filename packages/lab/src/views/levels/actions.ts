@@ -17,8 +17,8 @@ export interface Plan {
 }
 
 /** The cluster size is odd, so that one side of each partition has a majority. */
-export const MEMBERS = { min: 3, max: 7, step: 2 } as const;
-const ACTIONS_MAX = 200;
+export const CLUSTER_SIZE_RANGE = { min: 3, max: 7, step: 2 } as const;
+const MAX_ACTIONS = 200;
 const MAX_DELAY_US = 10_000_000;
 
 /** The default plan: during a partition, the majority writes a value that the minority cannot see. */
@@ -34,22 +34,26 @@ export const DEFAULT_PLAN: Plan = {
 
 /** Formats a plan, such as `5.1.3~0c2~50000w4strong`. */
 export function formatPlan({ members, reads, writes, actions }: Plan): string {
-  const texts = actions.map((action) => {
+  const encodedActions = actions.map((action) => {
     const actionCode = action.type === 'cut' ? `c${action.left}` : `w${action.member}${action.level}`;
     return `${action.afterUs}${actionCode}`;
   });
-  return [`${members}.${reads}.${writes}`, ...texts].join('~');
+  return [`${members}.${reads}.${writes}`, ...encodedActions].join('~');
 }
 
 /** Parses a plan from a URL. Returns the default plan if it is missing or malformed. */
 export function parsePlan(text: string): Plan {
-  const [counts = '', ...texts] = text.split('~');
+  const [counts = '', ...encodedActions] = text.split('~');
   const [members = 0, reads = 0, writes = 0] = /^\d\.\d\.\d$/.test(counts) ? counts.split('.').map(Number) : [];
-  const actions = texts.map((each) => parseAction(each, members));
+  const actions = encodedActions.map((each) => parseAction(each, members));
   const areQuorumsValid = [reads, writes].every((size) => size >= 1 && size <= members);
   const isOdd = members % 2 === 1;
   const isValid =
-    isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorumsValid && actions.length <= ACTIONS_MAX;
+    isOdd &&
+    members >= CLUSTER_SIZE_RANGE.min &&
+    members <= CLUSTER_SIZE_RANGE.max &&
+    areQuorumsValid &&
+    actions.length <= MAX_ACTIONS;
   return isValid && actions.every((action) => action !== null) ? { members, reads, writes, actions } : DEFAULT_PLAN;
 }
 
@@ -66,5 +70,5 @@ function parseAction(text: string, members: number): Action | null {
 
 /** Appends an action. A very long plan drops its oldest actions, and the rest replay on a fresh store. */
 export function withAction(plan: Plan, action: Action): Plan {
-  return { ...plan, actions: [...plan.actions, action].slice(-ACTIONS_MAX) };
+  return { ...plan, actions: [...plan.actions, action].slice(-MAX_ACTIONS) };
 }

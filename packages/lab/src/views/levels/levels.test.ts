@@ -75,8 +75,8 @@ describe('a register on five replicas', () => {
     expect(copyCounts[0]).toBe(1);
     expect(copyCounts).toEqual(copyCounts.toSorted());
     expect(copyCounts.at(-1)).toBe(5);
-    const healed = lastMoment(cut, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
-    expect(summarizeReads(healed)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
+    const afterHeal = lastMoment(cut, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
+    expect(summarizeReads(afterHeal)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
   });
 
   test('replays a plan identically after playing another one', () => {

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { formatPlan, type Plan } from './actions.ts';
 import type { Latencies } from './quorums.ts';
-import type { ToPage } from './worker.ts';
+import type { WorkerResponse } from './worker.ts';
 import type { Moment } from './world.ts';
 
 /** The moments since the plan's last action. The worker adds more during playback. */
@@ -13,23 +13,23 @@ export const isPlaying = signal(true);
 export const latencies = signal<(Latencies & { readonly members: number }) | null>(null);
 
 let worker: Worker | null = null;
-let [id, requestedPlan] = [0, ''];
+let [latestRequestId, requestedPlan] = [0, ''];
 
 /** Starts playing a plan, unless it was already requested. */
 export function play(plan: Plan): void {
   // Ignores the quorum sizes when comparing plans, because they do not affect the simulation.
-  const text = formatPlan({ ...plan, reads: 1, writes: 1 });
-  if (text === requestedPlan) return;
+  const planKey = formatPlan({ ...plan, reads: 1, writes: 1 });
+  if (planKey === requestedPlan) return;
   worker ??= startWorker();
-  requestedPlan = text;
-  worker.postMessage({ id: ++id, plan });
+  requestedPlan = planKey;
+  worker.postMessage({ id: ++latestRequestId, plan });
 }
 
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-  newWorker.addEventListener('message', ({ data }: MessageEvent<ToPage>) => {
+  newWorker.addEventListener('message', ({ data }: MessageEvent<WorkerResponse>) => {
     if (data.type === 'waits') latencies.value = { ...data.latencies, members: data.members };
-    else if (data.id === id) addMoment(data.moment);
+    else if (data.id === latestRequestId) addMoment(data.moment);
   });
   return newWorker;
 }
@@ -38,10 +38,10 @@ let shownRequestId = 0;
 
 function addMoment(moment: Moment): void {
   // The old picture stays until the first moment of the new plan arrives.
-  const isNew = shownRequestId !== id;
-  shownRequestId = id;
-  moments.value = isNew ? [moment] : [...moments.value, moment];
-  if (isNew) momentIndex.value = 0;
+  const isNewPlan = shownRequestId !== latestRequestId;
+  shownRequestId = latestRequestId;
+  moments.value = isNewPlan ? [moment] : [...moments.value, moment];
+  if (isNewPlan) momentIndex.value = 0;
 }
 
 /** Steps to the next or previous moment, and pauses. */
@@ -54,7 +54,7 @@ export function step(direction: 1 | -1): void {
 export function nextActionDelayUs(): number {
   const moment = moments.value[momentIndex.value];
   const isLast = momentIndex.value >= moments.value.length - 1;
-  return Math.round((moment?.sinceUs ?? 0) + (isLast ? SETTLE_DELAY_US : 0));
+  return Math.round((moment?.elapsedUs ?? 0) + (isLast ? SETTLE_DELAY_US : 0));
 }
 
 /** The delay of an action added after the last moment, which lets messages in flight arrive first. */

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider } from '../controls/controls.tsx';
-import { MEMBERS, type Plan } from './actions.ts';
+import { CLUSTER_SIZE_RANGE, type Plan } from './actions.ts';
 import { getPlan, nextWrite, setPlan } from './client.ts';
 import { latencies } from './playback.ts';
 import { describeQuorums, type QuorumCell, quorumCells } from './quorums.ts';
@@ -10,24 +10,24 @@ import { describeQuorums, type QuorumCell, quorumCells } from './quorums.ts';
 export function QuorumView({ run }: ViewProps): JSX.Element {
   const plan = getPlan(run);
   const { members, reads, writes } = plan;
-  const change = (part: Partial<Plan>): void => setPlan(run, { ...plan, ...part });
+  const updatePlan = (changes: Partial<Plan>): void => setPlan(run, { ...plan, ...changes });
   const resize = (count: number): void => {
     nextWrite.value = { ...nextWrite.value, member: Math.min(nextWrite.value.member, count) };
     // A different number of replicas needs a new store.
-    change({ members: count, reads: Math.min(reads, count), writes: Math.min(writes, count), actions: [] });
+    updatePlan({ members: count, reads: Math.min(reads, count), writes: Math.min(writes, count), actions: [] });
   };
   const { headline, detail } = describeQuorums(members, reads, writes);
   return (
     <section class="quorums" aria-label="How many replicas answer">
       <div class="sliders">
-        <Slider label="N replicas" {...MEMBERS} value={members} text={String(members)} onChange={resize} />
+        <Slider label="N replicas" {...CLUSTER_SIZE_RANGE} value={members} text={String(members)} onChange={resize} />
         <Slider
           label="R for a read"
           min={1}
           max={members}
           value={reads}
           text={String(reads)}
-          onChange={(value) => change({ reads: value })}
+          onChange={(value) => updatePlan({ reads: value })}
         />
         <Slider
           label="W for a write"
@@ -35,10 +35,10 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
           max={members}
           value={writes}
           text={String(writes)}
-          onChange={(value) => change({ writes: value })}
+          onChange={(value) => updatePlan({ writes: value })}
         />
       </div>
-      <QuorumMap cells={quorumCells(members)} plan={plan} onPick={change} />
+      <QuorumMap cells={quorumCells(members)} plan={plan} onPick={updatePlan} />
       <div class="quorum-words" aria-live="polite">
         <h2>{headline}</h2>
         <p>{detail}</p>
@@ -51,11 +51,11 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
 function QuorumLatencies({ plan: { members, reads, writes } }: { readonly plan: Plan }): JSX.Element | null {
   if (latencies.value?.members !== members) return null;
   const { readUs, writeUs } = latencies.value;
-  const text = (us = 0): string => (us < 500 ? 'no time' : `${Math.round(us / 1_000)} ms`);
+  const formatLatency = (us = 0): string => (us < 500 ? 'no time' : `${Math.round(us / 1_000)} ms`);
   return (
     <p>
-      On this network a read then waits {text(readUs[reads - 1])}, a write {text(writeUs[writes - 1])}. Strong requests
-      wait for {Math.ceil(members / 2)} replicas, the others for one.
+      On this network a read then waits {formatLatency(readUs[reads - 1])}, a write {formatLatency(writeUs[writes - 1])}
+      . Strong requests wait for {Math.ceil(members / 2)} replicas, the others for one.
     </p>
   );
 }
@@ -77,15 +77,20 @@ const TITLE_HEIGHT = 22;
 /** A clickable grid of all quorum sizes. Keyboard users set the same values with the sliders. */
 function QuorumMap({ cells, plan, onPick }: MapProps): JSX.Element {
   const cellSize = cells.length > MAX_LARGE_CELLS ? SMALL_CELL_SIZE : CELL_SIZE;
-  const side = cells.length * cellSize;
+  const gridSize = cells.length * cellSize;
   return (
-    <svg class="quorum-map" width={side + AXIS_SIZE} height={TITLE_HEIGHT + side + AXIS_SIZE} aria-hidden="true">
+    <svg
+      class="quorum-map"
+      width={gridSize + AXIS_SIZE}
+      height={TITLE_HEIGHT + gridSize + AXIS_SIZE}
+      aria-hidden="true"
+    >
       <text x={AXIS_SIZE} y="12">
         missed, of 100 reads
       </text>
       {cells.flat().map(({ reads, writes, alwaysOverlaps, missPercent }) => {
         const isChosen = reads === plan.reads && writes === plan.writes;
-        const [x, y] = [AXIS_SIZE + (writes - 1) * cellSize, TITLE_HEIGHT + side - reads * cellSize];
+        const [x, y] = [AXIS_SIZE + (writes - 1) * cellSize, TITLE_HEIGHT + gridSize - reads * cellSize];
         return (
           <g
             key={`${reads} ${writes}`}
@@ -99,10 +104,10 @@ function QuorumMap({ cells, plan, onPick }: MapProps): JSX.Element {
           </g>
         );
       })}
-      <text class="tick" x={AXIS_SIZE + side / 2} y={TITLE_HEIGHT + side + 17} text-anchor="middle">
+      <text class="tick" x={AXIS_SIZE + gridSize / 2} y={TITLE_HEIGHT + gridSize + 17} text-anchor="middle">
         W
       </text>
-      <text class="tick" x={8} y={TITLE_HEIGHT + side / 2 + 4} text-anchor="middle">
+      <text class="tick" x={8} y={TITLE_HEIGHT + gridSize / 2 + 4} text-anchor="middle">
         R
       </text>
     </svg>

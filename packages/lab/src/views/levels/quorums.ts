@@ -37,8 +37,8 @@ export function quorumCells(members: number): QuorumCell[][] {
   const sizes = Array.from({ length: members }, (_, i) => i + 1);
   return sizes.map((reads) =>
     sizes.map((writes) => {
-      const missed = 100 * missProbability({ n: members, r: reads, w: writes });
-      return { reads, writes, alwaysOverlaps: reads + writes > members, missPercent: Math.round(missed) };
+      const exactPercent = 100 * missProbability({ n: members, r: reads, w: writes });
+      return { reads, writes, alwaysOverlaps: reads + writes > members, missPercent: Math.round(exactPercent) };
     }),
   );
 }

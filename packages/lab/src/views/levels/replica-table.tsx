@@ -35,11 +35,11 @@ export function ReplicaTable(props: TableProps): JSX.Element {
           {!isNarrow && <td class="corner">has {!isReadOnly && <small>its tag: time and writer</small>}</td>}
           {versions.map((version, i) => (
             <th key={i} scope="col">
-              {isReadOnly ? <span class="replica-disc">{memberName(i + 1)}</span> : <Replica member={i + 1} />}
+              {isReadOnly ? <span class="replica-disc">{memberName(i + 1)}</span> : <ReplicaButton member={i + 1} />}
               <Version
                 version={version}
-                isSaved={versions.filter(({ value }) => value === version.value).length > half}
-                hasTag={!isReadOnly}
+                isOnMajority={versions.filter(({ value }) => value === version.value).length > half}
+                showsTag={!isReadOnly}
               />
             </th>
           ))}
@@ -58,13 +58,13 @@ export function ReplicaTable(props: TableProps): JSX.Element {
         <tbody key={level}>
           {isNarrow && (
             <tr>
-              <Label level={level} span={versions.length} />
+              <LevelHeader level={level} span={versions.length} />
             </tr>
           )}
           <tr>
-            {!isNarrow && <Label level={level} span={1} />}
-            {readResults[level].map((answer, i) => (
-              <Cell key={i} answer={answer} isMarked={read?.level === level && read.member === i + 1} />
+            {!isNarrow && <LevelHeader level={level} span={1} />}
+            {readResults[level].map((result, i) => (
+              <Cell key={i} result={result} isHighlighted={read?.level === level && read.member === i + 1} />
             ))}
           </tr>
         </tbody>
@@ -73,7 +73,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
   );
 }
 
-function Label({ level, span }: { readonly level: Level; readonly span: number }): JSX.Element {
+function LevelHeader({ level, span }: { readonly level: Level; readonly span: number }): JSX.Element {
   return (
     <th class="level" scope={span === 1 ? 'row' : 'rowgroup'} colspan={span}>
       {level} <small>{GUARANTEES[level]}</small>
@@ -82,7 +82,7 @@ function Label({ level, span }: { readonly level: Level; readonly span: number }
 }
 
 /** A button that moves the client to this replica. */
-function Replica({ member }: { readonly member: number }): JSX.Element {
+function ReplicaButton({ member }: { readonly member: number }): JSX.Element {
   const isSelected = nextWrite.value.member === member;
   return (
     <button
@@ -99,15 +99,15 @@ function Replica({ member }: { readonly member: number }): JSX.Element {
 
 interface VersionProps {
   readonly version: StoredVersion;
-  readonly isSaved: boolean;
-  readonly hasTag: boolean;
+  readonly isOnMajority: boolean;
+  readonly showsTag: boolean;
 }
 
-function Version({ version, isSaved, hasTag }: VersionProps): JSX.Element {
+function Version({ version, isOnMajority, showsTag }: VersionProps): JSX.Element {
   return (
-    <span class={isSaved ? 'version saved' : 'version'}>
+    <span class={isOnMajority ? 'version saved' : 'version'}>
       <b>x = {version.value}</b>
-      {hasTag && (
+      {showsTag && (
         <small>
           {version.writtenMs} ms<span class="writer">, {memberName(version.writer)}</span>
         </small>
@@ -117,15 +117,15 @@ function Version({ version, isSaved, hasTag }: VersionProps): JSX.Element {
 }
 
 interface CellProps {
-  readonly answer: ReadResult;
-  readonly isMarked: boolean;
+  readonly result: ReadResult;
+  readonly isHighlighted: boolean;
 }
 
-function Cell({ answer: { type, value, afterUs }, isMarked }: CellProps): JSX.Element {
-  const ms = Math.round(afterUs / 1_000);
+function Cell({ result: { type, value, latencyUs }, isHighlighted }: CellProps): JSX.Element {
+  const ms = Math.round(latencyUs / 1_000);
   const detail = type === 'refused' ? 'refused' : type === 'old' ? 'old' : ms === 0 ? 'at once' : `${ms} ms`;
   return (
-    <td class={`answer ${type}${isMarked ? ' marked' : ''}`}>
+    <td class={`answer ${type}${isHighlighted ? ' marked' : ''}`}>
       <b>{value ?? '✕'}</b>
       <small>{detail}</small>
     </td>

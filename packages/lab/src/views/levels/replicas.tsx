@@ -13,7 +13,7 @@ const TIGHT_COLUMN_WIDTH = 60;
 export type ReplicasProps = Omit<TableProps, 'moment' | 'isNarrow'> &
   Pick<WaterProps, 'onCut'> & { readonly moment: TableProps['moment'] | undefined };
 
-export function Replicas({ moment, onCut, ...table }: ReplicasProps): JSX.Element {
+export function Replicas({ moment, onCut, ...tableProps }: ReplicasProps): JSX.Element {
   const { box, size } = useSize();
   const { width, height } = size.value;
   const isNarrow = width < NARROW_WIDTH;
@@ -25,15 +25,15 @@ export function Replicas({ moment, onCut, ...table }: ReplicasProps): JSX.Elemen
       {moment !== undefined && width > 0 && (
         <>
           <Water
-            leftCount={moment.left}
-            members={members}
+            leftCount={moment.leftCount}
+            memberCount={members}
             startX={labelWidth}
             width={width}
             height={height}
             isTight={isTight}
             {...(onCut === undefined ? {} : { onCut })}
           />
-          <ReplicaTable {...table} moment={moment} isNarrow={isNarrow} />
+          <ReplicaTable {...tableProps} moment={moment} isNarrow={isNarrow} />
         </>
       )}
     </div>

@@ -10,11 +10,11 @@ export interface Story {
 }
 
 export function describeMoment(moment: Moment, lastAction: Action | undefined): Story {
-  const { versions, readResults, left, write } = moment;
+  const { versions, readResults, leftCount, writeStatus } = moment;
   const newest = versions.find(({ isNewest }) => isNewest)?.value ?? '';
   const laggingIndexes = versions.flatMap(({ isNewest }, i) => (isNewest ? [] : [i]));
-  if (lastAction?.type === 'write' && write === 'refused') return describeRejection(lastAction, moment);
-  if (write === 'unknown') {
+  if (lastAction?.type === 'write' && writeStatus === 'refused') return describeRejection(lastAction, moment);
+  if (writeStatus === 'unknown') {
     return {
       headline: 'Nobody can tell yet whether the write counts.',
       detail: 'It may take effect now, later or never.',
@@ -25,26 +25,26 @@ export function describeMoment(moment: Moment, lastAction: Action | undefined): 
     const verb = names.length === 1 ? 'lacks' : 'lack';
     return {
       headline: `${formatList(names)} ${verb} x = ${newest}.`,
-      detail: describeLaggingReads(readResults, laggingIndexes, left),
+      detail: describeLaggingReads(readResults, laggingIndexes, leftCount),
     };
   }
-  if (left > 0) {
-    const minorityNames = minorityMembers(versions.length, left).map(memberName);
+  if (leftCount > 0) {
+    const minorityNames = minorityMembers(versions.length, leftCount).map(memberName);
     const minoritySentence = `${formatList(minorityNames)} ${minorityNames.length === 1 ? 'is' : 'are'} a minority.`;
     return {
       headline: `The network is cut. All replicas still have x = ${newest}.`,
       detail: `${minoritySentence} Strong reads are refused there, because the others may write something new.`,
     };
   }
-  const afterUs = readResults.strong[0]?.afterUs ?? 0;
+  const latencyUs = readResults.strong[0]?.latencyUs ?? 0;
   return {
     headline: `All replicas have x = ${newest}, so all levels answer the same.`,
-    detail: `Only the latency differs: a strong read asks a majority, which takes ${Math.round(afterUs / 1_000)}\u00a0ms here.`,
+    detail: `Only the latency differs: a strong read asks a majority, which takes ${Math.round(latencyUs / 1_000)}\u00a0ms here.`,
   };
 }
 
-function describeRejection(action: Extract<Action, { type: 'write' }>, { versions, left }: Moment): Story {
-  const reachableCount = action.member <= left ? left : versions.length - left;
+function describeRejection(action: Extract<Action, { type: 'write' }>, { versions, leftCount }: Moment): Story {
+  const reachableCount = action.member <= leftCount ? leftCount : versions.length - leftCount;
   const quorumSize = Math.floor(versions.length / 2) + 1;
   return {
     headline: `${memberName(action.member)} refuses the ${action.level} write.`,
@@ -62,13 +62,17 @@ const OUTCOME_TEXTS: { readonly [outcome in ReadOutcome]: string } = {
 };
 
 /** Describes what reads return at the replicas that lack the newest version. */
-function describeLaggingReads(answers: Moment['readResults'], laggingIndexes: readonly number[], left: number): string {
-  const outcomesAt = (level: Level): ReadOutcome[] => laggingIndexes.map((i) => classifyRead(answers[level][i]));
+function describeLaggingReads(
+  readResults: Moment['readResults'],
+  laggingIndexes: readonly number[],
+  leftCount: number,
+): string {
+  const outcomesAt = (level: Level): ReadOutcome[] => laggingIndexes.map((i) => classifyRead(readResults[level][i]));
   // Levels with the same results at every replica share a sentence.
   const groups = new Map<string, Level[]>();
   for (const level of LEVELS)
     groups.set(outcomesAt(level).join(), [...(groups.get(outcomesAt(level).join()) ?? []), level]);
-  const texts = [...groups.values()].map((levels) => {
+  const sentences = [...groups.values()].map((levels) => {
     const outcomes = outcomesAt(levels[0] as Level);
     const kinds = (['newest', 'waits', 'old', 'refused'] as const).filter((outcome) => outcomes.includes(outcome));
     const listReplicas = (outcome: ReadOutcome): string =>
@@ -80,20 +84,20 @@ function describeLaggingReads(answers: Moment['readResults'], laggingIndexes: re
     );
     return `${capitalize(formatList(levels))} reads ${parts.join(', but ')}.`;
   });
-  const strongReadMissed = outcomesAt('strong').includes('old') && left > 0;
-  return [...texts, ...(strongReadMissed ? ['Strong reads promise only to find strong writes.'] : [])].join(' ');
+  const strongReadMissed = outcomesAt('strong').includes('old') && leftCount > 0;
+  return [...sentences, ...(strongReadMissed ? ['Strong reads promise only to find strong writes.'] : [])].join(' ');
 }
 
-function classifyRead(answer: ReadResult | undefined): ReadOutcome {
-  if (answer === undefined || answer.type === 'refused') return 'refused';
-  if (answer.type === 'old') return 'old';
-  return answer.afterUs > 0 ? 'waits' : 'newest';
+function classifyRead(result: ReadResult | undefined): ReadOutcome {
+  if (result === undefined || result.type === 'refused') return 'refused';
+  if (result.type === 'old') return 'old';
+  return result.latencyUs > 0 ? 'waits' : 'newest';
 }
 
 /** Returns the members on the smaller side of the partition. */
-function minorityMembers(members: number, left: number): number[] {
+function minorityMembers(members: number, leftCount: number): number[] {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
-  return left <= members / 2 ? ids.slice(0, left) : ids.slice(left);
+  return leftCount <= members / 2 ? ids.slice(0, leftCount) : ids.slice(leftCount);
 }
 
 function formatList(words: readonly string[]): string {

@@ -5,4 +5,4 @@ import { Stage } from './stage.tsx';
 import { Words } from './words.tsx';
 import './levels.css';
 
-export const view: View = { Words, Stage, Time: PauseRun };
+export const view: View = { Sidebar: Words, Stage, Footer: PauseRun };

@@ -9,7 +9,7 @@ import { memberName } from '../../run/scene.ts';
 export interface WaterProps {
   /** How many replicas are drawn to the left of the partition, or 0 if there is none. */
   readonly leftCount: number;
-  readonly members: number;
+  readonly memberCount: number;
   /** Where the first replica's column begins. */
   readonly startX: number;
   readonly width: number;
@@ -17,7 +17,7 @@ export interface WaterProps {
   /** Whether there is no space for buttons between the replicas. */
   readonly isTight: boolean;
   /** If absent, the user cannot partition the network. */
-  readonly onCut?: (left: number) => void;
+  readonly onCut?: (leftCount: number) => void;
 }
 
 const STRIP_WIDTH = 20;
@@ -26,9 +26,9 @@ const TIGHT_STRIP_WIDTH = 6;
 const NARROW_COLUMN_WIDTH = 90;
 const RIPPLE_SPACING = 46;
 
-export function Water({ leftCount, members, startX, width, height, isTight, onCut }: WaterProps): JSX.Element {
-  const gapX = (gap: number): number => startX + (gap * (width - startX)) / members;
-  const gaps = Array.from({ length: members - 1 }, (_, i) => i + 1);
+export function Water({ leftCount, memberCount, startX, width, height, isTight, onCut }: WaterProps): JSX.Element {
+  const gapX = (gap: number): number => startX + (gap * (width - startX)) / memberCount;
+  const gaps = Array.from({ length: memberCount - 1 }, (_, i) => i + 1);
   const ripples = Array.from({ length: Math.floor(height / RIPPLE_SPACING) }, (_, i) => (i + 0.6) * RIPPLE_SPACING);
   const x = gapX(leftCount);
   const stripWidth = isTight

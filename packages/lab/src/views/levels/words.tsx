@@ -17,7 +17,7 @@ export function Words({ run }: ViewProps): JSX.Element {
   const { member, level } = nextWrite.value;
   useEffect(() => play(plan), [run.viewState.value]);
   const moment = moments.value[momentIndex.value];
-  const left = moment?.left ?? 0;
+  const leftCount = moment?.leftCount ?? 0;
   const nextValue = plan.actions.filter(({ type }) => type === 'write').length + 2;
   return (
     <>
@@ -32,7 +32,7 @@ export function Words({ run }: ViewProps): JSX.Element {
           onClick={() => addAction(run, { type: 'write', member, level })}
         />
         <LevelChoice />
-        {left === 0 ? (
+        {leftCount === 0 ? (
           <ActionButton
             icon="cut"
             label="Cut the network"
@@ -48,7 +48,7 @@ export function Words({ run }: ViewProps): JSX.Element {
           />
         )}
       </div>
-      <Steps />
+      <PlaybackControls />
     </>
   );
 }
@@ -82,7 +82,7 @@ function LevelChoice(): JSX.Element {
 }
 
 /** The playback controls for the moments since the last action. */
-function Steps(): JSX.Element {
+function PlaybackControls(): JSX.Element {
   const count = moments.value.length;
   const index = momentIndex.value;
   const isPlaybackOn = isPlaying.value;
@@ -91,7 +91,7 @@ function Steps(): JSX.Element {
     const timer = setTimeout(() => momentIndex.value++, MOMENT_MS);
     return () => clearTimeout(timer);
   }, [index, count, isPlaybackOn]);
-  const sinceMs = Math.round((moments.value[index]?.sinceUs ?? 0) / 1_000);
+  const elapsedMs = Math.round((moments.value[index]?.elapsedUs ?? 0) / 1_000);
   const isAdvancing = isPlaybackOn && index < count - 1;
   return (
     <div class="transport steps">
@@ -125,7 +125,7 @@ function Steps(): JSX.Element {
       >
         <Icon name="right" />
       </button>
-      <span class="clock">{sinceMs === 0 ? 'at once' : `${sinceMs} ms later`}</span>
+      <span class="clock">{elapsedMs === 0 ? 'at once' : `${elapsedMs} ms later`}</span>
     </div>
   );
 }

@@ -3,13 +3,13 @@ import type { Plan } from './actions.ts';
 import { type Latencies, measureLatencies } from './quorums.ts';
 import { type Moment, RegisterWorld } from './world.ts';
 
-export interface ToWorker {
+export interface WorkerRequest {
   /** Responses carry this ID, so that the page can match them to their plan. */
   readonly id: number;
   readonly plan: Plan;
 }
 
-export type ToPage =
+export type WorkerResponse =
   | { readonly type: 'moment'; readonly id: number; readonly moment: Moment }
   | { readonly type: 'waits'; readonly members: number; readonly latencies: Latencies };
 
@@ -18,7 +18,7 @@ let playback: { readonly id: number; readonly moments: Iterator<Moment> } | null
 const { port1, port2 } = new MessageChannel();
 port1.onmessage = postNextMoment;
 
-addEventListener('message', ({ data: { id, plan } }: MessageEvent<ToWorker>) => {
+addEventListener('message', ({ data: { id, plan } }: MessageEvent<WorkerRequest>) => {
   const { members, actions } = plan;
   const isIdle = playback === null;
   if (world?.members !== members) {
@@ -42,6 +42,6 @@ function postNextMoment(): void {
   port2.postMessage(null);
 }
 
-function post(message: ToPage): void {
+function post(message: WorkerResponse): void {
   postMessage(message);
 }

@@ -12,7 +12,7 @@ export interface ReadResult {
   readonly type: 'newest' | 'old' | 'refused';
   /** The value read, or null if the request was rejected. */
   readonly value: string | null;
-  readonly afterUs: number;
+  readonly latencyUs: number;
 }
 
 export interface StoredVersion {
@@ -26,28 +26,28 @@ export interface StoredVersion {
 
 export interface Moment {
   /** Time since the last action. */
-  readonly sinceUs: number;
+  readonly elapsedUs: number;
   /** The version of each replica. */
   readonly versions: readonly StoredVersion[];
   readonly readResults: Readonly<Record<Level, readonly ReadResult[]>>;
   /** The number of replicas drawn to the left of the network partition, or 0 if there is no partition. */
-  readonly left: number;
+  readonly leftCount: number;
   /** The outcome of the last write: `waits` while it is pending, and `refused` if it was rejected. */
-  readonly write: 'none' | 'waits' | 'written' | 'refused' | 'unknown';
+  readonly writeStatus: 'none' | 'waits' | 'written' | 'refused' | 'unknown';
 }
 
-type World = Simulation<RegistersTypes>;
+type RegisterSimulation = Simulation<RegistersTypes>;
 
 /** The state needed to resume from a checkpoint, including the serialized simulation. */
 interface State {
   readonly bytes: Uint8Array;
-  readonly token: Uint8Array;
-  readonly left: number;
+  readonly sessionToken: Uint8Array;
+  readonly leftCount: number;
   /** The last value written. Values count up from 1. */
   readonly lastValue: number;
   /** The request ID of the last write. */
   readonly writeRequestId: number;
-  readonly write: Moment['write'];
+  readonly writeStatus: Moment['writeStatus'];
 }
 
 export const LATENCY = { type: 'uniform', minUs: 10_000, maxUs: 16_000 } as const;
@@ -58,8 +58,8 @@ const QUIET_US = 160_000;
 const START_LIMIT_US = 10_000_000;
 
 export class RegisterWorld {
-  readonly #world: World;
-  readonly #probeWorld: World;
+  readonly #simulation: RegisterSimulation;
+  readonly #probeSimulation: RegisterSimulation;
   readonly #hosts = new Map<number, RegistersHost>();
   readonly #outcomes = new Map<number, RegisterOutcome>();
   readonly #probeOutcomes = new Map<number, RegisterOutcome>();
@@ -70,47 +70,57 @@ export class RegisterWorld {
   readonly #initialState: State;
 
   constructor(members: number) {
-    this.#world = createSimulation(members, this.#outcomes, this.#hosts);
-    this.#probeWorld = createSimulation(members, this.#probeOutcomes, new Map());
-    this.#world.runUntil(() => this.#world.status().every((status) => status?.ready === true), START_LIMIT_US);
-    const emptyState = { bytes: new Uint8Array(0), token: new Uint8Array(0), left: 0, lastValue: 0, writeRequestId: 0 };
-    this.#state = { ...emptyState, write: 'none' };
+    this.#simulation = createSimulation(members, this.#outcomes, this.#hosts);
+    this.#probeSimulation = createSimulation(members, this.#probeOutcomes, new Map());
+    this.#simulation.runUntil(
+      () => this.#simulation.status().every((status) => status?.ready === true),
+      START_LIMIT_US,
+    );
+    const emptyState = {
+      bytes: new Uint8Array(0),
+      sessionToken: new Uint8Array(0),
+      leftCount: 0,
+      lastValue: 0,
+      writeRequestId: 0,
+    };
+    this.#state = { ...emptyState, writeStatus: 'none' };
     this.#write(1, 'strong');
-    this.#world.run(QUIET_US);
+    this.#simulation.run(QUIET_US);
     this.#recordWriteOutcome();
-    const first = this.#outcomes.get(1);
-    this.#startedMs = first?.type === 'written' ? first.tag.time.physicalMs - Math.round(this.#world.nowUs / 1_000) : 0;
-    this.#state = { ...this.#state, write: 'none' };
+    const firstWrite = this.#outcomes.get(1);
+    this.#startedMs =
+      firstWrite?.type === 'written' ? firstWrite.tag.time.physicalMs - Math.round(this.#simulation.nowUs / 1_000) : 0;
+    this.#state = { ...this.#state, writeStatus: 'none' };
     this.#initialState = this.#save();
   }
 
   /** Yields the moments after the last action. Actions that were played before are not run again. */
   *play(actions: readonly Action[]): Generator<Moment> {
     this.#replayActions(actions);
-    const world = this.#world;
-    const sinceUs = world.nowUs;
-    let lastChangeUs = world.nowUs;
-    let [lastTags, write] = ['', this.#state.write];
+    const simulation = this.#simulation;
+    const startUs = simulation.nowUs;
+    let lastChangeUs = simulation.nowUs;
+    let [lastTags, lastStatus] = ['', this.#state.writeStatus];
     // Yields no moment for a write until it has reached a replica.
     if (actions.at(-1)?.type === 'write') lastTags = this.#serializeTags();
-    while (this.#state.write === 'waits' || world.nowUs < lastChangeUs + QUIET_US) {
+    while (this.#state.writeStatus === 'waits' || simulation.nowUs < lastChangeUs + QUIET_US) {
       this.#recordWriteOutcome();
       const tags = this.#serializeTags();
-      if (tags !== lastTags || write !== this.#state.write) {
-        [lastTags, write, lastChangeUs] = [tags, this.#state.write, world.nowUs];
-        yield this.#probeLevels(world.nowUs - sinceUs);
+      if (tags !== lastTags || lastStatus !== this.#state.writeStatus) {
+        [lastTags, lastStatus, lastChangeUs] = [tags, this.#state.writeStatus, simulation.nowUs];
+        yield this.#probeLevels(simulation.nowUs - startUs);
       }
-      world.step();
+      simulation.step();
     }
   }
 
   #replayActions(actions: readonly Action[]): void {
-    const texts = actions.map((action) => JSON.stringify(action));
-    const firstChanged = this.#checkpoints.findIndex(({ actionJson }, i) => actionJson !== texts[i]);
+    const actionJsons = actions.map((action) => JSON.stringify(action));
+    const firstChanged = this.#checkpoints.findIndex(({ actionJson }, i) => actionJson !== actionJsons[i]);
     if (firstChanged !== -1) this.#checkpoints.length = firstChanged;
     this.#load(this.#checkpoints.at(-1)?.state ?? this.#initialState);
     for (const action of actions.slice(this.#checkpoints.length)) {
-      this.#world.run(action.afterUs);
+      this.#simulation.run(action.afterUs);
       this.#recordWriteOutcome();
       this.#applyAction(action);
       this.#checkpoints.push({ actionJson: JSON.stringify(action), state: this.#save() });
@@ -119,11 +129,11 @@ export class RegisterWorld {
 
   #applyAction(action: Action): void {
     if (action.type === 'write') return this.#write(action.member, action.level);
-    const { ids } = this.#world;
-    this.#world.heal();
-    this.#world.partition(ids.slice(0, action.left), ids.slice(action.left));
-    const write = this.#state.write === 'waits' ? 'waits' : 'none';
-    this.#state = { ...this.#state, left: action.left, write };
+    const { ids } = this.#simulation;
+    this.#simulation.heal();
+    this.#simulation.partition(ids.slice(0, action.left), ids.slice(action.left));
+    const writeStatus = this.#state.writeStatus === 'waits' ? 'waits' : 'none';
+    this.#state = { ...this.#state, leftCount: action.left, writeStatus };
   }
 
   #write(member: number, level: Level): void {
@@ -132,27 +142,27 @@ export class RegisterWorld {
     // Each write starts a new session (an empty token). Causal reads then use the session of the latest write.
     const options = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: new Uint8Array(0) };
     const request = { type: 'write', key: KEY, value, tag: null, ...options } as const;
-    const writeRequestId = this.#world.ask(member, { repeats: false, request });
-    this.#state = { ...this.#state, writeRequestId, lastValue: lastValue + 1, write: 'waits' };
+    const writeRequestId = this.#simulation.sendRequest(member, { repeats: false, request });
+    this.#state = { ...this.#state, writeRequestId, lastValue: lastValue + 1, writeStatus: 'waits' };
   }
 
   /** Records the outcome of the last write. */
   #recordWriteOutcome(): void {
     const outcome = this.#outcomes.get(this.#state.writeRequestId);
-    if (outcome === undefined || this.#state.write !== 'waits') return;
-    const token = 'token' in outcome && outcome.token !== null ? outcome.token : this.#state.token;
-    const write = outcome.type === 'written' ? 'written' : outcome.type === 'Unknown' ? 'unknown' : 'refused';
-    this.#state = { ...this.#state, token, write };
+    if (outcome === undefined || this.#state.writeStatus !== 'waits') return;
+    const sessionToken = 'token' in outcome && outcome.token !== null ? outcome.token : this.#state.sessionToken;
+    const writeStatus = outcome.type === 'written' ? 'written' : outcome.type === 'Unknown' ? 'unknown' : 'refused';
+    this.#state = { ...this.#state, sessionToken, writeStatus };
   }
 
   #serializeTags(): string {
-    return JSON.stringify(this.#world.ids.map((id) => this.#hosts.get(id)?.highestTag(KEY)));
+    return JSON.stringify(this.#simulation.ids.map((id) => this.#hosts.get(id)?.highestTag(KEY)));
   }
 
   /** Reads from each replica at each level, in copies of the simulation. */
-  #probeLevels(sinceUs: number): Moment {
-    const bytes = this.#world.save();
-    const members = this.#world.ids;
+  #probeLevels(elapsedUs: number): Moment {
+    const bytes = this.#simulation.save();
+    const members = this.#simulation.ids;
     // These levels read only the replica's local state, so they can share one copy of the simulation.
     const [weak = [], eventual = [], causal = []] = this.#probeReads(
       bytes,
@@ -160,14 +170,14 @@ export class RegisterWorld {
     );
     const strong = members.flatMap((member) => this.#probeReads(bytes, [[{ member, level: 'strong' }]]).flat());
     const newest = weak.reduce<Tag | null>((max, { tag }) => (compareTags(tag, max) > 0 ? tag : max), null);
-    const toReadResult = ({ tag, value, afterUs }: Reply): ReadResult => {
+    const toReadResult = ({ tag, value, latencyUs }: Reply): ReadResult => {
       const type = value === null ? 'refused' : compareTags(tag, newest) < 0 ? 'old' : 'newest';
-      return { type, value, afterUs };
+      return { type, value, latencyUs };
     };
     return {
-      sinceUs,
-      left: this.#state.left,
-      write: this.#state.write,
+      elapsedUs,
+      leftCount: this.#state.leftCount,
+      writeStatus: this.#state.writeStatus,
       versions: weak.map(({ tag, value }) => ({
         value: value ?? '',
         writtenMs: (tag?.time.physicalMs ?? 0) - this.#startedMs,
@@ -184,36 +194,42 @@ export class RegisterWorld {
   }
 
   #probeReads(bytes: Uint8Array, groups: readonly (readonly ReadRequest[])[]): Reply[][] {
-    const copy = this.#probeWorld;
+    const copy = this.#probeSimulation;
     this.#probeOutcomes.clear();
     copy.load(bytes);
     const beganUs = copy.nowUs;
-    const { token } = this.#state;
+    const { sessionToken } = this.#state;
     const requestIds = groups.map((group) =>
       group.map(({ member, level }) => {
-        const options = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: level === 'causal' ? token : null };
-        return copy.ask(member, { repeats: false, request: { type: 'read', key: KEY, ...options } });
+        const options = {
+          level,
+          degradeTo: null,
+          timeoutUs: TIMEOUT_US,
+          token: level === 'causal' ? sessionToken : null,
+        };
+        return copy.sendRequest(member, { repeats: false, request: { type: 'read', key: KEY, ...options } });
       }),
     );
-    const endsUs = new Map<number, number>();
-    const all = requestIds.flat();
+    const completedAtUs = new Map<number, number>();
+    const allIds = requestIds.flat();
     copy.runUntil(() => {
-      for (const id of all) if (this.#probeOutcomes.has(id) && !endsUs.has(id)) endsUs.set(id, copy.nowUs);
-      return endsUs.size === all.length;
+      for (const id of allIds)
+        if (this.#probeOutcomes.has(id) && !completedAtUs.has(id)) completedAtUs.set(id, copy.nowUs);
+      return completedAtUs.size === allIds.length;
     }, 2 * TIMEOUT_US);
     return requestIds.map((ids) =>
-      ids.map((id) => toReply(this.#probeOutcomes.get(id), (endsUs.get(id) ?? copy.nowUs) - beganUs)),
+      ids.map((id) => toReply(this.#probeOutcomes.get(id), (completedAtUs.get(id) ?? copy.nowUs) - beganUs)),
     );
   }
 
   #save(): State {
-    return { ...this.#state, bytes: this.#world.save() };
+    return { ...this.#state, bytes: this.#simulation.save() };
   }
 
   #load(state: State): void {
     this.#outcomes.clear();
     this.#state = state;
-    this.#world.load(state.bytes);
+    this.#simulation.load(state.bytes);
   }
 }
 
@@ -226,19 +242,19 @@ interface Reply {
   readonly tag: Tag | null;
   /** The value read, or null if the request was rejected. */
   readonly value: string | null;
-  readonly afterUs: number;
+  readonly latencyUs: number;
 }
 
-function toReply(outcome: RegisterOutcome | undefined, afterUs: number): Reply {
-  if (outcome?.type !== 'read' || outcome.value === null) return { tag: null, value: null, afterUs };
-  return { tag: outcome.tag, value: new TextDecoder().decode(outcome.value), afterUs };
+function toReply(outcome: RegisterOutcome | undefined, latencyUs: number): Reply {
+  if (outcome?.type !== 'read' || outcome.value === null) return { tag: null, value: null, latencyUs };
+  return { tag: outcome.tag, value: new TextDecoder().decode(outcome.value), latencyUs };
 }
 
 function createSimulation(
   members: number,
   outcomes: Map<number, RegisterOutcome>,
   hosts: Map<number, RegistersHost>,
-): World {
+): RegisterSimulation {
   const simulation = new Simulation({ protocol: captureHosts(registers(members), hosts), seed: 1, latency: LATENCY });
   simulation.attach({
     onTimer: () => {},

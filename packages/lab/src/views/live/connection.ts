@@ -22,8 +22,8 @@ export class Connection {
   #authorization: string | null = null;
   #streamAbort: AbortController | null = null;
 
-  constructor(request: typeof fetch, secret: string) {
-    this.#fetch = request;
+  constructor(fetchImpl: typeof fetch, secret: string) {
+    this.#fetch = fetchImpl;
     this.#secret = secret;
   }
 
@@ -53,8 +53,8 @@ export class Connection {
   }
 
   /** Sends a GET request and returns its JSON response. Throws an error with a message for the user. */
-  async get<Answer>(path: string, fields: Readonly<Record<string, string>> = {}): Promise<Answer> {
-    return (await this.#request(`${path}?${new URLSearchParams(fields)}`)).json() as Promise<Answer>;
+  async get<Result>(path: string, query: Readonly<Record<string, string>> = {}): Promise<Result> {
+    return (await this.#request(`${path}?${new URLSearchParams(query)}`)).json() as Promise<Result>;
   }
 
   async sendAction(action: LiveAction): Promise<void> {
@@ -71,10 +71,10 @@ export class Connection {
   }
 
   #send(path: string, options: RequestInit): Promise<Response> {
-    const login = this.#authorization === null ? {} : { authorization: this.#authorization };
+    const authHeader = this.#authorization === null ? {} : { authorization: this.#authorization };
     return this.#fetch.call(globalThis, `live/${path}`, {
       ...options,
-      headers: { 'x-polder-lab': this.#secret, ...login },
+      headers: { 'x-polder-lab': this.#secret, ...authHeader },
     });
   }
 
@@ -104,16 +104,16 @@ export class Connection {
 
   async #readEvents(body: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
     const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-    let text = '';
+    let partialEvent = '';
     for (;;) {
       const { done, value = '' } = await reader.read();
       if (done) return;
-      const events = (text + value).split('\n\n');
-      text = events.pop() ?? '';
-      const last = events.at(-1);
-      if (last === undefined) continue;
+      const events = (partialEvent + value).split('\n\n');
+      partialEvent = events.pop() ?? '';
+      const latestEvent = events.at(-1);
+      if (latestEvent === undefined) continue;
       batch(() => {
-        this.state.value = JSON.parse(last.slice('data: '.length)) as LiveState;
+        this.state.value = JSON.parse(latestEvent.slice('data: '.length)) as LiveState;
         this.phase.value = 'watching';
       });
     }

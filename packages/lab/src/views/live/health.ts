@@ -1,6 +1,6 @@
 /** Summarizes the health of a real cluster in a headline and a sentence about the consequences. */
 import type { LiveState } from '../../../live-api.d.ts';
-import type { Words } from '../../ring/names.tsx';
+import type { SentenceParts } from '../../ring/names.tsx';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
 import { type Caption, NUMBER_WORDS } from '../cluster/caption.ts';
 import { computeLag, formatCount } from './live-scene.ts';
@@ -9,50 +9,53 @@ import { computeLag, formatCount } from './live-scene.ts';
 const LAG_TOLERANCE = 100;
 
 export function describeHealth(state: LiveState, scene: Scene): Caption {
-  const { members, cuts, majority } = scene;
-  const up = members.filter((member) => member.up);
+  const { members, cuts, quorumSize } = scene;
+  const upMembers = members.filter((member) => member.up);
   const unreachable = members.filter((member) => !member.up);
   const leader = findLeader(scene);
-  if (up.length === 0) return { main: ['No member answers.'], more: ['Is the cluster running?'] };
+  if (upMembers.length === 0) return { headline: ['No member answers.'], detail: ['Is the cluster running?'] };
   if (leader === null) {
-    if (up.length < majority)
-      return { main: ['Nobody leads, so nothing can be written.'], more: [describeNoQuorum(up, majority)] };
+    if (upMembers.length < quorumSize)
+      return {
+        headline: ['Nobody leads, so nothing can be written.'],
+        detail: [describeNoQuorum(upMembers, quorumSize)],
+      };
     const more =
       cuts.length > 0 ? 'No side of the cut has a majority.' : 'The others notice within seconds, and elect a leader.';
-    return { main: ['Nobody leads at the moment.'], more: [more] };
+    return { headline: ['Nobody leads at the moment.'], detail: [more] };
   }
   const fullDiskIndex = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
   if (fullDiskIndex >= 0)
     return {
-      main: [fullDiskIndex + 1, ' has no space left, so nothing can be written.'],
-      more: [noSpaceReason(state, fullDiskIndex)],
+      headline: [fullDiskIndex + 1, ' has no space left, so nothing can be written.'],
+      detail: [noSpaceReason(state, fullDiskIndex)],
     };
-  const partitioned = up.filter(({ id }) => !leader.reaches.includes(id));
+  const partitioned = upMembers.filter(({ id }) => !leader.reaches.includes(id));
   if (partitioned.length > 0) {
-    const main = [leader.id, ' leads, but cannot reach ', ...listNames(partitioned), '.'];
-    return { main, more: [describeTolerance(up.length - partitioned.length, majority)] };
+    const headline = [leader.id, ' leads, but cannot reach ', ...listNames(partitioned), '.'];
+    return { headline, detail: [describeTolerance(upMembers.length - partitioned.length, quorumSize)] };
   }
   if (unreachable.length > 0) {
-    const main = [
+    const headline = [
       ...listNames(unreachable),
       unreachable.length === 1 ? ' does not answer. ' : ' do not answer. ',
       leader.id,
       ' leads.',
     ];
-    return { main, more: [describeTolerance(up.length, majority)] };
+    return { headline, detail: [describeTolerance(upMembers.length, quorumSize)] };
   }
   const allUpText =
     members.length === 1
       ? 'The only member is up.'
       : `All ${NUMBER_WORDS[members.length] ?? members.length} members are up.`;
   return {
-    main: [`${allUpText} `, leader.id, ' leads, and every write reaches a majority.'],
-    more: describeProgress(state, leader),
+    headline: [`${allUpText} `, leader.id, ' leads, and every write reaches a majority.'],
+    detail: describeProgress(state, leader),
   };
 }
 
-function describeNoQuorum(up: readonly SceneMember[], majority: number): string {
-  return `${up.length} ${up.length === 1 ? 'member answers' : 'members answer'}, and a decision needs ${majority}.`;
+function describeNoQuorum(upMembers: readonly SceneMember[], majority: number): string {
+  return `${upMembers.length} ${upMembers.length === 1 ? 'member answers' : 'members answer'}, and a decision needs ${majority}.`;
 }
 
 function noSpaceReason({ members }: LiveState, index: number): string {
@@ -66,7 +69,7 @@ function describeTolerance(reachableCount: number, majority: number): string {
 }
 
 /** Names the member that lags most, or else says how long the leader has led. */
-function describeProgress(state: LiveState, leader: SceneMember): Words {
+function describeProgress(state: LiveState, leader: SceneMember): SentenceParts {
   const lags = state.members.map((member, i) => ({ id: i + 1, behind: computeLag(state, member) ?? 0 }));
   const [slowest] = lags.sort((a, b) => b.behind - a.behind);
   if (slowest !== undefined && slowest.behind > LAG_TOLERANCE)

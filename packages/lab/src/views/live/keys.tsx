@@ -13,9 +13,9 @@ interface KeysProps {
 
 export function Keys({ connection }: KeysProps): JSX.Element {
   const prefix = useSignal('');
-  const openKey = useSignal<LiveKey | null>(null);
-  if (openKey.value !== null)
-    return <History connection={connection} entry={openKey.value} onClose={() => (openKey.value = null)} />;
+  const selectedKey = useSignal<LiveKey | null>(null);
+  if (selectedKey.value !== null)
+    return <History connection={connection} entry={selectedKey.value} onClose={() => (selectedKey.value = null)} />;
   return (
     <>
       <form class="prefix" onSubmit={(event) => event.preventDefault()}>
@@ -37,14 +37,14 @@ export function Keys({ connection }: KeysProps): JSX.Element {
           onInput={(event) => (prefix.value = event.currentTarget.value)}
         />
       </form>
-      <Page
+      <KeyPage
         key={prefix.value}
         connection={connection}
         prefix={prefix.value}
         from={null}
         onOpen={(row) => {
           if (row.isPrefix) prefix.value = row.text;
-          else openKey.value = row;
+          else selectedKey.value = row;
         }}
       />
     </>
@@ -63,10 +63,10 @@ interface PageProps extends KeysProps {
 }
 
 /** Shows one page of keys, with a button that loads the next page. */
-function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
+function KeyPage({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
   const showsNextPage = useSignal(false);
-  const fields = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
-  const request = useRequest(() => connection.get<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
+  const query = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
+  const request = useRequest(() => connection.get<LiveKeys>('keys', query), `${prefix} ${from}`).value;
   if (request.type !== 'found') return <RequestStatus answer={request} />;
   const { rows, next } = request.value;
   return (
@@ -96,7 +96,7 @@ function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
         </button>
       )}
       {next !== null && showsNextPage.value && (
-        <Page connection={connection} prefix={prefix} from={next} onOpen={onOpen} />
+        <KeyPage connection={connection} prefix={prefix} from={next} onOpen={onOpen} />
       )}
     </>
   );
@@ -132,10 +132,10 @@ function Values({
   before,
 }: KeysProps & { readonly id: string; readonly before: number | null }): JSX.Element {
   const showsNextPage = useSignal(false);
-  const fields = { key: id, ...(before === null ? {} : { before: String(before) }) };
-  const request = useRequest(() => connection.get<LiveHistory>('key', fields), `${id} ${before}`).value;
+  const query = { key: id, ...(before === null ? {} : { before: String(before) }) };
+  const request = useRequest(() => connection.get<LiveHistory>('key', query), `${id} ${before}`).value;
   if (request.type !== 'found') return <RequestStatus answer={request} />;
-  const { values, before: older, isCompacted } = request.value;
+  const { values, before: olderPageCursor, isCompacted } = request.value;
   return (
     <>
       {values.length === 0 && before === null && <p class="quiet-text">This key was deleted.</p>}
@@ -145,12 +145,14 @@ function Values({
         ))}
       </ol>
       {isCompacted && <p class="quiet-text">Older values were removed by a compaction.</p>}
-      {older !== null && !showsNextPage.value && (
+      {olderPageCursor !== null && !showsNextPage.value && (
         <button type="button" class="text" onClick={() => (showsNextPage.value = true)}>
           Older values
         </button>
       )}
-      {older !== null && showsNextPage.value && <Values connection={connection} id={id} before={older} />}
+      {olderPageCursor !== null && showsNextPage.value && (
+        <Values connection={connection} id={id} before={olderPageCursor} />
+      )}
     </>
   );
 }
@@ -158,7 +160,7 @@ function Values({
 function Value({ value, isCurrent }: { readonly value: LiveValue; readonly isCurrent: boolean }): JSX.Element {
   const { text, isText, sizeBytes, revision, lease } = value;
   const shownBytes = isText ? new TextEncoder().encode(text).length : text.length / 2;
-  const facts = [
+  const details = [
     isCurrent ? 'now' : '',
     `revision ${formatCount(revision)}`,
     isText ? '' : 'binary, in hexadecimal',
@@ -168,7 +170,7 @@ function Value({ value, isCurrent }: { readonly value: LiveValue; readonly isCur
   return (
     <li class={isCurrent ? 'present' : ''}>
       <pre>{text === '' ? <i>empty</i> : text}</pre>
-      <small>{facts.filter((fact) => fact !== '').join(', ')}</small>
+      <small>{details.filter((fact) => fact !== '').join(', ')}</small>
     </li>
   );
 }

@@ -8,13 +8,13 @@ export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
   const newestTerm = Math.max(0, ...members.filter(({ role }) => role === 'leader').map(({ term }) => term));
   return {
     atUs: atMs * 1_000,
-    majority,
+    quorumSize: majority,
     cuts,
     // Messages of a real cluster cannot be observed.
     flights: [],
     members: members.map((member, i): SceneMember => {
       const { role, term, leader, reaches, lastIndex, commit } = member;
-      const voters = reaches.filter((id) => members[id - 1]?.isVoter === true).length;
+      const reachableVoterCount = reaches.filter((id) => members[id - 1]?.isVoter === true).length;
       return {
         atUs: atMs * 1_000,
         id: i + 1,
@@ -32,7 +32,7 @@ export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
             : [{ index: lastIndex, term, text: `#${formatCount(lastIndex)}`, isSaved: lastIndex <= maxCommit }],
         commitIndex: commit,
         reaches,
-        hasQuorum: role === 'leader' && voters >= majority && term === newestTerm,
+        hasQuorum: role === 'leader' && reachableVoterCount >= majority && term === newestTerm,
         timeoutLeft: null,
       };
     }),

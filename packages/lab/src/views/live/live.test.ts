@@ -4,7 +4,7 @@ import { computeLayout } from '../../ring/layout.ts';
 import { ringShapes } from '../../ring/shapes.ts';
 import { Connection, encodeBase64Url } from './connection.ts';
 import { describeHealth } from './health.ts';
-import { hourShapes } from './hour.ts';
+import { historyShapes } from './history-shapes.ts';
 import { parentPrefix } from './keys.tsx';
 import { toScene } from './live-scene.ts';
 
@@ -42,8 +42,8 @@ const UNREACHABLE = { role: null, reaches: [] } as const;
 
 describe('the health summary', () => {
   const summarize = (state: LiveState): string[] => {
-    const { main, more } = describeHealth(state, toScene(state));
-    return [main.join(''), more.join('')];
+    const { headline, detail } = describeHealth(state, toScene(state));
+    return [headline.join(''), detail.join('')];
   };
 
   test.each<[string, LiveState, RegExp, RegExp]>([
@@ -97,9 +97,9 @@ describe('the health summary', () => {
       /./,
     ],
   ])('%s', (_, state, main, more) => {
-    const [first, second] = summarize(state);
-    expect(first).toMatch(main);
-    expect(second).toMatch(more);
+    const [headline, detail] = summarize(state);
+    expect(headline).toMatch(main);
+    expect(detail).toMatch(more);
   });
 });
 
@@ -133,16 +133,16 @@ describe('the timeline strip', () => {
     };
     const reigns = [leaderPeriod(-70, -20, 'm1', 1), leaderPeriod(-20, -19.9, '', 0), leaderPeriod(-19.9, 0, 'm3', 2)];
     const slowness = [-3, -2, -1].map((at) => ({ atMs: NOW_MS + at * 60_000, slowestMs: -at * 10, slow: 0 }));
-    const shapes = hourShapes(createState({}, { past: { reigns, slowness } }), 900, formatTime);
+    const shapes = historyShapes(createState({}, { past: { reigns, slowness } }), 900, formatTime);
     expect(shapes.bands.map(({ text }) => text)).toEqual(['A leads', '', 'C leads']);
     expect(shapes.bands[0]).toMatchObject({ x: 0, type: 'leads' });
-    expect(shapes.notes).toMatchObject([{ text: '6 s without a leader' }]);
+    expect(shapes.leaderlessLabels).toMatchObject([{ text: '6 s without a leader' }]);
     expect(shapes.ticks.map(({ text }) => text)).toEqual(['40', '55', '70', '85', '100']);
     expect(shapes.latencyLabel).toBe('slowest 1 %, up to 30 ms');
   });
 
   test('spans only a few minutes while there is little data', () => {
-    expect(hourShapes(createState(), 900, formatTime).ticks[0]?.text).toBe('98');
+    expect(historyShapes(createState(), 900, formatTime).ticks[0]?.text).toBe('98');
   });
 });
 

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import { Sentence } from '../../ring/names.tsx';
 import type { Scene } from '../../run/scene.ts';
-import { formatDuration } from './hour.ts';
+import { formatDuration } from './history-shapes.ts';
 import { computeLag, formatCount } from './live-scene.ts';
 
 export function Members({ state, scene }: { readonly state: LiveState; readonly scene: Scene }): JSX.Element {

@@ -13,12 +13,12 @@ export function useRequest<Value>(request: () => Promise<Value>, key: string): S
   const requestState = useSignal<RequestState<Value>>({ type: 'waiting' });
   useEffect(() => {
     let isOutdated = false;
-    const set = (state: RequestState<Value>): void => {
+    const setIfCurrent = (state: RequestState<Value>): void => {
       if (!isOutdated) requestState.value = state;
     };
     request().then(
-      (value) => set({ type: 'found', value }),
-      (error: Error) => set({ type: 'failed', message: error.message }),
+      (value) => setIfCurrent({ type: 'found', value }),
+      (error: Error) => setIfCurrent({ type: 'failed', message: error.message }),
     );
     return () => {
       isOutdated = true;
@@ -28,11 +28,11 @@ export function useRequest<Value>(request: () => Promise<Value>, key: string): S
 }
 
 /** The loading or error message that is shown in place of a response. */
-export function RequestStatus({ answer }: { readonly answer: RequestState<unknown> }): JSX.Element | null {
-  if (answer.type === 'found') return null;
+export function RequestStatus({ answer: state }: { readonly answer: RequestState<unknown> }): JSX.Element | null {
+  if (state.type === 'found') return null;
   return (
     <p class="quiet-text" role="status">
-      {answer.type === 'failed' ? answer.message : 'Reading …'}
+      {state.type === 'failed' ? state.message : 'Reading …'}
     </p>
   );
 }

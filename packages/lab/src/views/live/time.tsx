@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useSize } from '../../page/size.ts';
 import type { Connection } from './connection.ts';
-import { type HourShapes, hourShapes } from './hour.ts';
+import { type HistoryShapes, historyShapes } from './history-shapes.ts';
 
 const formatTime = (atMs: number, hasSeconds: boolean): string =>
   new Date(atMs).toLocaleTimeString('en-GB', hasSeconds ? {} : { hour: '2-digit', minute: '2-digit' });
@@ -25,16 +25,16 @@ export function Time({ connection }: { readonly connection: Connection }): JSX.E
         )}
       </div>
       <div class="strip" ref={box}>
-        {state !== null && width > 0 && <Drawing shapes={hourShapes(state, width, formatTime)} width={width} />}
+        {state !== null && width > 0 && <Drawing shapes={historyShapes(state, width, formatTime)} width={width} />}
       </div>
     </>
   );
 }
 
-function Drawing({ shapes, width }: { readonly shapes: HourShapes; readonly width: number }): JSX.Element {
-  const { ticks, bands, notes, latencyPath, latencyLabel, label } = shapes;
+function Drawing({ shapes, width }: { readonly shapes: HistoryShapes; readonly width: number }): JSX.Element {
+  const { ticks, bands, leaderlessLabels, latencyPath, latencyLabel, ariaLabel } = shapes;
   return (
-    <svg width={width} height={86} role="img" aria-label={`Who led: ${label}`}>
+    <svg width={width} height={86} role="img" aria-label={`Who led: ${ariaLabel}`}>
       {ticks.map(({ x, text, anchor }) => (
         <text key={x} class="tick" x={x} y={84} text-anchor={anchor}>
           {text}
@@ -44,7 +44,7 @@ function Drawing({ shapes, width }: { readonly shapes: HourShapes; readonly widt
       <text class="event" x={0} y={12}>
         {latencyLabel}
       </text>
-      {notes.map(({ x, text, anchor }) => (
+      {leaderlessLabels.map(({ x, text, anchor }) => (
         <text key={x} class="event" x={x} y={12} text-anchor={anchor}>
           {text}
         </text>

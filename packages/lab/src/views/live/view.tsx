@@ -16,9 +16,9 @@ import { Words } from './words.tsx';
 const connection = new Connection(fetch, new URLSearchParams(location.search).get('secret') ?? '');
 
 export const view: View = {
-  Words: ({ run }) => <Words connection={connection} onChange={(change) => void apply(run, change)} />,
+  Sidebar: ({ run }) => <Words connection={connection} onChange={(change) => void applyChange(run, change)} />,
   Stage,
-  Time: () => <Time connection={connection} />,
+  Footer: () => <Time connection={connection} />,
 };
 
 function Stage({ run }: ViewProps): JSX.Element {
@@ -29,23 +29,25 @@ function Stage({ run }: ViewProps): JSX.Element {
   const state = connection.state.value;
   if (state === null) return <Ring scene={null} />;
   const scene = toScene(state);
-  const cut = (links: readonly Link[]): void => void apply(run, { type: 'cut', links });
-  const toggle = (link: Link): void =>
-    cut(isCut(scene.cuts, ...link) ? scene.cuts.filter((each) => each.join() !== link.join()) : [...scene.cuts, link]);
+  const setCutLinks = (links: readonly Link[]): void => void applyChange(run, { type: 'cut', links });
+  const toggleLink = (link: Link): void =>
+    setCutLinks(
+      isCut(scene.cuts, ...link) ? scene.cuts.filter((each) => each.join() !== link.join()) : [...scene.cuts, link],
+    );
   const toggleMember = (member: number): void => {
-    void apply(run, { type: scene.members[member - 1]?.up === true ? 'stop' : 'start', member });
+    void applyChange(run, { type: scene.members[member - 1]?.up === true ? 'stop' : 'start', member });
   };
   return (
     <Ring
       scene={scene}
       {...(state.may.stop ? { onReplica: toggleMember } : {})}
-      {...(state.may.cut ? { onLink: toggle, onCut: cut, onHeal: () => cut([]) } : {})}
+      {...(state.may.cut ? { onLink: toggleLink, onCut: setCutLinks, onHeal: () => setCutLinks([]) } : {})}
     />
   );
 }
 
 /** Applies a change to the real cluster. */
-async function apply(run: RunStore, change: Change): Promise<void> {
+async function applyChange(run: RunStore, change: Change): Promise<void> {
   try {
     if (change.type === 'cut') await connection.sendAction(change);
     else if (change.type === 'stop' || change.type === 'start') {

@@ -27,7 +27,7 @@ export function Words({ connection, onChange }: WordsProps): JSX.Element {
   if (connection.phase.value === 'locked') return <Login connection={connection} />;
   if (state === null) return <NoClusterMessage phase={connection.phase.value} />;
   const scene = toScene(state);
-  const { main, more } = describeHealth(state, scene);
+  const { headline, detail } = describeHealth(state, scene);
   const { may } = state;
   const actions = listActions(scene, 0).filter(({ change: { type } }) => {
     return type === 'cut' ? may.cut && scene.members.length > 1 : type !== 'write' && may.stop;
@@ -36,16 +36,16 @@ export function Words({ connection, onChange }: WordsProps): JSX.Element {
     <>
       <div class="caption" aria-live="polite">
         <h1>
-          <Sentence words={main} scene={scene} />
+          <Sentence words={headline} scene={scene} />
         </h1>
         <p class="more">
-          <Sentence words={more} scene={scene} />
+          <Sentence words={detail} scene={scene} />
         </p>
       </div>
       {actions.length > 0 && (
         <div class="acts">
-          {actions.map(({ change, ...act }) => (
-            <ActionButton key={act.shortcut} {...act} onClick={() => onChange(change)} />
+          {actions.map(({ change, ...buttonProps }) => (
+            <ActionButton key={buttonProps.shortcut} {...buttonProps} onClick={() => onChange(change)} />
           ))}
         </div>
       )}
@@ -94,8 +94,8 @@ const NO_CLUSTER_TEXTS = {
     'There is no real cluster behind this page.',
     <>
       A static page cannot watch one. Run <code>npx polder up</code>, or{' '}
-      <code>npx polder lab --endpoints host:port</code> for a cluster that is already running. Then open the address that the
-      command prints.
+      <code>npx polder lab --endpoints host:port</code> for a cluster that is already running. Then open the address
+      that the command prints.
     </>,
   ],
 } as const;

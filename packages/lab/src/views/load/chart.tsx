@@ -28,7 +28,7 @@ export function Chart(props: ChartProps): JSX.Element {
   const { samples, atMs, onTimeChange } = props;
   const { width, height, panels, outage, ticks } = chartShapes(props);
   const sample = sampleAt(samples, onTimeChange === undefined ? atMs - 1 : atMs);
-  const x = (atMs / BROWNOUT.untilMs) * width;
+  const cursorX = (atMs / BROWNOUT.untilMs) * width;
   const bottom = panels.at(-1)?.bottom ?? 0;
   const seconds = Math.round(atMs / 1_000);
   return (
@@ -40,24 +40,24 @@ export function Chart(props: ChartProps): JSX.Element {
             <rect class="stripe" width="2" height="6" />
           </pattern>
           <clipPath id="known">
-            <rect width={onTimeChange === undefined ? x : width} height={height} />
+            <rect width={onTimeChange === undefined ? cursorX : width} height={height} />
           </clipPath>
         </defs>
         {panels.map((panel) => (
           <Panel key={panel.id} panel={panel} width={width} outage={outage} />
         ))}
         {panels.map((panel) => (
-          <line key={panel.id} class="now" x1={x} x2={x} y1={panel.top} y2={panel.bottom} />
+          <line key={panel.id} class="now" x1={cursorX} x2={cursorX} y1={panel.top} y2={panel.bottom} />
         ))}
-        <circle class="now-knob" cx={x} cy={bottom} r="5" />
+        <circle class="now-knob" cx={cursorX} cy={bottom} r="5" />
         {ticks
-          .filter((tick) => Math.abs(tick.x - x) > 30)
+          .filter((tick) => Math.abs(tick.x - cursorX) > 30)
           .map((tick) => (
             <text key={tick.text} class="tick" x={tick.x} y={height - 8} text-anchor={tick.anchor}>
               {tick.text}
             </text>
           ))}
-        <text class="tick chosen" x={Math.max(12, Math.min(width - 12, x))} y={height - 8} text-anchor="middle">
+        <text class="tick chosen" x={Math.max(12, Math.min(width - 12, cursorX))} y={height - 8} text-anchor="middle">
           {seconds} s
         </text>
         <text class="tick outage-name" x={outage.x + outage.width + 6} y={(panels[0]?.top ?? 0) + 15}>
@@ -132,22 +132,22 @@ function Legend({ sample, panels, settings, atMs, previousRunLabel, ...props }: 
   const [sentTop, doneTop, latencyTop] = panels.map(({ top }) => top);
   return (
     <>
-      <Row top={sentTop} title="Sent each second">
+      <LegendRow top={sentTop} title="Sent each second">
         <LegendItem tone="offered" name="new calls" text={formatCount(offered)} />
         <LegendItem tone="retries" name="retries" text={formatCount(retries)} />
         {settings.breaker && <LegendItem tone="refused" name="held back by breakers" text={formatCount(refused)} />}
-      </Row>
-      <Row top={doneTop} title="Finished each second">
+      </LegendRow>
+      <LegendRow top={doneTop} title="Finished each second">
         <LegendItem tone="useful" name="in time" text={formatCount(goodput)} />
         <LegendItem tone="useless" name="too late" text={formatCount(Math.max(0, served - goodput))} />
         {previousGoodput !== undefined && (
           <LegendItem tone="before" name={previousRunLabel} text={formatCount(previousGoodput)} />
         )}
-      </Row>
-      <Row top={latencyTop} title="Response time">
+      </LegendRow>
+      <LegendRow top={latencyTop} title="Response time">
         <LegendItem tone="latency" name="at the service" text={formatDuration(latencyMs)} />
         <LegendItem tone="limit" name="until callers give up" text="1 s" />
-      </Row>
+      </LegendRow>
     </>
   );
 }
@@ -159,7 +159,7 @@ interface RowProps {
   readonly children: ComponentChildren;
 }
 
-function Row({ top = 0, title, children }: RowProps): JSX.Element {
+function LegendRow({ top = 0, title, children }: RowProps): JSX.Element {
   return (
     <p class="values" style={{ top: `${top}px` }}>
       <b>{title}</b>

@@ -70,27 +70,31 @@ function toSetting(experiment: Experiment): Setting {
 }
 
 function describeHerd(world: World, { jitter }: HerdExperiment): Story {
-  const answered = countAt(world, Infinity, 'call', 'answered');
-  if (answered > 0) {
-    const headline = `The service comes back, and answers ${answered} clients.`;
-    return { headline, detail: 'Jitter breaks up the waves, and back-off thins out the calls.', isBroken: false };
+  const answeredCount = countAt(world, Infinity, 'call', 'answered');
+  if (answeredCount > 0) {
+    const headline = `The service comes back, and answers ${answeredCount} clients.`;
+    return { headline, detail: 'Jitter breaks up the waves, and back-off thins out the calls.', isFailure: false };
   }
   const detail = jitter
     ? 'Jitter spreads the retries, but without back-off there are too many.'
     : 'Without jitter, clients that fail together retry together.';
-  return { headline: 'The service breaks down again and again.', detail, isBroken: true };
+  return { headline: 'The service breaks down again and again.', detail, isFailure: true };
 }
 
 function describeShop(world: World, { bulkhead, rush }: ShopExperiment): Story {
   const cause = rush ? 'Reviews are in demand' : 'Reviews hang';
   if (countAt(world, Infinity, 'payment', 'refused') > 0) {
-    const why = bulkhead ? 'With a limit this high' : 'Without a bulkhead';
-    return { headline: `${cause}, and payments fail.`, detail: `${why}, reviews take every worker.`, isBroken: true };
+    const condition = bulkhead ? 'With a limit this high' : 'Without a bulkhead';
+    return {
+      headline: `${cause}, and payments fail.`,
+      detail: `${condition}, reviews take every worker.`,
+      isFailure: true,
+    };
   }
-  const refused = countAt(world, Infinity, 'review', 'refused');
+  const rejectedCount = countAt(world, Infinity, 'review', 'refused');
   const detail =
-    refused === 0
+    rejectedCount === 0
       ? 'There are enough workers for both.'
-      : `The bulkhead keeps workers free for payments. It refuses ${refused} of the calls for reviews.`;
-  return { headline: `${cause}, and payments go on.`, detail, isBroken: false };
+      : `The bulkhead keeps workers free for payments. It refuses ${rejectedCount} of the calls for reviews.`;
+  return { headline: `${cause}, and payments go on.`, detail, isFailure: false };
 }

@@ -26,10 +26,10 @@ export function requestSimulation(settings: Settings): void {
   )
     return;
   pendingSettings = settings;
-  if (runningSettings === null) compute();
+  if (runningSettings === null) startPendingSimulation();
 }
 
-function compute(): void {
+function startPendingSimulation(): void {
   if (pendingSettings === null) return;
   worker ??= startWorker();
   [runningSettings, pendingSettings] = [pendingSettings, null];
@@ -39,11 +39,15 @@ function compute(): void {
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
   newWorker.addEventListener('message', ({ data }: MessageEvent<readonly FleetSample[]>) => {
-    const last = fleetResult.peek();
+    const previousResult = fleetResult.peek();
     if (runningSettings !== null)
-      fleetResult.value = { settings: runningSettings, samples: data, previousSamples: last?.samples ?? null };
+      fleetResult.value = {
+        settings: runningSettings,
+        samples: data,
+        previousSamples: previousResult?.samples ?? null,
+      };
     runningSettings = null;
-    compute();
+    startPendingSimulation();
   });
   return newWorker;
 }

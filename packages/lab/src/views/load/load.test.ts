@@ -12,14 +12,14 @@ describe('the caption of an outage', () => {
     [{}, 'never comes back', true],
     [{ budget: true }, 'is back 10 seconds later', false],
     [{ breaker: true }, 'is back 4 seconds later', false],
-    [{ retries: false, outageS: 1 }, 'is back one second later', false],
-    [{ load: 300, outageS: 1 }, 'is back as soon as it ends', false],
+    [{ retries: false, outageSeconds: 1 }, 'is back one second later', false],
+    [{ load: 300, outageSeconds: 1 }, 'is back as soon as it ends', false],
     [{ retries: false, load: 1_000 }, 'never comes back', true],
-  ])('with %o the service %s', (part, words, isBroken) => {
-    const settings = { ...DEFAULT_SETTINGS, ...part };
+  ])('with %o the service %s', (overrides, expectedText, isBroken) => {
+    const settings = { ...DEFAULT_SETTINGS, ...overrides };
     const story = describeOutage(run(settings), settings);
-    expect(story.headline).toContain(words);
-    expect(story.isBroken).toBe(isBroken);
+    expect(story.headline).toContain(expectedText);
+    expect(story.isFailure).toBe(isBroken);
   });
 });
 
@@ -37,9 +37,9 @@ describe('the experiments on jitter and bulkheads', () => {
     ['shop.rush.3', 'in demand, and payments go on. There are enough workers'],
     ['shop.bulkhead.rush.3', 'in demand, and payments go on. The bulkhead keeps'],
     ['shop.bulkhead.rush.5', 'in demand, and payments go on. There are enough workers'],
-  ])('%s says "%s"', (viewState, words) => {
+  ])('%s says "%s"', (viewState, expectedText) => {
     const { headline, detail } = runExperiment(parse(viewState)).story;
-    expect(`${headline} ${detail}`).toContain(words);
+    expect(`${headline} ${detail}`).toContain(expectedText);
     expect(formatExperiment(parse(viewState))).toBe(viewState);
   });
 
@@ -51,12 +51,12 @@ describe('the experiments on jitter and bulkheads', () => {
 
 describe('settings in the URL', () => {
   test('settings survive formatting and parsing', () => {
-    const settings = { retries: false, budget: true, breaker: true, load: 450, outageS: 3 };
+    const settings = { retries: false, budget: true, breaker: true, load: 450, outageSeconds: 3 };
     expect(parseSettings(formatSettings(settings))).toEqual(settings);
   });
 
   test('settings are clamped to the sliders’ ranges, and fall back to the defaults if malformed', () => {
-    expect(parseSettings('retries.9999.9999')).toEqual({ ...DEFAULT_SETTINGS, load: 1_000, outageS: 20 });
+    expect(parseSettings('retries.9999.9999')).toEqual({ ...DEFAULT_SETTINGS, load: 1_000, outageSeconds: 20 });
     for (const text of ['', 'retries', '<b>', '800', '-1.5e9']) expect(parseSettings(text)).toEqual(DEFAULT_SETTINGS);
   });
 });

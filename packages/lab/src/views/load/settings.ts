@@ -7,11 +7,11 @@ export interface Settings {
   readonly breaker: boolean;
   /** New calls per second. */
   readonly load: number;
-  readonly outageS: number;
+  readonly outageSeconds: number;
 }
 
 /** The default settings: a short outage that retries make permanent. */
-export const DEFAULT_SETTINGS: Settings = { retries: true, budget: false, breaker: false, load: 800, outageS: 5 };
+export const DEFAULT_SETTINGS: Settings = { retries: true, budget: false, breaker: false, load: 800, outageSeconds: 5 };
 
 export const LOAD_RANGE = { min: 300, max: 1_000, step: 50 } as const;
 export const OUTAGE_RANGE = { min: 1, max: 20, step: 1 } as const;
@@ -24,11 +24,11 @@ const { fromMs, workers } = BROWNOUT.brownout;
 export const OUTAGE_FROM_MS = fromMs;
 export const OUTAGE_CAPACITY = (workers * 1_000) / BROWNOUT.backend.serviceMs;
 
-export function toFleetOptions({ retries, budget, breaker, load, outageS }: Settings): FleetOptions {
+export function toFleetOptions({ retries, budget, breaker, load, outageSeconds }: Settings): FleetOptions {
   return {
     ...BROWNOUT,
     callsPerSecond: load,
-    brownout: { fromMs, toMs: fromMs + outageS * 1_000, workers },
+    brownout: { fromMs, toMs: fromMs + outageSeconds * 1_000, workers },
     policies: {
       maxRetries: retries ? MAX_RETRIES : 0,
       jitter: 'full',
@@ -44,7 +44,7 @@ const SWITCHES = ['retries', 'budget', 'breaker'] as const;
 
 /** Formats settings for the page's URL, such as `retries.budget.800.10`. */
 export function formatSettings(settings: Settings): string {
-  return [...SWITCHES.filter((name) => settings[name]), settings.load, settings.outageS].join('.');
+  return [...SWITCHES.filter((name) => settings[name]), settings.load, settings.outageSeconds].join('.');
 }
 
 /** Parses settings from a URL. Missing or malformed ones get their defaults. */
@@ -58,7 +58,7 @@ export function parseSettings(text: string): Settings {
     budget: parts.includes('budget'),
     breaker: parts.includes('breaker'),
     load: clamp(LOAD_RANGE, load),
-    outageS: clamp(OUTAGE_RANGE, outageS),
+    outageSeconds: clamp(OUTAGE_RANGE, outageS),
   };
 }
 

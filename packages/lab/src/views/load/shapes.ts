@@ -81,8 +81,12 @@ export function chartShapes(input: ChartInput): ChartShapes {
   return {
     width,
     height: panelBounds(2).bottom + AXIS_HEIGHT,
-    outage: { x: outageX, width: timeToX(OUTAGE_FROM_MS + settings.outageS * 1_000, width) - outageX },
-    panels: [sentPanel(panelBounds(0), input), donePanel(panelBounds(1), input), latencyPanel(panelBounds(2), samples)],
+    outage: { x: outageX, width: timeToX(OUTAGE_FROM_MS + settings.outageSeconds * 1_000, width) - outageX },
+    panels: [
+      sentPanel(panelBounds(0), input),
+      completedPanel(panelBounds(1), input),
+      latencyPanel(panelBounds(2), samples),
+    ],
     ticks: [0, 10, 20, 30, 40, 50, 60].map((second) => ({
       x: timeToX(second * 1_000, width),
       text: second === 60 ? '60 s' : String(second),
@@ -92,57 +96,59 @@ export function chartShapes(input: ChartInput): ChartShapes {
 }
 
 function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): PanelShape {
-  const max = maxSent ?? roundUp(Math.max(1_200, ...samples.map(({ load }) => load)));
-  const { y, line, area } = new Plot(bounds, max);
+  const max = maxSent ?? roundUpScale(Math.max(1_200, ...samples.map(({ load }) => load)));
+  const { toY, linePath, areaPath } = new Plot(bounds, max);
   const firstAttempts: Curve = ({ load, retries }) => load - retries;
   const allAttempts: Curve = ({ load }) => load;
   return {
     id: 'sent',
     ...bounds,
-    yLabels: [max / 2, max].map((value) => ({ y: y(value), text: formatCount(value) })),
+    yLabels: [max / 2, max].map((value) => ({ y: toY(value), text: formatCount(value) })),
     areas: [
-      { tone: 'first', path: area(samples, firstAttempts) },
-      { tone: 'retries', path: area(samples, allAttempts, firstAttempts) },
+      { tone: 'first', path: areaPath(samples, firstAttempts) },
+      { tone: 'retries', path: areaPath(samples, allAttempts, firstAttempts) },
     ],
     lines: [
-      { tone: 'retries', path: line(samples, allAttempts) },
-      { tone: 'offered', path: line(samples, ({ offered }) => offered) },
+      { tone: 'retries', path: linePath(samples, allAttempts) },
+      { tone: 'offered', path: linePath(samples, ({ offered }) => offered) },
     ],
   };
 }
 
-function donePanel(bounds: PanelBounds, { samples, previousSamples, settings, width }: ChartInput): PanelShape {
-  const { y, line, area } = new Plot(bounds, CAPACITY * 1.15);
+function completedPanel(bounds: PanelBounds, { samples, previousSamples, settings, width }: ChartInput): PanelShape {
+  const { toY, linePath, areaPath } = new Plot(bounds, CAPACITY * 1.15);
   const useful: Curve = ({ goodput }) => goodput;
-  const [fromX, toX] = [OUTAGE_FROM_MS, OUTAGE_FROM_MS + settings.outageS * 1_000].map((atMs) => timeToX(atMs, width));
-  const capacityY = y(CAPACITY);
+  const [fromX, toX] = [OUTAGE_FROM_MS, OUTAGE_FROM_MS + settings.outageSeconds * 1_000].map((atMs) =>
+    timeToX(atMs, width),
+  );
+  const capacityY = toY(CAPACITY);
   return {
     id: 'done',
     ...bounds,
     yLabels: [],
     capacityY,
     areas: [
-      { tone: 'useful', path: area(samples, useful) },
-      { tone: 'useless', path: area(samples, ({ served }) => served, useful) },
+      { tone: 'useful', path: areaPath(samples, useful) },
+      { tone: 'useless', path: areaPath(samples, ({ served }) => served, useful) },
     ],
     lines: [
-      { tone: 'capacity', path: `M0 ${capacityY}H${fromX}V${y(OUTAGE_CAPACITY)}H${toX}V${capacityY}H${width}` },
-      ...(previousSamples === null ? [] : [{ tone: 'before' as const, path: line(previousSamples, useful) }]),
+      { tone: 'capacity', path: `M0 ${capacityY}H${fromX}V${toY(OUTAGE_CAPACITY)}H${toX}V${capacityY}H${width}` },
+      ...(previousSamples === null ? [] : [{ tone: 'before' as const, path: linePath(previousSamples, useful) }]),
     ],
   };
 }
 
 function latencyPanel(bounds: PanelBounds, samples: readonly FleetSample[]): PanelShape {
-  const max = roundUp(Math.max(2_000, ...samples.map(({ latencyMs }) => latencyMs)));
-  const { y, line } = new Plot(bounds, max);
+  const max = roundUpScale(Math.max(2_000, ...samples.map(({ latencyMs }) => latencyMs)));
+  const { toY, linePath } = new Plot(bounds, max);
   return {
     id: 'latency',
     ...bounds,
-    yLabels: [{ y: y(max), text: formatDuration(max) }],
+    yLabels: [{ y: toY(max), text: formatDuration(max) }],
     areas: [],
     lines: [
-      { tone: 'limit', path: `M0 ${y(timeoutMs)}H${bounds.width}` },
-      { tone: 'latency', path: line(samples, ({ latencyMs }) => latencyMs) },
+      { tone: 'limit', path: `M0 ${toY(timeoutMs)}H${bounds.width}` },
+      { tone: 'latency', path: linePath(samples, ({ latencyMs }) => latencyMs) },
     ],
   };
 }
@@ -157,28 +163,28 @@ class Plot {
     this.#max = max;
   }
 
-  readonly y = (value: number): number => {
+  readonly toY = (value: number): number => {
     const { top, bottom } = this.#bounds;
-    return round(bottom - (Math.min(value, this.#max) / this.#max) * (bottom - top));
+    return roundToTenth(bottom - (Math.min(value, this.#max) / this.#max) * (bottom - top));
   };
 
-  readonly line = (samples: readonly FleetSample[], curve: Curve): string =>
+  readonly linePath = (samples: readonly FleetSample[], curve: Curve): string =>
     `M${this.#points(samples, curve).join('L')}`;
 
-  readonly area = (samples: readonly FleetSample[], curve: Curve, baseline: Curve = () => 0): string =>
-    `${this.line(samples, curve)}L${this.#points(samples, baseline).toReversed().join('L')}Z`;
+  readonly areaPath = (samples: readonly FleetSample[], curve: Curve, baseline: Curve = () => 0): string =>
+    `${this.linePath(samples, curve)}L${this.#points(samples, baseline).toReversed().join('L')}Z`;
 
   /** The first and the last sample are extended to the ends of the axis. */
   #points(samples: readonly FleetSample[], curve: Curve): string[] {
     return samples.map((sample, i) => {
       const atMs = i === 0 ? 0 : i === samples.length - 1 ? untilMs : sample.atMs + sampleMs / 2;
-      return `${timeToX(atMs, this.#bounds.width)} ${this.y(curve(sample))}`;
+      return `${timeToX(atMs, this.#bounds.width)} ${this.toY(curve(sample))}`;
     });
   }
 }
 
 function timeToX(atMs: number, width: number): number {
-  return round((atMs / untilMs) * width);
+  return roundToTenth((atMs / untilMs) * width);
 }
 
 /** Returns the sample of this moment. */
@@ -189,12 +195,12 @@ export function sampleAt(samples: readonly FleetSample[], atMs: number): FleetSa
 /** Scale maximums whose halves are round numbers, too. */
 const ROUND_MAXIMUMS = [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10];
 
-function roundUp(value: number): number {
+function roundUpScale(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
-  return (ROUND_MAXIMUMS.find((digit) => digit * power >= value) ?? 10) * power;
+  return (ROUND_MAXIMUMS.find((mantissa) => mantissa * power >= value) ?? 10) * power;
 }
 
-function round(value: number): number {
+function roundToTenth(value: number): number {
   return Math.round(value * 10) / 10;
 }
 

@@ -5,7 +5,7 @@ import { CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 export interface Story {
   readonly headline: string;
   readonly detail: string;
-  readonly isBroken: boolean;
+  readonly isFailure: boolean;
 }
 
 /** The service has recovered when this fraction of new calls is answered in time. */
@@ -14,8 +14,8 @@ const HEALTHY_GOODPUT_RATIO = 0.85;
 const WINDOW_SAMPLES = 4;
 
 /** Returns the time from the end of the outage to a lasting recovery, or null if the service never recovers. */
-export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: Settings): number | null {
-  const endMs = OUTAGE_FROM_MS + outageS * 1_000;
+export function computeRecoveryMs(samples: readonly FleetSample[], { load, outageSeconds }: Settings): number | null {
+  const endMs = OUTAGE_FROM_MS + outageSeconds * 1_000;
   for (let i = samples.length - 1; i >= 0; i--) {
     const { atMs } = samples[i] as FleetSample;
     if (atMs < endMs) return 0;
@@ -28,14 +28,14 @@ export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: S
 }
 
 export function describeOutage(samples: readonly FleetSample[], settings: Settings): Story {
-  const recoveryTimeMs = recoveryMs(samples, settings);
-  const outage = `The outage lasts ${formatSeconds(settings.outageS)}.`;
+  const recoveryTimeMs = computeRecoveryMs(samples, settings);
+  const outage = `The outage lasts ${formatSeconds(settings.outageSeconds)}.`;
   if (recoveryTimeMs === null) {
-    return { headline: `${outage} The service never comes back.`, detail: explainCollapse(settings), isBroken: true };
+    return { headline: `${outage} The service never comes back.`, detail: explainCollapse(settings), isFailure: true };
   }
   const seconds = Math.round(recoveryTimeMs / 1_000);
   const when = seconds < 1 ? 'as soon as it ends' : `${formatSeconds(seconds)} later`;
-  return { headline: `${outage} The service is back ${when}.`, detail: explainRecovery(settings), isBroken: false };
+  return { headline: `${outage} The service is back ${when}.`, detail: explainRecovery(settings), isFailure: false };
 }
 
 function explainCollapse({ retries, budget, load }: Settings): string {

@@ -41,7 +41,7 @@ export function Words({ run }: ViewProps): JSX.Element {
 }
 
 function ExperimentWords({ run, experiment }: ViewProps & { readonly experiment: Experiment }): JSX.Element {
-  const change = (settings: Experiment): void => {
+  const updateSettings = (settings: Experiment): void => {
     run.viewState.value = formatExperiment(settings);
   };
   return (
@@ -49,9 +49,9 @@ function ExperimentWords({ run, experiment }: ViewProps & { readonly experiment:
       <Caption story={runExperiment(experiment).story} />
       <div class="acts settings">
         {experiment.type === 'herd' ? (
-          <HerdControls settings={experiment} onChange={change} />
+          <HerdControls settings={experiment} onChange={updateSettings} />
         ) : (
-          <ShopControls settings={experiment} onChange={change} />
+          <ShopControls settings={experiment} onChange={updateSettings} />
         )}
       </div>
     </>
@@ -59,13 +59,13 @@ function ExperimentWords({ run, experiment }: ViewProps & { readonly experiment:
 }
 
 function OutageWords({ run }: ViewProps): JSX.Element {
-  const text = run.viewState.value;
-  const settings = parseSettings(text);
-  useEffect(() => requestSimulation(settings), [text]);
-  const change = (part: Partial<Settings>): void => {
-    run.viewState.value = formatSettings({ ...settings, ...part });
+  const viewState = run.viewState.value;
+  const settings = parseSettings(viewState);
+  useEffect(() => requestSimulation(settings), [viewState]);
+  const updateSettings = (changes: Partial<Settings>): void => {
+    run.viewState.value = formatSettings({ ...settings, ...changes });
   };
-  const { retries, budget, breaker, load, outageS } = settings;
+  const { retries, budget, breaker, load, outageSeconds } = settings;
   return (
     <>
       <Caption story={fleetResult.value && describeOutage(fleetResult.value.samples, fleetResult.value.settings)} />
@@ -76,21 +76,21 @@ function OutageWords({ run }: ViewProps): JSX.Element {
             detail="Each call is tried up to four times."
             shortcut="R"
             isOn={retries}
-            onChange={(isOn) => change({ retries: isOn })}
+            onChange={(isOn) => updateSettings({ retries: isOn })}
           />
           <Switch
             label="Budget"
             detail={retries ? 'At most one retry per ten calls.' : 'Has no effect without retries.'}
             shortcut="B"
             isOn={budget}
-            onChange={(isOn) => change({ budget: isOn })}
+            onChange={(isOn) => updateSettings({ budget: isOn })}
           />
           <Switch
             label="Breaker"
             detail="Sends nothing while half of the calls fail."
             shortcut="C"
             isOn={breaker}
-            onChange={(isOn) => change({ breaker: isOn })}
+            onChange={(isOn) => updateSettings({ breaker: isOn })}
           />
         </div>
         <Slider
@@ -98,14 +98,14 @@ function OutageWords({ run }: ViewProps): JSX.Element {
           {...LOAD_RANGE}
           value={load}
           text={`${formatCount(load)} a second`}
-          onChange={(value) => change({ load: value })}
+          onChange={(value) => updateSettings({ load: value })}
         />
         <Slider
           label="Outage"
           {...OUTAGE_RANGE}
-          value={outageS}
-          text={outageS === 1 ? '1 second' : `${outageS} seconds`}
-          onChange={(value) => change({ outageS: value })}
+          value={outageSeconds}
+          text={outageSeconds === 1 ? '1 second' : `${outageSeconds} seconds`}
+          onChange={(value) => updateSettings({ outageSeconds: value })}
         />
       </div>
     </>
@@ -116,7 +116,7 @@ function Caption({ story }: { readonly story: Story | null }): JSX.Element {
   if (story === null) return <div class="caption" />;
   return (
     <div class="caption" aria-live="polite">
-      <h1 class={story.isBroken ? 'broken' : ''}>{story.headline}</h1>
+      <h1 class={story.isFailure ? 'broken' : ''}>{story.headline}</h1>
       <p class="more">{story.detail}</p>
     </div>
   );

@@ -26,30 +26,30 @@ interface PendingOperation {
 /** Each mark's ID is its event's index in `events`. `key` restricts the chart to one key; null shows all. */
 export function historyChart(events: readonly HistoryEvent[], key: string | null): Chart {
   const builder = new ChartBuilder();
-  const shown = events.filter((event) => key === null || event.key === key);
-  const names = new Map(shown.map((event) => [event.process, printableText(String(clientOf(event)))]));
-  const { lanes, laneOf } = clientLanes(
-    shown.map(({ process }) => process),
+  const shownEvents = events.filter((event) => key === null || event.key === key);
+  const names = new Map(shownEvents.map((event) => [event.process, printableText(String(clientOf(event)))]));
+  const { lanes, laneByClient } = assignClientLanes(
+    shownEvents.map(({ process }) => process),
     'process',
     names,
   );
   builder.lanes.push(...lanes);
   const pendingByProcess = new Map<number, PendingOperation>();
-  const close = (process: number, to: number, endX: number, end: HistoryEvent | null): void => {
+  const finishOperation = (process: number, endMark: number, endX: number, endEvent: HistoryEvent | null): void => {
     const pending = pendingByProcess.get(process);
     if (pending === undefined) return;
     pendingByProcess.delete(process);
-    const outcome = end === null || end.type === 'invoke' ? 'info' : end.type;
+    const outcome = endEvent === null || endEvent.type === 'invoke' ? 'info' : endEvent.type;
     const value =
       outcome === 'ok'
-        ? (end?.value ?? (pending.invoke.f === 'read' ? null : pending.invoke.value))
+        ? (endEvent?.value ?? (pending.invoke.f === 'read' ? null : pending.invoke.value))
         : pending.invoke.value;
-    builder.bar(pending.mark, to, endX, formatOperation({ ...pending.invoke, value, outcome }), outcome);
+    builder.bar(pending.mark, endMark, endX, formatOperation({ ...pending.invoke, value, outcome }), outcome);
   };
   let x = 0;
   for (const [position, event] of events.entries()) {
     if (key !== null && event.key !== key) continue;
-    const lane = laneOf.get(event.process) as number;
+    const lane = laneByClient.get(event.process) as number;
     const { type, process, value } = event;
     const outcome = type === 'invoke' ? 'info' : type;
     const summary = formatOperation({ ...event, value, outcome });
@@ -59,12 +59,12 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     const tone = type === 'invoke' ? 'plain' : TONES[type];
     const mark = builder.mark({ id: position, lane, x, text, label: '', tone });
     if (type === 'invoke') {
-      close(process, -1, x - 0.3, null);
+      finishOperation(process, -1, x - 0.3, null);
       pendingByProcess.set(process, { mark, x, invoke: event });
-    } else close(process, mark, x, event);
+    } else finishOperation(process, mark, x, event);
     x++;
   }
-  for (const process of [...pendingByProcess.keys()]) close(process, -1, x, null);
+  for (const process of [...pendingByProcess.keys()]) finishOperation(process, -1, x, null);
   return builder.finish(Math.max(1, x), null);
 }
 
@@ -81,8 +81,8 @@ export function logChart(log: EventLog): Chart {
   for (const [event, x] of depths.entries()) {
     const { process, sequence, text, line } = log.event(event);
     const eventText = printableText(text).trim();
-    const where = line === 0 ? '' : ` (line ${line})`;
-    const sentence = `${printableText(process)}, event ${sequence}: ${eventText}${where}`;
+    const lineSuffix = line === 0 ? '' : ` (line ${line})`;
+    const sentence = `${printableText(process)}, event ${sequence}: ${eventText}${lineSuffix}`;
     builder.mark({
       id: event,
       lane: log.processSlotOf(event),
@@ -92,26 +92,26 @@ export function logChart(log: EventLog): Chart {
       tone: 'plain',
     });
   }
-  for (const [event, from] of causes.entries()) for (const cause of from) builder.arrow(cause, event, '');
+  for (const [event, eventCauses] of causes.entries()) for (const cause of eventCauses) builder.arrow(cause, event, '');
   return builder.finish(Math.max(...laneEnds(log, depths), 0) + 1, null);
 }
 
 /** Returns the length of the longest chain of causes that leads to each event. */
 function causalDepths(log: EventLog, causes: readonly (readonly number[])[]): Float64Array {
   const depths = new Float64Array(log.size);
-  const next = new Int32Array(log.slots);
+  const nextIndexBySlot = new Int32Array(log.slots);
   // Walks each process until an event has a cause without a depth yet, and resumes there in the next pass.
   for (let placedCount = 0; placedCount < log.size; ) {
     const previouslyPlaced = placedCount;
     for (let slot = 0; slot < log.slots; slot++) {
       const events = log.eventsOf(slot);
-      for (let i = next[slot] as number; i < events.length; i++) {
+      for (let i = nextIndexBySlot[slot] as number; i < events.length; i++) {
         const event = events[i] as number;
-        const from = causes[event] as readonly number[];
-        if (from.some((cause) => depths[cause] === 0)) break;
+        const eventCauses = causes[event] as readonly number[];
+        if (eventCauses.some((cause) => depths[cause] === 0)) break;
         const previous = i === 0 ? 0 : (depths[events[i - 1] as number] as number);
-        depths[event] = 1 + Math.max(previous, ...from.map((cause) => depths[cause] as number));
-        next[slot] = i + 1;
+        depths[event] = 1 + Math.max(previous, ...eventCauses.map((cause) => depths[cause] as number));
+        nextIndexBySlot[slot] = i + 1;
         placedCount++;
       }
     }
@@ -136,40 +136,41 @@ const MAX_NAMES_PER_LANE = 2;
 
 export interface ClientLanes {
   readonly lanes: readonly ChartLane[];
-  readonly laneOf: ReadonlyMap<number, number>;
+  readonly laneByClient: ReadonlyMap<number, number>;
 }
 
 /**
  * Assigns clients to lanes. `eventClients` lists the client of each event, in order. `noun` prefixes the lane names, and
  * `names` replaces the client numbers.
  */
-export function clientLanes(
+export function assignClientLanes(
   eventClients: readonly number[],
   noun: string,
   names?: ReadonlyMap<number, string>,
 ): ClientLanes {
-  const first = new Map<number, number>();
-  const last = new Map<number, number>();
+  const firstIndexByClient = new Map<number, number>();
+  const lastIndexByClient = new Map<number, number>();
   for (const [i, client] of eventClients.entries()) {
-    if (!first.has(client)) first.set(client, i);
-    last.set(client, i);
+    if (!firstIndexByClient.has(client)) firstIndexByClient.set(client, i);
+    lastIndexByClient.set(client, i);
   }
-  const clients = [...first.keys()];
+  const clients = [...firstIndexByClient.keys()];
   if (clients.length <= MAX_DEDICATED_LANES) clients.sort((a, b) => a - b);
   const clientsByLane: number[][] = [];
-  const laneOf = new Map<number, number>();
+  const laneByClient = new Map<number, number>();
   for (const client of clients) {
-    const begin = first.get(client) as number;
-    const isFree = (lane: readonly number[]): boolean => (last.get(lane.at(-1) as number) as number) < begin;
+    const firstIndex = firstIndexByClient.get(client) as number;
+    const isFree = (lane: readonly number[]): boolean =>
+      (lastIndexByClient.get(lane.at(-1) as number) as number) < firstIndex;
     const freeLane = clients.length <= MAX_DEDICATED_LANES ? -1 : clientsByLane.findIndex(isFree);
     const lane = freeLane < 0 ? clientsByLane.push([]) - 1 : freeLane;
     clientsByLane[lane]?.push(client);
-    laneOf.set(client, lane);
+    laneByClient.set(client, lane);
   }
   const laneName = (numbers: readonly number[]): string =>
     `${noun} ${numbers
       .slice(0, MAX_NAMES_PER_LANE)
       .map((client) => names?.get(client) ?? client)
       .join(', ')}${numbers.length > MAX_NAMES_PER_LANE ? '…' : ''}`;
-  return { lanes: clientsByLane.map((numbers) => ({ name: laneName(numbers), type: 'client' })), laneOf };
+  return { lanes: clientsByLane.map((numbers) => ({ name: laneName(numbers), type: 'client' })), laneByClient };
 }

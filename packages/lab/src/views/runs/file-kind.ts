@@ -5,7 +5,7 @@ export const HEAD_BYTES = 4_096;
 /** Files are read into one string, and V8 limits strings to 2^29 - 24 characters. */
 const MAX_BYTES = 500_000_000;
 
-export const ADVICE = 'Open a saved run, a trace, a history or a log with vector clocks.';
+export const SUPPORTED_FILES_ADVICE = 'Open a saved run, a trace, a history or a log with vector clocks.';
 const UNPACK_ADVICE = 'If it contains a run, unpack it first.';
 
 /** Magic numbers, matched against the first bytes read as Latin-1. */
@@ -19,9 +19,9 @@ const SIGNATURES: readonly (readonly [pattern: RegExp, kind: string, advice?: st
 
 /** Throws an error with a message for the user if the file is binary or too large. `head` is its first bytes. */
 export function rejectUnsupportedFile(name: string, size: number, head: Uint8Array): void {
-  const start = String.fromCharCode(...head.subarray(0, HEAD_BYTES));
-  const [, kind, advice = ADVICE] = SIGNATURES.find(([pattern]) => pattern.test(start)) ?? [];
-  if (kind !== undefined || isBinary(start)) {
+  const headText = String.fromCharCode(...head.subarray(0, HEAD_BYTES));
+  const [, kind, advice = SUPPORTED_FILES_ADVICE] = SIGNATURES.find(([pattern]) => pattern.test(headText)) ?? [];
+  if (kind !== undefined || isBinary(headText)) {
     throw new Error(`${name} is ${kind ?? 'a binary file'}, not a run. ${advice}`);
   }
   if (size > MAX_BYTES) {
@@ -34,10 +34,10 @@ export function rejectUnsupportedFile(name: string, size: number, head: Uint8Arr
  * Detects binary data. Text has hardly any control characters besides white space and colour codes, except that UTF-16
  * has a NUL in most characters.
  */
-function isBinary(start: string): boolean {
+function isBinary(headText: string): boolean {
   // A byte-order mark.
-  if (/^(\xff\xfe|\xfe\xff|\0\0\xfe\xff)/.test(start)) return false;
-  const codes = Array.from(start, (character) => character.charCodeAt(0));
+  if (/^(\xff\xfe|\xfe\xff|\0\0\xfe\xff)/.test(headText)) return false;
+  const codes = Array.from(headText, (character) => character.charCodeAt(0));
   const nulCounts = [0, 1].map((parity) => codes.filter((code, i) => code === 0 && i % 2 === parity).length);
   const isUtf16 = Math.min(...nulCounts) === 0 && Math.max(...nulCounts) >= codes.length / 4;
   const controlCodes = codes.filter((code) => code < 32 && !(code >= 9 && code <= 13) && code !== 27);

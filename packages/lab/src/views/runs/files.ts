@@ -8,12 +8,12 @@ import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { ownScenario } from '../../run/own-scenario.ts';
 import { HEAD_BYTES, rejectUnsupportedFile } from './file-kind.ts';
 import { type Cone, firstMarkFrom, type Window } from './layout.ts';
-import type { Finding, MarkId, NamedChart, OpenedFile, Progress, ToView, ToWorker } from './opened.ts';
+import type { Finding, MarkId, NamedChart, OpenedFile, OpenRequest, Progress, WorkerResponse } from './opened.ts';
 
 export interface ReaderWorker {
-  postMessage(message: ToWorker): void;
+  postMessage(message: OpenRequest): void;
   terminate(): void;
-  onmessage: ((event: { readonly data: ToView }) => void) | null;
+  onmessage: ((event: { readonly data: WorkerResponse }) => void) | null;
   onerror: ((event: { readonly message: string }) => void) | null;
 }
 
@@ -30,14 +30,14 @@ const MIN_STEPS = 3;
 export class FileViewer {
   readonly #createWorker: () => ReaderWorker;
   #worker: ReaderWorker | null = null;
-  #pendingRequest: ToWorker | null = null;
+  #pendingRequest: OpenRequest | null = null;
 
-  readonly opened = signal<OpenedFile | null>(null);
+  readonly openedFile = signal<OpenedFile | null>(null);
   /** The request that opened the current file. */
-  origin: ToWorker | null = null;
+  openRequest: OpenRequest | null = null;
   readonly progress = signal<Progress | null>(null);
   /** Why the last file could not be opened, or empty if it opened. */
-  readonly problem = signal('');
+  readonly errorMessage = signal('');
   readonly viewIndex = signal(0);
   /** The selected mark of the current chart, or -1. */
   readonly selectedMark = signal(-1);
@@ -47,7 +47,7 @@ export class FileViewer {
   widthPx = 800;
 
   readonly chart: ReadonlySignal<Chart | null> = computed(
-    () => this.opened.value?.views[this.viewIndex.value]?.chart ?? null,
+    () => this.openedFile.value?.views[this.viewIndex.value]?.chart ?? null,
   );
   readonly mark: ReadonlySignal<ChartMark | null> = computed(
     () => this.chart.value?.marks[this.selectedMark.value] ?? null,
@@ -58,7 +58,7 @@ export class FileViewer {
   });
   /** The mark with the violation, or -1. */
   readonly violationMark: ReadonlySignal<number> = computed(() => {
-    const { result, focus } = this.opened.value?.finding ?? {};
+    const { result, focus } = this.openedFile.value?.finding ?? {};
     return result === 'broken' ? (this.chart.value?.marks.findIndex(({ id }) => id === focus) ?? -1) : -1;
   });
   /** The marks that match the search, or null if there is no search. */
@@ -91,7 +91,7 @@ export class FileViewer {
     }
   }
 
-  open(file: ToWorker): void {
+  open(file: OpenRequest): void {
     this.#beginLoading();
     this.#pendingRequest = file;
     const worker = this.#createWorker();
@@ -110,7 +110,7 @@ export class FileViewer {
   /** Cancels the reading or the check, and keeps what is known so far. */
   stop(): void {
     this.#stopWorker();
-    const opened = this.opened.peek();
+    const opened = this.openedFile.peek();
     if (opened?.finding.result !== 'read') return;
     const finding = {
       ...opened.finding,
@@ -118,7 +118,7 @@ export class FileViewer {
       title: 'The check was stopped.',
       more: 'The diagram shows the whole file.',
     } as const;
-    this.opened.value = { ...opened, finding };
+    this.openedFile.value = { ...opened, finding };
   }
 
   // ── Selection and zoom ──────────────────────────────────────────────────────────────────────────────────────────
@@ -135,7 +135,7 @@ export class FileViewer {
 
   /** Selects the mark with this ID, switching charts if the current chart does not have the mark. */
   goTo(id: MarkId): void {
-    const views = this.opened.peek()?.views ?? [];
+    const views = this.openedFile.peek()?.views ?? [];
     const viewIndexes = [this.viewIndex.peek(), ...views.keys()];
     for (const viewIndex of viewIndexes) {
       const mark = views[viewIndex]?.chart.marks.findIndex((each) => each.id === id) ?? -1;
@@ -158,7 +158,7 @@ export class FileViewer {
       if (x === undefined) return;
       const { from, to } = this.window.peek();
       const margin = (to - from) / 8;
-      if (x < from + margin || x > to - margin) this.move(x - (from + to) / 2);
+      if (x < from + margin || x > to - margin) this.pan(x - (from + to) / 2);
     });
   }
 
@@ -185,16 +185,16 @@ export class FileViewer {
     if (chart === null || current === null) return this.step(1);
     for (let lane = current.lane + direction; lane >= 0 && lane < chart.lanes.length; lane += direction) {
       let nearest = -1;
-      let min = Number.POSITIVE_INFINITY;
+      let minDistance = Number.POSITIVE_INFINITY;
       for (const [i, mark] of chart.marks.entries()) {
         const distance = Math.abs(mark.x - current.x);
-        if (mark.lane === lane && distance < min) [nearest, min] = [i, distance];
+        if (mark.lane === lane && distance < minDistance) [nearest, minDistance] = [i, distance];
       }
       if (nearest >= 0) return this.select(nearest);
     }
   }
 
-  move(delta: number): void {
+  pan(delta: number): void {
     const { from, to } = this.window.peek();
     this.#setWindow(from + delta, to + delta);
   }
@@ -220,15 +220,15 @@ export class FileViewer {
   #resetWindow(): void {
     const { length = 1, arrows = [] } = this.chart.peek() ?? {};
     const defaultPx = arrows.length === 0 ? OPERATION_PX : STEP_PX;
-    const step = length * MIN_STEP_PX <= this.widthPx && arrows.length > 0 ? MIN_STEP_PX : defaultPx;
-    this.#setWindow(0, Math.min(length, Math.max(8, this.widthPx / step)));
+    const stepPx = length * MIN_STEP_PX <= this.widthPx && arrows.length > 0 ? MIN_STEP_PX : defaultPx;
+    this.#setWindow(0, Math.min(length, Math.max(8, this.widthPx / stepPx)));
   }
 
   // ── The worker ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #beginLoading(): void {
     this.#stopWorker();
-    this.problem.value = '';
+    this.errorMessage.value = '';
     this.progress.value = { text: 'Opening', fraction: null };
   }
 
@@ -240,10 +240,10 @@ export class FileViewer {
 
   #fail(message: string): void {
     this.#stopWorker();
-    this.problem.value = message;
+    this.errorMessage.value = message;
   }
 
-  #onMessage(message: ToView): void {
+  #onMessage(message: WorkerResponse): void {
     switch (message.type) {
       case 'progress':
         this.progress.value = message;
@@ -253,7 +253,7 @@ export class FileViewer {
       case 'found':
         return this.#onFinding(message.finding, message.view);
       case 'failed':
-        return this.#fail(message.sentence);
+        return this.#fail(message.errorMessage);
       case 'done':
         return this.#stopWorker();
       default:
@@ -262,9 +262,9 @@ export class FileViewer {
   }
 
   #onOpened(opened: OpenedFile): void {
-    this.origin = this.#pendingRequest;
+    this.openRequest = this.#pendingRequest;
     batch(() => {
-      this.opened.value = opened;
+      this.openedFile.value = opened;
       this.viewIndex.value = 0;
       this.selectedMark.value = -1;
       this.search.value = '';
@@ -278,17 +278,17 @@ export class FileViewer {
    * points to a mark.
    */
   #onFinding(finding: Finding, view: NamedChart | null): void {
-    const opened = this.opened.peek();
+    const opened = this.openedFile.peek();
     if (opened === null) return;
     batch(() => {
-      this.opened.value = { ...opened, finding, views: view === null ? opened.views : [view, ...opened.views] };
+      this.openedFile.value = { ...opened, finding, views: view === null ? opened.views : [view, ...opened.views] };
       if (view !== null) this.showView(0);
       this.#showFocus();
     });
   }
 
   #showFocus(): void {
-    const focus = this.opened.peek()?.finding.focus ?? null;
+    const focus = this.openedFile.peek()?.finding.focus ?? null;
     if (focus !== null) this.goTo(focus);
   }
 }
@@ -303,14 +303,14 @@ export function causalCone({ lanes, marks, arrows, bars }: Chart, mark: number):
   if (arrows.length === 0) {
     const bar = bars.find(({ from, to }) => from === mark || to === mark);
     const { x } = marks[mark] as ChartMark;
-    return { before: lanes.map(() => bar?.x ?? x), after: lanes.map(() => bar?.endX ?? x) };
+    return { pastEndXs: lanes.map(() => bar?.x ?? x), futureStartXs: lanes.map(() => bar?.endX ?? x) };
   }
   const incoming = new Map<number, number[]>();
   const outgoing = new Map<number, number[]>();
   for (const { from, to } of arrows) {
     if (to < 0) continue;
-    push(incoming, to, from);
-    push(outgoing, from, to);
+    appendToList(incoming, to, from);
+    appendToList(outgoing, from, to);
   }
   const byLane: number[][] = lanes.map(() => []);
   for (const [i, { lane }] of marks.entries()) byLane[lane]?.push(i);
@@ -323,8 +323,8 @@ export function causalCone({ lanes, marks, arrows, bars }: Chart, mark: number):
     outgoing,
   );
   return {
-    before: past.map((each) => markX(each, Number.NEGATIVE_INFINITY)),
-    after: future.map((each) => markX(each, Number.POSITIVE_INFINITY)),
+    pastEndXs: past.map((each) => markX(each, Number.NEGATIVE_INFINITY)),
+    futureStartXs: future.map((each) => markX(each, Number.POSITIVE_INFINITY)),
   };
 }
 
@@ -351,7 +351,7 @@ function findReachable(
   return visitedCounts.map((count, lane) => byLane[lane]?.[count - 1]);
 }
 
-function push(lists: Map<number, number[]>, key: number, value: number): void {
+function appendToList(lists: Map<number, number[]>, key: number, value: number): void {
   const list = lists.get(key);
   if (list === undefined) lists.set(key, [value]);
   else list.push(value);

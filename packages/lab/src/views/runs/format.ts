@@ -10,17 +10,18 @@ const MAX_LENGTH = 60;
 
 /** Formats an operation, such as `write x = 1`, `read x → 1` or `swap x 1 → 2`. */
 export function formatOperation({ f, key, value, outcome }: OperationSummary): string {
-  if (f === 'txn') return valueText(value);
+  if (f === 'txn') return formatValue(value);
   const keySuffix = key === '' ? '' : ` ${printableText(key)}`;
   const name = printableText(f);
-  if (f === 'cas' && Array.isArray(value)) return `swap${keySuffix} ${valueText(value[0])} → ${valueText(value[1])}`;
+  if (f === 'cas' && Array.isArray(value))
+    return `swap${keySuffix} ${formatValue(value[0])} → ${formatValue(value[1])}`;
   if (f === 'read' || f === 'dequeue')
-    return outcome === 'ok' ? `${name}${keySuffix} → ${valueText(value)}` : name + keySuffix;
+    return outcome === 'ok' ? `${name}${keySuffix} → ${formatValue(value)}` : name + keySuffix;
   if (value === null || value === undefined) return name + keySuffix;
-  return key === '' ? `${name} ${valueText(value)}` : `${name}${keySuffix} = ${valueText(value)}`;
+  return key === '' ? `${name} ${formatValue(value)}` : `${name}${keySuffix} = ${formatValue(value)}`;
 }
 
-export function valueText(value: unknown): string {
+export function formatValue(value: unknown): string {
   if (value === null || value === undefined) return 'nothing';
   const text = typeof value === 'string' && /^[\w.-]+$/.test(value) ? value : (JSON.stringify(value) ?? '');
   return truncate(printableText(text));
@@ -30,6 +31,6 @@ export function truncate(text: string, maxLength = MAX_LENGTH): string {
   return text.length <= maxLength ? text : `${text.slice(0, maxLength - 1)}…`;
 }
 
-export function plural(count: number, noun: string): string {
+export function pluralize(count: number, noun: string): string {
   return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
 }

@@ -4,10 +4,10 @@ import {
   checkLinearizable,
   checkTransactions,
   clientOf,
+  findAlternativeModels,
   type HistoryEvent,
   isKvHistory,
   type Operation,
-  otherModels,
   pairOperations,
   type RecordedHistory,
   type TransactionViolation,
@@ -15,7 +15,7 @@ import {
   type Violation,
 } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
-import { formatOperation, plural, valueText } from './format.ts';
+import { formatOperation, formatValue, pluralize } from './format.ts';
 import type { Finding, Step } from './opened.ts';
 
 /** Only this many operations are shown from the end of the longest valid order, just before the violation. */
@@ -63,7 +63,7 @@ function runChecker(events: readonly HistoryEvent[], where: CheckInput['where'])
 
 /** Returns the name of another model that matches the operations and finds no violation, or null. */
 function findPassingModel(events: readonly HistoryEvent[], { model: checkedModel }: Verdict): string | null {
-  const passingModel = otherModels(events, checkedModel).find((model) => {
+  const passingModel = findAlternativeModels(events, checkedModel).find((model) => {
     try {
       return checkLinearizable(events, { model }).result !== 'invalid';
     } catch {
@@ -126,7 +126,7 @@ function findingWithoutViolation(
     return unknownFinding('The checker cannot decide this history.', `${capitalize(reason ?? 'it gave up')}.`, []);
   const invocationCount = events.reduce((count, { type }) => count + (type === 'invoke' ? 1 : 0), 0);
   const title = 'One order explains every answer.';
-  const more = `All ${plural(invocationCount, 'operation')} could have happened one after the other, so the clients saw nothing wrong.`;
+  const more = `All ${pluralize(invocationCount, 'operation')} could have happened one after the other, so the clients saw nothing wrong.`;
   return { result: 'kept', title, more, focus: null, order: null, notes: [] };
 }
 
@@ -161,18 +161,18 @@ function registerTitle(operation: Operation, operations: readonly Operation[], p
   const observedValue = f === 'cas' ? (value as unknown[])[0] : value;
   // Non-breaking spaces keep a key and its value on one line.
   const name = key === '' ? '' : `${printableText(key)}\u00a0=\u00a0`;
-  const start = `${processNoun} ${printableText(String(clientOf(operation)))} ${f === 'cas' ? 'found' : 'read'} ${name}${valueText(observedValue)}`;
+  const observation = `${processNoun} ${printableText(String(clientOf(operation)))} ${f === 'cas' ? 'found' : 'read'} ${name}${formatValue(observedValue)}`;
   const writes = operations.filter((each) => each.key === key && each.f !== 'read' && each.outcome !== 'fail');
   const writesObservedValue = (each: Operation): boolean =>
-    valueText(getWrittenValue(each)) === valueText(observedValue);
+    formatValue(getWrittenValue(each)) === formatValue(observedValue);
   if (observedValue !== null && !writes.some((each) => writesObservedValue(each) && each.invokedAt < completedAt))
-    return `${start}, which nobody had written.`;
+    return `${observation}, which nobody had written.`;
   const earlierWrites = writes
     .filter((each) => each.completedAt < invokedAt)
     .sort((a, b) => b.completedAt - a.completedAt);
   const [latest] = earlierWrites;
-  if (latest === undefined || writesObservedValue(latest)) return `${start}, which no order explains.`;
-  return `${start}, but ${name}${valueText(getWrittenValue(latest))} was already written.`;
+  if (latest === undefined || writesObservedValue(latest)) return `${observation}, which no order explains.`;
+  return `${observation}, but ${name}${formatValue(getWrittenValue(latest))} was already written.`;
 }
 
 function describeOrder(operation: Operation, order: readonly Operation[], isRegister: boolean): Finding['order'] {
@@ -183,17 +183,21 @@ function describeOrder(operation: Operation, order: readonly Operation[], isRegi
     return {
       id: endMarkId(each),
       text: formatOperation(each),
-      after: isRegister ? `${key === '' ? 'it' : key} is ${valueText(value)}` : '',
+      after: isRegister ? `${key === '' ? 'it' : key} is ${formatValue(value)}` : '',
     };
   });
-  const last = {
+  const violatingStep = {
     id: endMarkId(operation),
     text: formatOperation(operation),
-    after: operation.f === 'read' && isRegister ? `must give ${valueText(value)}` : 'does not fit',
+    after: operation.f === 'read' && isRegister ? `must give ${formatValue(value)}` : 'does not fit',
   };
   // Never omits just one step, because the note about it would take as much space.
   const leftOut = steps.length <= SHOWN_STEPS + 1 ? 0 : steps.length - SHOWN_STEPS;
-  return { title: 'The longest order that explains the answers', steps: [...steps.slice(leftOut), last], leftOut };
+  return {
+    title: 'The longest order that explains the answers',
+    steps: [...steps.slice(leftOut), violatingStep],
+    leftOut,
+  };
 }
 
 function getWrittenValue({ f, value }: Operation): unknown {

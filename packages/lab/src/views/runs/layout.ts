@@ -14,15 +14,15 @@ export interface Window {
 
 /** The causal cone of a mark: for each lane, the x at which its causal past ends and its causal future begins. */
 export interface Cone {
-  readonly before: readonly number[];
-  readonly after: readonly number[];
+  readonly pastEndXs: readonly number[];
+  readonly futureStartXs: readonly number[];
 }
 
-export interface Frame {
+export interface Viewport {
   readonly width: number;
   readonly height: number;
   /** How far the lanes are scrolled, if they do not fit. */
-  readonly top: number;
+  readonly scrollTop: number;
   readonly window: Window;
 }
 
@@ -69,8 +69,8 @@ export interface SpanShape extends Pick<ChartSpan, 'type'> {
 export interface ConeShape {
   readonly y: number;
   readonly height: number;
-  readonly beforeX: number;
-  readonly afterX: number;
+  readonly pastEndX: number;
+  readonly futureStartX: number;
 }
 
 export interface Shapes {
@@ -105,12 +105,12 @@ export function laneNamesWidth({ lanes }: Pick<Chart, 'lanes'>, width: number): 
   return Math.min(width < 500 ? 92 : 160, longest * 1.25 + 18);
 }
 
-export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
-  const left = laneNamesWidth(chart, frame.width);
-  const { window, width, height } = frame;
+export function layOut(chart: Chart, viewport: Viewport, cone: Cone | null): Shapes {
+  const left = laneNamesWidth(chart, viewport.width);
+  const { window, width, height } = viewport;
   const scale = (width - left) / (window.to - window.from);
   const toX = (x: number): number => left + (x - window.from) * scale;
-  const { lanes: allLanes, titles, contentHeight } = layOutLanes(chart, frame);
+  const { lanes: allLanes, titles, contentHeight } = layOutLanes(chart, viewport);
   const isVisible = (lane: number): boolean => {
     const { y, height: laneHeight } = allLanes[lane] as LaneShape;
     return y + laneHeight > 0 && y - laneHeight < height - TICKS_HEIGHT;
@@ -138,7 +138,7 @@ export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
 /** Lays out the lanes. Client lanes get less height than replica lanes, which need space for message arrows. */
 function layOutLanes(
   { lanes }: Chart,
-  { height, top }: Frame,
+  { height, scrollTop }: Viewport,
 ): Pick<Shapes, 'titles' | 'contentHeight'> & { readonly lanes: readonly LaneShape[] } {
   const clients = lanes.filter(({ type }) => type === 'client').length;
   const processes = lanes.length - clients;
@@ -157,7 +157,7 @@ function layOutLanes(
     ),
   );
   const titles: { text: string; y: number }[] = [];
-  let y = -top + (hasBoth ? 0 : 6);
+  let y = -scrollTop + (hasBoth ? 0 : 6);
   const shapes = lanes.map(({ name, type }, lane): LaneShape => {
     if (hasBoth && (lane === 0 || type !== lanes[lane - 1]?.type)) {
       titles.push({
@@ -171,7 +171,7 @@ function layOutLanes(
     y += laneHeight;
     return { lane, name, type, y: y - laneHeight / 2, height: laneHeight };
   });
-  return { lanes: shapes, titles, contentHeight: y + top + TICKS_HEIGHT };
+  return { lanes: shapes, titles, contentHeight: y + scrollTop + TICKS_HEIGHT };
 }
 
 function layOutBars(
@@ -290,7 +290,7 @@ function layOutSpans(
 }
 
 function coneShapes(
-  { before, after }: Cone,
+  { pastEndXs, futureStartXs }: Cone,
   lanes: readonly LaneShape[],
   toX: (x: number) => number,
   left: number,
@@ -300,8 +300,8 @@ function coneShapes(
   return lanes.map(({ lane, y, height }) => ({
     y: y - height / 2,
     height,
-    beforeX: clampX(toX(before[lane] as number)),
-    afterX: clampX(toX(after[lane] as number)),
+    pastEndX: clampX(toX(pastEndXs[lane] as number)),
+    futureStartX: clampX(toX(futureStartXs[lane] as number)),
   }));
 }
 
@@ -336,12 +336,12 @@ export function markAt({ bars, dots }: Shapes, x: number, y: number): number {
     (each) => x >= each.x - 4 && x <= each.x + each.width + 4 && y >= each.y - 4 && y <= each.y + each.height + 4,
   );
   if (bar !== undefined) return bar.to >= 0 ? bar.to : bar.from;
-  let [found, min] = [-1, HIT_RADIUS ** 2];
+  let [nearest, minDistance] = [-1, HIT_RADIUS ** 2];
   for (const dot of dots) {
     const distance = (dot.x - x) ** 2 + (dot.y - y) ** 2;
-    if (distance < min) [found, min] = [dot.mark, distance];
+    if (distance < minDistance) [nearest, minDistance] = [dot.mark, distance];
   }
-  return found;
+  return nearest;
 }
 
 const HIT_RADIUS = 20;

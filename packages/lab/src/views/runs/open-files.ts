@@ -9,25 +9,25 @@ import type { RunStore } from '../../run/store.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
 import { timeAt } from './axis.ts';
 import { FileViewer, type ReaderWorker } from './files.ts';
-import type { ToWorker } from './opened.ts';
+import type { OpenRequest } from './opened.ts';
 
-export const openFiles = new FileViewer(
+export const fileViewer = new FileViewer(
   () => new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' }) as unknown as ReaderWorker,
 );
 
 /** Returns the plan for replaying the open file's run, and the selected time. Returns null if the file is not a run. */
 export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atUs: number } | null> {
-  const { origin } = openFiles;
-  const opened = openFiles.opened.peek();
-  if (origin === null || opened?.told == null || opened.plan === null) return null;
-  const plan = opened.plan ?? (await buildPlan(origin));
-  const clock = openFiles.chart.peek()?.clock ?? null;
-  const { from, to } = openFiles.window.peek();
-  const x = openFiles.mark.peek()?.x ?? (from + to) / 2;
+  const { openRequest } = fileViewer;
+  const opened = fileViewer.openedFile.peek();
+  if (openRequest === null || opened?.told == null || opened.plan === null) return null;
+  const plan = opened.plan ?? (await buildPlan(openRequest));
+  const clock = fileViewer.chart.peek()?.clock ?? null;
+  const { from, to } = fileViewer.window.peek();
+  const x = fileViewer.mark.peek()?.x ?? (from + to) / 2;
   return { plan, atUs: clock === null ? 0 : timeAt(clock, x) };
 }
 
-async function buildPlan({ source, bug, ownScenario }: ToWorker): Promise<Plan> {
+async function buildPlan({ source, bug, ownScenario }: OpenRequest): Promise<Plan> {
   const isFile = source instanceof Uint8Array;
   const setup = isFile ? await traceToSetup(decodeText(source), ownScenario) : source.setup;
   return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
@@ -43,7 +43,7 @@ export async function currentLink(): Promise<string> {
  * Returns the page's current run, for the worker that replays it. A run that never ends is replayed up to the current
  * moment.
  */
-export function currentRun(run: RunStore): ToWorker {
+export function currentRun(run: RunStore): OpenRequest {
   const { setup, changes } = run.plan;
   const { course, seed } = setup;
   const title = setupTitle(setup);
@@ -55,7 +55,7 @@ export function currentRun(run: RunStore): ToWorker {
   const pastChanges = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
   return {
     name,
-    source: { setup, code: findCodePath(setup), changes: pastChanges, untilUs },
+    source: { setup, scenarioPath: findCodePath(setup), changes: pastChanges, untilUs },
     bug: null,
     ownScenario: null,
   };

@@ -1,7 +1,7 @@
 /** Opens a file of any supported kind, which is detected from its content rather than its name. */
 
 import { decodeText } from '@polder/core';
-import { type HistoryEvent, inModelWords, isKvHistory, readHistory } from '@polder/core/checkers';
+import { type HistoryEvent, isKvHistory, normalizeFunctionNames, readHistory } from '@polder/core/checkers';
 import { readShiViz, type Trace } from '@polder/core/clocks';
 import { parseTrace } from '@polder/core/simulation';
 import { decodeContent, extractEncodedContent } from '../../report/content.ts';
@@ -9,10 +9,10 @@ import { parseAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
 import { historyChart, logChart } from './file-charts.ts';
-import { ADVICE, rejectUnsupportedFile } from './file-kind.ts';
-import { plural, valueText } from './format.ts';
+import { rejectUnsupportedFile, SUPPORTED_FILES_ADVICE } from './file-kind.ts';
+import { formatValue, pluralize } from './format.ts';
 import { checkHistory } from './history-finding.ts';
-import type { Finding, NamedChart, OpenedFile, PostToView, ToWorker } from './opened.ts';
+import type { Finding, NamedChart, OpenedFile, OpenRequest, PostToView } from './opened.ts';
 import { type ReplayRequest, replay } from './replay.ts';
 import { type ReplayedRun, renumberSteps, toOpenedFile } from './replayed-run.ts';
 
@@ -27,7 +27,7 @@ const MARKUP_PATTERN = /^\s*<(?:!doctype html|html|svg|\?xml)/i;
 /** Number of characters that are examined to detect a file's kind. */
 const SNIFF_LENGTH = 100_000;
 
-export async function open(request: ToWorker, post: PostToView): Promise<void> {
+export async function open(request: OpenRequest, post: PostToView): Promise<void> {
   const { name, source } = request;
   if (source instanceof Uint8Array) await openFile(request, source, post);
   else await openRun(name, source, null, post);
@@ -46,19 +46,19 @@ async function openRun(
   });
 }
 
-async function openFile({ name, bug, ownScenario }: ToWorker, bytes: Uint8Array, post: PostToView): Promise<void> {
+async function openFile({ name, bug, ownScenario }: OpenRequest, bytes: Uint8Array, post: PostToView): Promise<void> {
   rejectUnsupportedFile(name, bytes.length, bytes);
   const text = decodeText(bytes);
-  const start = text.slice(0, SNIFF_LENGTH);
+  const head = text.slice(0, SNIFF_LENGTH);
   if (text.trim() === '') throw new Error('This file is empty.');
-  if (MARKUP_PATTERN.test(start)) return post({ type: 'opened', opened: await readSavedPage(name, text) });
-  if (VECTOR_CLOCK_PATTERN.test(start)) return openLog(name, text, post);
-  if (!TRACE_PATTERN.test(start)) return openHistory(name, text, post);
+  if (MARKUP_PATTERN.test(head)) return post({ type: 'opened', opened: await readSavedPage(name, text) });
+  if (VECTOR_CLOCK_PATTERN.test(head)) return openLog(name, text, post);
+  if (!TRACE_PATTERN.test(head)) return openHistory(name, text, post);
   const { violation } = parseTrace(text);
   const setup = await traceToSetup(text, ownScenario);
   const replayRequest = {
     setup: bug === null ? setup : { ...setup, bug },
-    code: ownScenario?.code ?? null,
+    scenarioPath: ownScenario?.code ?? null,
     changes: [],
     untilUs: null,
   };
@@ -93,11 +93,11 @@ function parsePlanLink(link: string): Plan | null {
 function openHistory(name: string, text: string, post: PostToView): void {
   post({ type: 'progress', text: 'Reading', fraction: null });
   const parsed = parseHistory(name, text);
-  const events = isKvHistory(parsed.events) ? parsed.events : inModelWords(parsed.events);
+  const events = isKvHistory(parsed.events) ? parsed.events : normalizeFunctionNames(parsed.events);
   const allKeysView: NamedChart = { name: 'All keys', chart: historyChart(events, null) };
   const pendingFinding: Finding = {
     result: 'read',
-    title: `Checking ${plural(events.length, 'event')}…`,
+    title: `Checking ${pluralize(events.length, 'event')}…`,
     more: 'You can already look around.',
     focus: null,
     order: null,
@@ -106,7 +106,7 @@ function openHistory(name: string, text: string, post: PostToView): void {
   post({ type: 'opened', opened: { name, views: [allKeysView], finding: pendingFinding, told: null } });
   post({ type: 'progress', text: 'Looking for an order that explains every answer', fraction: null });
   const finding = checkHistory({ ...parsed, events });
-  post({ type: 'found', finding, view: keyView(events, finding) });
+  post({ type: 'found', finding, view: chartViolatingKey(events, finding) });
 }
 
 /** Unrecognized files are parsed as histories, so the error must not assume that the file was meant to be a history. */
@@ -115,16 +115,16 @@ function parseHistory(name: string, text: string): ReturnType<typeof readHistory
     return readHistory(text);
   } catch (cause) {
     if (!(cause instanceof Error) || HISTORY_PATTERN.test(text.slice(0, SNIFF_LENGTH))) throw cause;
-    throw new Error(`${name} is not a run. ${ADVICE} Read as a history, ${cause.message}.`, { cause });
+    throw new Error(`${name} is not a run. ${SUPPORTED_FILES_ADVICE} Read as a history, ${cause.message}.`, { cause });
   }
 }
 
 /** Returns a chart of only the violating key, because keys are checked independently. */
-function keyView(events: readonly HistoryEvent[], { result, focus }: Finding): NamedChart | null {
+function chartViolatingKey(events: readonly HistoryEvent[], { result, focus }: Finding): NamedChart | null {
   const event = events[focus ?? -1];
   if (result !== 'broken' || event === undefined || event.f === 'txn') return null;
   const isOnlyKey = events.every(({ key }) => key === event.key);
-  return isOnlyKey ? null : { name: `Only ${valueText(event.key)}`, chart: historyChart(events, event.key) };
+  return isOnlyKey ? null : { name: `Only ${formatValue(event.key)}`, chart: historyChart(events, event.key) };
 }
 
 function openLog(name: string, text: string, post: PostToView): void {
@@ -136,7 +136,7 @@ function openLog(name: string, text: string, post: PostToView): void {
     const title = trace.label === '' ? `Run ${i + 1}` : trace.label;
     if (trace.skipped.count > 0) {
       notes.push(
-        `Left out: ${plural(trace.skipped.count, 'line')} without an event, the first in line ${trace.skipped.firstLine}.`,
+        `Left out: ${pluralize(trace.skipped.count, 'line')} without an event, the first in line ${trace.skipped.firstLine}.`,
       );
     }
     if (trace.result.type === 'valid') views.push({ name: title, chart: logChart(trace.result.log) });
@@ -146,7 +146,7 @@ function openLog(name: string, text: string, post: PostToView): void {
   const { lanes, marks } = (views[0] as NamedChart).chart;
   const finding: Finding = {
     result: 'read',
-    title: `${plural(marks.length, 'event')} of ${lanes.length === 1 ? 'one process' : `${lanes.length} processes`}.`,
+    title: `${pluralize(marks.length, 'event')} of ${lanes.length === 1 ? 'one process' : `${lanes.length} processes`}.`,
     more: 'Choose an event to see what may have led to it, and what it may have led to.',
     focus: null,
     order: null,
@@ -160,12 +160,12 @@ function describeClockProblem(
   { label }: Trace,
   { line, process, reason, found, expected, absent }: ClockProblem,
 ): string {
-  const where = label === '' ? '' : ` of ${label}`;
+  const traceSuffix = label === '' ? '' : ` of ${label}`;
   const advice =
     absent === null
       ? `It says ${found}, and should say ${expected}.`
       : 'If each process has its own log, merge the logs into one file first.';
-  return `Line ${line}${where} has a wrong clock: ${process}: ${reason}. ${advice}`;
+  return `Line ${line}${traceSuffix} has a wrong clock: ${process}: ${reason}. ${advice}`;
 }
 
 type ClockProblem = Extract<Trace['result'], { type: 'malformed' }>['problem'];

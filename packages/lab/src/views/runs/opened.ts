@@ -56,18 +56,18 @@ export interface Progress {
   readonly fraction: number | null;
 }
 
-export type ToView =
+export type WorkerResponse =
   | ({ readonly type: 'progress' } & Progress)
   /** The diagram is ready, but the check is still running. */
   | { readonly type: 'opened'; readonly opened: OpenedFile }
   /** The checker's result. `view` is a more relevant chart to show first, if any. */
   | { readonly type: 'found'; readonly finding: Finding; readonly view: NamedChart | null }
-  | { readonly type: 'failed'; readonly sentence: string }
+  | { readonly type: 'failed'; readonly errorMessage: string }
   | { readonly type: 'done' };
 
-export type PostToView = (message: ToView) => void;
+export type PostToView = (message: WorkerResponse) => void;
 
-export interface ToWorker {
+export interface OpenRequest {
   readonly name: string;
   /** The content of a file, or a request to replay the page's current run. */
   readonly source: Uint8Array | ReplayRequest;

@@ -36,7 +36,7 @@ const COLOUR_VARIABLES = [
 export type Colours = Readonly<Record<(typeof COLOUR_VARIABLES)[number], string>>;
 
 /** The marks (events on the chart) to highlight, each identified by its index. */
-export interface Emphasis {
+export interface Highlights {
   /** The selected mark, or -1. */
   readonly selectedMark: number;
   /** The mark at the end of the violating operation, or -1. */
@@ -64,7 +64,7 @@ export class Painter {
     this.#font = getComputedStyle(element).fontFamily;
   }
 
-  paint(shapes: Shapes, { width, height }: Size, emphasis: Emphasis): void {
+  paint(shapes: Shapes, { width, height }: Size, highlights: Highlights): void {
     const context = this.#context;
     const bottom = height - 26;
     context.save();
@@ -80,9 +80,9 @@ export class Painter {
     for (const lane of shapes.lanes)
       this.#drawLine(shapes.left, lane.y, width, lane.y, lane.type === 'client' ? 'line' : 'line-2', 1.25);
     for (const span of shapes.spans) if (span.type !== 'cut') this.#drawSpan(span);
-    for (const arrow of shapes.arrows) this.#drawArrow(arrow, emphasis);
-    for (const dot of shapes.dots) this.#drawDot(dot, emphasis, shapes.dots.length > 400);
-    for (const bar of shapes.bars) this.#drawBar(bar, emphasis, shapes.left);
+    for (const arrow of shapes.arrows) this.#drawArrow(arrow, highlights);
+    for (const dot of shapes.dots) this.#drawDot(dot, highlights, shapes.dots.length > 400);
+    for (const bar of shapes.bars) this.#drawBar(bar, highlights, shapes.left);
     for (const { x, y, text, type } of shapes.labels) {
       // A background in the page's colour keeps labels readable over lines.
       if (type !== 'deed') this.#fillRect(x - 2, y - 11, textWidth(text) + 2, 14, 'paper', 0.8);
@@ -95,15 +95,15 @@ export class Painter {
     this.#drawLine(shapes.left, bottom, width, bottom, 'line', 1);
     for (const { x, text } of shapes.ticks) {
       if (x < shapes.left - 1) continue;
-      const isLast = x + textWidth(text) > width;
-      this.#drawText(text, isLast ? width : x, height - 8, 'ink-2', 12, 400, isLast ? 'right' : 'left');
+      const overflows = x + textWidth(text) > width;
+      this.#drawText(text, overflows ? width : x, height - 8, 'ink-2', 12, 400, overflows ? 'right' : 'left');
     }
   }
 
   #drawCausalCone(shapes: Shapes, width: number): void {
-    for (const { y, height, beforeX, afterX } of shapes.cone) {
-      this.#fillRect(shapes.left, y, beforeX - shapes.left, height, 'ink', 0.09);
-      this.#fillRect(afterX, y, width - afterX, height, 'ask-fill', 0.2);
+    for (const { y, height, pastEndX, futureStartX } of shapes.cone) {
+      this.#fillRect(shapes.left, y, pastEndX - shapes.left, height, 'ink', 0.09);
+      this.#fillRect(futureStartX, y, width - futureStartX, height, 'ask-fill', 0.2);
     }
   }
 
@@ -130,7 +130,7 @@ export class Painter {
     context.setLineDash([]);
   }
 
-  #drawArrow({ x1, y1, x2, y2, type, from, to }: ArrowShape, { selectedMark, violationMark }: Emphasis): void {
+  #drawArrow({ x1, y1, x2, y2, type, from, to }: ArrowShape, { selectedMark, violationMark }: Highlights): void {
     const isViolation = type === 'client' && violationMark >= 0 && (from === violationMark || to === violationMark);
     const isSelected = selectedMark >= 0 && (from === selectedMark || to === selectedMark);
     const colour = type === 'lost' || isViolation ? 'bad' : isSelected ? 'ink' : type === 'client' ? 'ink-3' : 'line-2';
@@ -140,7 +140,7 @@ export class Painter {
     if (type === 'lost') this.#drawCross(x2, y2, 4, 'bad');
   }
 
-  #drawDot({ mark, x, y, tone }: DotShape, { selectedMark, matches }: Emphasis, isDense: boolean): void {
+  #drawDot({ mark, x, y, tone }: DotShape, { selectedMark, matches }: Highlights, isDense: boolean): void {
     const context = this.#context;
     const isMatch = matches?.has(mark) === true;
     const radius = mark === selectedMark ? 7 : isMatch ? 6 : isDense ? 1.8 : tone === 'plain' ? 3 : 4.5;
@@ -160,7 +160,7 @@ export class Painter {
 
   #drawBar(
     { x, y, width, height, innerText, hasIcon, outcome, from, to }: BarShape,
-    { selectedMark, violationMark, matches }: Emphasis,
+    { selectedMark, violationMark, matches }: Highlights,
     left: number,
   ): void {
     const context = this.#context;

@@ -10,34 +10,34 @@ import type { ReplayedRun } from './replayed-run.ts';
 export interface ReplayRequest {
   readonly setup: Setup;
   /** The path of the user's own scenario, or null. */
-  readonly code: string | null;
+  readonly scenarioPath: string | null;
   /** The user's changes to the run. */
   readonly changes: readonly TimedChange[];
   /** The time at which to stop if the run has not ended, or null. */
   readonly untilUs: number | null;
 }
 
-const EVENTS_PER_PROGRESS = 500;
+const EVENTS_PER_PROGRESS_UPDATE = 500;
 
 type AnyRun = Run<ProtocolTypes>;
 
 export async function replay(
-  { setup, code, changes, untilUs }: ReplayRequest,
+  { setup, scenarioPath, changes, untilUs }: ReplayRequest,
   post: PostToView,
 ): Promise<Omit<ReplayedRun, 'name' | 'broken'>> {
-  const engine = await loadEngine(setup, code);
+  const engine = await loadEngine(setup, scenarioPath);
   const recorderSlot: RecorderSlot = { recorder: null };
-  const { begin, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
-  const lane = new Lane(new Timeline(begin), recorderSlot, adapter);
+  const { createRun, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
+  const lane = new Lane(new Timeline(createRun), recorderSlot, adapter);
   for (const { atUs, change } of changes) {
     runLaneUntil(lane, atUs);
-    lane.change(atUs, change);
+    lane.applyChange(atUs, change);
   }
-  const run = begin();
+  const run = createRun();
   const storyRecorder = new StoryRecorder(run);
-  for (const applied of lane.changes) {
-    advance(run, post, ({ simulation }) => simulation.events >= applied.event);
-    reapply(run, applied);
+  for (const appliedChange of lane.changes) {
+    advance(run, post, ({ simulation }) => simulation.events >= appliedChange.event);
+    reapply(run, appliedChange);
   }
   advance(run, post, ({ simulation }) => untilUs !== null && simulation.nowUs >= untilUs);
   storyRecorder.observe();
@@ -54,11 +54,11 @@ export async function replay(
 
 /** Runs up to the time of a change, as the engine did, so that the change is applied after the same event. */
 function runLaneUntil(lane: Lane, atUs: number): void {
-  while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_PER_PROGRESS);
+  while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_PER_PROGRESS_UPDATE);
 }
 
-function advance(run: AnyRun, post: PostToView, isReached: (run: AnyRun) => boolean): void {
-  for (let events = 1; !isReached(run) && run.step(); events++) {
-    if (events % EVENTS_PER_PROGRESS === 0) post({ type: 'progress', text: 'Replaying', fraction: null });
+function advance(run: AnyRun, post: PostToView, shouldStop: (run: AnyRun) => boolean): void {
+  for (let events = 1; !shouldStop(run) && run.step(); events++) {
+    if (events % EVENTS_PER_PROGRESS_UPDATE === 0) post({ type: 'progress', text: 'Replaying', fraction: null });
   }
 }

@@ -9,7 +9,7 @@ import { computeSpans, momentId, responseMarkId, storyText, traceChart } from '.
 
 const SHOWN_MOMENTS = 5;
 /** The title of a finding's steps when the violation is not explained by an order of client operations. */
-export const LAST_MOMENTS = 'What happened last';
+export const LAST_MOMENTS_TITLE = 'What happened last';
 
 type Steps = readonly StoryStep[];
 
@@ -41,9 +41,9 @@ export function renumberSteps(steps: readonly StoryStep[]): readonly StoryStep[]
 export function toOpenedFile(replayedRun: ReplayedRun): OpenedFile {
   const { name, members, steps } = replayedRun;
   const slice = causalSlice(steps);
-  const all = { name: 'Everything', chart: traceChart(steps, members) };
+  const fullView = { name: 'Everything', chart: traceChart(steps, members) };
   const isShorter = slice.length < steps.length;
-  const views = isShorter ? [{ name: 'What it depends on', chart: traceChart(slice, members) }, all] : [all];
+  const views = isShorter ? [{ name: 'What it depends on', chart: traceChart(slice, members) }, fullView] : [fullView];
   return { name, views, finding: describeRun(replayedRun, slice), told: replayedRun };
 }
 
@@ -59,7 +59,7 @@ function describeRun({ violation, unplayed, history, steps, members, broken }: R
     title,
     more: `This breaks "${violation.rule}".`,
     focus: last === undefined ? null : momentId(last),
-    order: lastMoments(slice),
+    order: describeLastMoments(slice),
     notes,
   };
 }
@@ -98,14 +98,15 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
     return step.event.type === 'asked' ? momentId(step) : responseMarkId(step.id);
   };
   const { order } = finding;
-  const remapped =
+  const remappedOrder =
     order === null ? null : { ...order, steps: order.steps.map((each) => ({ ...each, id: findMarkId(each.id) })) };
-  const end = findStep(finding.focus);
-  const more = end === undefined ? finding.more : explainResponse(steps, end, members) || finding.more;
-  return { ...finding, more, focus: findMarkId(finding.focus), order: remapped };
+  const responseStep = findStep(finding.focus);
+  const more =
+    responseStep === undefined ? finding.more : explainResponse(steps, responseStep, members) || finding.more;
+  return { ...finding, more, focus: findMarkId(finding.focus), order: remappedOrder };
 }
 
-function lastMoments(slice: Steps): Finding['order'] {
+function describeLastMoments(slice: Steps): Finding['order'] {
   const groups: StoryStep[][] = [];
   for (const step of slice) {
     if (step.event.type === 'violation') continue;
@@ -113,14 +114,14 @@ function lastMoments(slice: Steps): Finding['order'] {
     if (group !== undefined && group[0]?.atUs === step.atUs && group[0].member === step.member) group.push(step);
     else groups.push([step]);
   }
-  const shown = groups.slice(-SHOWN_MOMENTS);
-  const steps = shown.map((group): Step => {
+  const shownGroups = groups.slice(-SHOWN_MOMENTS);
+  const steps = shownGroups.map((group): Step => {
     const [first] = group as [StoryStep];
     // Network events have no mark of their own, so the next member event is used instead.
     const anchor = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
     return { id: momentId(anchor), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });
-  return { title: LAST_MOMENTS, steps, leftOut: groups.length - shown.length };
+  return { title: LAST_MOMENTS_TITLE, steps, leftOut: groups.length - shownGroups.length };
 }
 
 function capitalize(text: string): string {
@@ -130,21 +131,21 @@ function capitalize(text: string): string {
 /** Returns one to three sentences about the replica that gave this response, or '' if there is nothing notable. */
 function explainResponse(steps: readonly StoryStep[], response: StoryStep, members: number): string {
   const { member, atUs, asked } = response;
-  const begunUs = steps[asked]?.atUs ?? atUs;
+  const requestUs = steps[asked]?.atUs ?? atUs;
   const spans = computeSpans(steps, members).filter(
     ({ fromUs, toUs }) => fromUs <= atUs && (toUs === null || atUs < toUs),
   );
-  const isCut = spans.some((span) => span.member === member && span.type === 'cut');
+  const isPartitioned = spans.some((span) => span.member === member && span.type === 'cut');
   const leader = spans.find((span) => span.member !== member && span.type === 'leads');
   const hasReceivedMessage = steps.some((step) => {
-    return step.event.type === 'received' && step.member === member && step.atUs >= begunUs && step.atUs <= atUs;
+    return step.event.type === 'received' && step.member === member && step.atUs >= requestUs && step.atUs <= atUs;
   });
   const name = memberName(member);
-  if (!isCut && hasReceivedMessage) return '';
+  if (!isPartitioned && hasReceivedMessage) return '';
   const responseText = hasReceivedMessage
     ? `${name} answered.`
     : `${name} answered from its own copy, without asking the others.`;
   const leaderClause = leader === undefined ? '' : ` and did not know that ${memberName(leader.member)} had taken over`;
-  if (isCut) return `${responseText} It was cut off${leaderClause}.`;
+  if (isPartitioned) return `${responseText} It was cut off${leaderClause}.`;
   return leader === undefined ? responseText : `${responseText} By then, ${memberName(leader.member)} led.`;
 }

@@ -1,18 +1,18 @@
 import { readFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
-import { draw, scaled } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core';
 import { formatHistory, type HistoryEvent } from '@polder/core/checkers';
 import { type Chart, ChartBuilder } from '@polder/core/clocks';
 import { describe, expect, test, vi } from 'vitest';
-import { newRun } from '../../engine/session.test-support.ts';
+import { createTestRun } from '../../engine/session.test-support.ts';
 import { type ReportContent, renderReport } from '../../report/content.ts';
 import { DEFAULT_SETUP } from '../../run/setup.ts';
-import { clientLanes } from './file-charts.ts';
+import { assignClientLanes } from './file-charts.ts';
 import { causalCone, FileViewer, type ReaderWorker } from './files.ts';
 import { layOut, markAt } from './layout.ts';
 import { open } from './open.ts';
 import { currentRun } from './open-files.ts';
-import type { Finding, OpenedFile, ToWorker } from './opened.ts';
+import type { Finding, OpenedFile, OpenRequest } from './opened.ts';
 import { replay } from './replay.ts';
 
 /** The bug that is injected in the example trace. */
@@ -37,7 +37,7 @@ async function openContent(content: string | Uint8Array, bug: string | null = nu
   return openedFile as unknown as OpenedFile;
 }
 
-const history = (events: readonly Partial<HistoryEvent>[]): string =>
+const buildHistory = (events: readonly Partial<HistoryEvent>[]): string =>
   formatHistory(
     events.map((event, index) => ({
       index,
@@ -52,7 +52,12 @@ const history = (events: readonly Partial<HistoryEvent>[]): string =>
   );
 
 const getChart = (file: OpenedFile, view = 0): Chart => file.views[view]?.chart as Chart;
-const frame = (chart: Chart) => ({ width: 900, height: 600, top: 0, window: { from: 0, to: chart.length } });
+const fullViewport = (chart: Chart) => ({
+  width: 900,
+  height: 600,
+  scrollTop: 0,
+  window: { from: 0, to: chart.length },
+});
 
 describe('a saved page', () => {
   const TEMPLATE = readFileSync(new URL('../../../report.html', import.meta.url), 'utf8');
@@ -62,9 +67,11 @@ describe('a saved page', () => {
   test('restores its run, which is playable only if the page has a link', async () => {
     const { told, finding } = await openContent(readExample('stale-read.trace.json'), BUG);
     if (told === null) expect.fail('expected the file to be a run');
-    const linked = await openContent(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
-    expect(linked.finding).toEqual(finding);
-    expect(linked.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
+    const linkedRun = await openContent(
+      await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'),
+    );
+    expect(linkedRun.finding).toEqual(finding);
+    expect(linkedRun.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
     const partialRun = await openContent(
       await renderPage({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']),
     );
@@ -110,23 +117,24 @@ describe('a trace', () => {
   test('an Election Safety violation focuses on the second election, in every chart', async () => {
     let openedFile: OpenedFile | null = null;
     const setup = { protocol: 'raft', members: 5, seed: 6, course: 'hunt', bug: 's1-half-elects' } as const;
-    const source = { setup, code: null, changes: [], untilUs: null };
+    const source = { setup, scenarioPath: null, changes: [], untilUs: null };
     await open({ name: 'seed', source, bug: null, ownScenario: null }, (message) => {
       if (message.type === 'opened') openedFile = message.opened;
     });
     const { finding, views } = openedFile as unknown as OpenedFile;
     expect(finding.more).toBe('This breaks "Election Safety".');
-    const [, second] = /^[A-E] and ([A-E]) both lead term \d+\.$/.exec(finding.title) ?? expect.fail(finding.title);
+    const [, secondLeader] =
+      /^[A-E] and ([A-E]) both lead term \d+\.$/.exec(finding.title) ?? expect.fail(finding.title);
     for (const { chart } of views) {
       expect(chart.marks.find(({ id }) => id === finding.focus)?.text).toMatch(
-        new RegExp(`^${second} .*becomes the leader`),
+        new RegExp(`^${secondLeader} .*becomes the leader`),
       );
       for (const { id } of finding.order?.steps ?? []) expect(chart.marks.some((mark) => mark.id === id)).toBe(true);
     }
   });
 
   test('the user’s changes are replayed exactly as they happened on the page', async () => {
-    const { run, settle } = newRun();
+    const { run, settle } = createTestRun();
     run.begin(DEFAULT_SETUP);
     await settle();
     const changes = [
@@ -143,10 +151,10 @@ describe('a trace', () => {
     const { source } = currentRun(run);
     if (source instanceof Uint8Array) expect.fail('expected the current run, not a file');
     const { history, steps } = await replay(source, () => {});
-    const past = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
-    expect(past.length).toBeGreaterThan(2);
+    const recordedHistory = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
+    expect(recordedHistory.length).toBeGreaterThan(2);
     // A partial match, because the recording also has the member that received each request.
-    expect(past).toMatchObject(history.slice(0, past.length));
+    expect(recordedHistory).toMatchObject(history.slice(0, recordedHistory.length));
     const faults = steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : []));
     expect(faults).toEqual(run.recording?.faults);
   });
@@ -187,7 +195,7 @@ describe('a history', () => {
     ['a history with only an unknown outcome', [{ type: 'invoke' }, { type: 'info' }], 'unknown', /cannot decide/],
     ['a history without operations', [], 'unknown', /no operations/],
   ])('%s', async (_, events, result, title) => {
-    const text = events.length === 0 ? '[]' : history(events);
+    const text = events.length === 0 ? '[]' : buildHistory(events);
     const { finding } = await openContent(text);
     expect(finding.result).toBe(result);
     expect(finding.title.replaceAll('\u00a0', ' ')).toMatch(title);
@@ -202,7 +210,7 @@ describe('a history', () => {
     const events = steps.flatMap((step) =>
       (['invoke', 'ok'] as const).map((type) => ({ type, f: 'txn', key: '', value: [step] })),
     );
-    const { finding } = await openContent(history(events));
+    const { finding } = await openContent(buildHistory(events));
     expect(finding).toMatchObject({ result: 'kept', more: expect.stringContaining('serializability') });
     expect(finding.notes[0]).toContain('not strictly serializable');
   });
@@ -248,7 +256,7 @@ describe('a history', () => {
       ],
     );
     const { finding } = await openContent(
-      history([a[0] as object, b[0] as object, a[1] as object, b[1] as object, ...last]),
+      buildHistory([a[0] as object, b[0] as object, a[1] as object, b[1] as object, ...last]),
     );
     expect(finding.title).toBe('No order explains these 2 transactions.');
     expect(finding.order?.steps).toHaveLength(2);
@@ -257,7 +265,7 @@ describe('a history', () => {
   test('reports the assumed initial value, even if the read operations are named "get"', async () => {
     const { title, notes } = (
       await openContent(
-        history([
+        buildHistory([
           { type: 'invoke', f: 'get' },
           { f: 'get', value: 7 },
         ]),
@@ -277,7 +285,8 @@ describe('a history', () => {
 
 describe('a file that is not a run', () => {
   const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
-  const noise = (seed: number) => Uint8Array.from({ length: 2_000 }, (_, i) => scaled(draw(seed, 0, 0, i), 256));
+  const noise = (seed: number) =>
+    Uint8Array.from({ length: 2_000 }, (_, i) => scaleRandom(randomAt(seed, 0, 0, i), 256));
 
   test.each<readonly [string, Uint8Array]>([
     ['a picture', latin1('\x89PNG\r\n\x1a\n\0\0\0\rIHDR')],
@@ -316,9 +325,9 @@ describe('a file that is not a run', () => {
     const file = new File([readExample('register.edn')], 'huge.edn');
     vi.spyOn(file, 'size', 'get').mockReturnValue(3e9);
     const read = vi.spyOn(file, 'arrayBuffer');
-    const files = new FileViewer(() => expect.fail('no worker is needed'));
-    await files.openFile(file);
-    expect(files.problem.value).toMatch(/^huge.edn is too large: it has 3000 MB/);
+    const viewer = new FileViewer(() => expect.fail('no worker is needed'));
+    await viewer.openFile(file);
+    expect(viewer.errorMessage.value).toMatch(/^huge.edn is too large: it has 3000 MB/);
     expect(read).not.toHaveBeenCalled();
   });
 });
@@ -359,12 +368,12 @@ test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
 );
 
 test('with many clients, those that do not overlap in time share lanes', () => {
-  const fewClients = clientLanes([2, 0, 2, 1], 'client');
+  const fewClients = assignClientLanes([2, 0, 2, 1], 'client');
   expect(fewClients.lanes.map(({ name }) => name)).toEqual(['client 0', 'client 1', 'client 2']);
   const eventClients = Array.from({ length: 20 }, (_, i) => [i, i + 1, i]).flat();
-  const { lanes, laneOf } = clientLanes(eventClients, 'process');
+  const { lanes, laneByClient } = assignClientLanes(eventClients, 'process');
   expect(lanes.map(({ name }) => name)).toEqual(['process 0, 2…', 'process 1, 3…']);
-  expect(laneOf.size).toBe(21);
+  expect(laneByClient.size).toBe(21);
 });
 
 test('an event’s causal past and future are transitive across processes', () => {
@@ -383,10 +392,10 @@ test('an event’s causal past and future are transitive across processes', () =
   builder.arrow(a1, b2, '');
   builder.arrow(b3, c4, '');
   const chart = builder.finish(7, null);
-  expect(causalCone(chart, c4)).toEqual({ before: [1, 3, 4], after: [Infinity, Infinity, 4] });
-  expect(causalCone(chart, a1)).toEqual({ before: [1, -Infinity, -Infinity], after: [1, 2, 4] });
-  expect(causalCone(chart, a5).after).toEqual([5, Infinity, Infinity]);
-  expect(causalCone(chart, c6).before).toEqual([1, 3, 6]);
+  expect(causalCone(chart, c4)).toEqual({ pastEndXs: [1, 3, 4], futureStartXs: [Infinity, Infinity, 4] });
+  expect(causalCone(chart, a1)).toEqual({ pastEndXs: [1, -Infinity, -Infinity], futureStartXs: [1, 2, 4] });
+  expect(causalCone(chart, a5).futureStartXs).toEqual([5, Infinity, Infinity]);
+  expect(causalCone(chart, c6).pastEndXs).toEqual([1, 3, 6]);
 });
 
 describe('the diagram', () => {
@@ -396,17 +405,17 @@ describe('the diagram', () => {
   ]).flat();
 
   test('draws at most one bar per pixel and lane for a large history', async () => {
-    const chart = getChart(await openContent(history(events)));
+    const chart = getChart(await openContent(buildHistory(events)));
     expect(chart.marks).toHaveLength(20_000);
-    const whole = layOut(chart, frame(chart), null);
-    expect(whole.bars.length).toBeLessThan(20 * 900);
-    const part = layOut(chart, { ...frame(chart), window: { from: 5_000, to: 5_020 } }, null);
-    expect(part.bars.length).toBeLessThanOrEqual(12);
+    const zoomedOut = layOut(chart, fullViewport(chart), null);
+    expect(zoomedOut.bars.length).toBeLessThan(20 * 900);
+    const zoomedIn = layOut(chart, { ...fullViewport(chart), window: { from: 5_000, to: 5_020 } }, null);
+    expect(zoomedIn.bars.length).toBeLessThanOrEqual(12);
   });
 
   test('finds the mark under a click', async () => {
     const chart = getChart(await openContent(readExample('orders.shiviz')));
-    const shapes = layOut(chart, frame(chart), null);
+    const shapes = layOut(chart, fullViewport(chart), null);
     for (const { mark, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(mark);
     expect(markAt(shapes, -100, -100)).toBe(-1);
   });
@@ -420,17 +429,17 @@ describe('the open file', () => {
         onmessage: null,
         onerror: null,
         postMessage: (message) =>
-          void open(message, (data) => worker.onmessage?.({ data })).catch(({ message: sentence }: Error) =>
-            worker.onmessage?.({ data: { type: 'failed', sentence } }),
+          void open(message, (data) => worker.onmessage?.({ data })).catch(({ message: errorMessage }: Error) =>
+            worker.onmessage?.({ data: { type: 'failed', errorMessage } }),
           ),
         terminate: () => undefined,
       };
       return worker;
     });
   }
-  const waitUntilRead = (files: FileViewer): Promise<void> =>
-    vi.waitUntil(() => files.progress.value === null).then(() => undefined);
-  const file = (name: string, bug: string | null = null): ToWorker => ({
+  const waitUntilRead = (viewer: FileViewer): Promise<void> =>
+    vi.waitUntil(() => viewer.progress.value === null).then(() => undefined);
+  const exampleRequest = (name: string, bug: string | null = null): OpenRequest => ({
     name,
     source: new TextEncoder().encode(readExample(name)),
     bug,
@@ -438,38 +447,38 @@ describe('the open file', () => {
   });
 
   test('initially selects the violation, and keeps it selected after switching charts', async () => {
-    const files = createViewer();
-    files.open(file('stale-read.trace.json', BUG));
-    await waitUntilRead(files);
-    expect(files.mark.value?.text).toBe('Client 3: read x → 1.');
-    files.showView(1);
-    expect(files.mark.value?.text).toBe('Client 3: read x → 1.');
-    const { from, to } = files.window.value;
-    expect(files.mark.value?.x).toBeGreaterThan(from);
-    expect(files.mark.value?.x).toBeLessThan(to);
+    const viewer = createViewer();
+    viewer.open(exampleRequest('stale-read.trace.json', BUG));
+    await waitUntilRead(viewer);
+    expect(viewer.mark.value?.text).toBe('Client 3: read x → 1.');
+    viewer.showView(1);
+    expect(viewer.mark.value?.text).toBe('Client 3: read x → 1.');
+    const { from, to } = viewer.window.value;
+    expect(viewer.mark.value?.x).toBeGreaterThan(from);
+    expect(viewer.mark.value?.x).toBeLessThan(to);
   });
 
   test('steps through the matches of a search', async () => {
-    const files = createViewer();
-    files.open(file('orders.shiviz'));
-    await waitUntilRead(files);
-    files.search.value = 'REFUSED';
+    const viewer = createViewer();
+    viewer.open(exampleRequest('orders.shiviz'));
+    await waitUntilRead(viewer);
+    viewer.search.value = 'REFUSED';
     const hits: string[] = [];
     for (let i = 0; i < 3; i++) {
-      files.step(1);
-      hits.push(files.mark.value?.text.replace(/.*: /, '') ?? '');
+      viewer.step(1);
+      hits.push(viewer.mark.value?.text.replace(/.*: /, '') ?? '');
     }
-    expect(files.matches.value).toHaveLength(3);
+    expect(viewer.matches.value).toHaveLength(3);
     expect(hits.every((text) => text.includes('refused'))).toBe(true);
   });
 
   test('stays open if the next file cannot be read', async () => {
-    const files = createViewer();
-    files.open(file('orders.shiviz'));
-    await waitUntilRead(files);
-    files.open({ name: 'x', source: new Uint8Array(), bug: null, ownScenario: null });
-    await waitUntilRead(files);
-    expect(files.problem.value).toBe('This file is empty.');
-    expect(files.opened.value?.name).toBe('orders.shiviz');
+    const viewer = createViewer();
+    viewer.open(exampleRequest('orders.shiviz'));
+    await waitUntilRead(viewer);
+    viewer.open({ name: 'x', source: new Uint8Array(), bug: null, ownScenario: null });
+    await waitUntilRead(viewer);
+    expect(viewer.errorMessage.value).toBe('This file is empty.');
+    expect(viewer.openedFile.value?.name).toBe('orders.shiviz');
   });
 });

@@ -7,8 +7,8 @@ import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polde
 import { type Fault, narrateStory, type StoryMoment, type StoryStep } from '@polder/core/simulation';
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { Axis } from './axis.ts';
-import { type ClientLanes, clientLanes } from './file-charts.ts';
-import { formatOperation, truncate, valueText } from './format.ts';
+import { assignClientLanes, type ClientLanes } from './file-charts.ts';
+import { formatOperation, formatValue, truncate } from './format.ts';
 
 /** How far a client's operation is drawn beyond the replica's handling of it, on both sides, in axis steps. */
 const CLIENT_OFFSET = 3.4;
@@ -32,9 +32,9 @@ class TraceChart {
   readonly #members: number;
   readonly #axis: Axis;
   readonly #builder = new ChartBuilder();
-  readonly #clients: ClientLanes;
+  readonly #clientLanes: ClientLanes;
   /** The chart mark of each replica step, by step ID. */
-  readonly #marks = new Map<number, number>();
+  readonly #markByStep = new Map<number, number>();
   readonly #memberByStep = new Map<number, number>();
   /** Each client's operation in progress, with the mark at which it began. */
   readonly #pending = new Map<number, { readonly mark: number; readonly step: StoryStep }>();
@@ -48,15 +48,15 @@ class TraceChart {
       clientSteps.map(({ atUs }) => atUs),
     );
     const clients = clientSteps.flatMap(({ event }) => ('client' in event ? event.client : []));
-    this.#clients = clientLanes(clients, 'client');
+    this.#clientLanes = assignClientLanes(clients, 'client');
   }
 
   build(): Chart {
     const { lanes } = this.#builder;
-    lanes.push(...this.#clients.lanes);
+    lanes.push(...this.#clientLanes.lanes);
     for (let member = 1; member <= this.#members; member++) lanes.push({ name: memberName(member), type: 'process' });
     this.#addMarks();
-    for (const step of this.#steps) this.#connect(step);
+    for (const step of this.#steps) this.#addArrows(step);
     for (const client of [...this.#pending.keys()]) this.#endOperation(client, -1, this.#axis.length, 'info', null);
     for (const span of computeSpans(this.#steps, this.#members)) {
       const endX = span.toUs === null ? this.#axis.length : this.#axis.xAt(span.toUs);
@@ -71,7 +71,7 @@ class TraceChart {
   }
 
   #memberLane(member: number): number {
-    return this.#clients.lanes.length + member - 1;
+    return this.#clientLanes.lanes.length + member - 1;
   }
 
   /** All steps of one replica at one time become one mark. */
@@ -97,23 +97,23 @@ class TraceChart {
         tone: group.map(stepTone).find((tone) => tone !== 'plain') ?? 'plain',
       });
       for (const { id, member } of group) {
-        this.#marks.set(id, mark);
+        this.#markByStep.set(id, mark);
         this.#memberByStep.set(id, member);
       }
     }
   }
 
-  #connect(step: StoryStep): void {
+  #addArrows(step: StoryStep): void {
     const { id, atUs, member, event, causes } = step;
-    const mark = this.#marks.get(id) ?? -1;
+    const mark = this.#markByStep.get(id) ?? -1;
     const x = this.#axis.xAt(atUs);
     switch (event.type) {
       case 'asked': {
         const text = `Client ${event.client} asks ${memberName(member)}: ${formatOperation({ ...event.operation, outcome: 'info' })}.`;
-        const lane = this.#clients.laneOf.get(event.client) as number;
-        const begin = this.#builder.mark({ id: -1, lane, x: x - CLIENT_OFFSET, text, label: '', tone: 'plain' });
-        this.#pending.set(event.client, { mark: begin, step });
-        this.#builder.arrow(begin, mark, '', 'client');
+        const lane = this.#clientLanes.laneByClient.get(event.client) as number;
+        const startMark = this.#builder.mark({ id: -1, lane, x: x - CLIENT_OFFSET, text, label: '', tone: 'plain' });
+        this.#pending.set(event.client, { mark: startMark, step });
+        this.#builder.arrow(startMark, mark, '', 'client');
         return;
       }
       case 'answered': {
@@ -126,14 +126,14 @@ class TraceChart {
         return;
       case 'received':
       case 'missed': {
-        const sendMark = this.#marks.get(causes[0] ?? -1);
+        const sendMark = this.#markByStep.get(causes[0] ?? -1);
         if (sendMark === undefined) return;
         if (event.type === 'received') this.#builder.arrow(sendMark, mark, event.message.kind);
         else this.#builder.lost(sendMark, this.#memberLane(member), x, event.message.kind);
         return;
       }
       case 'did': {
-        const sendMark = this.#marks.get(event.sent);
+        const sendMark = this.#markByStep.get(event.sent);
         const isBetweenMembers = sendMark !== undefined && this.#memberByStep.get(event.sent) !== member;
         if (isBetweenMembers) this.#builder.arrow(sendMark, mark, event.deed.type === 'request' ? event.deed.line : '');
         return;
@@ -157,9 +157,9 @@ class TraceChart {
     const operationText = formatOperation({ ...operation, outcome, value: isRead ? value : operation.value });
     // Operations other than reads show their result only if the request has no value.
     const showsResult = !isRead && outcome === 'ok' && operation.value === null && value !== null;
-    const summary = showsResult ? `${operationText} → ${valueText(value)}` : operationText;
+    const summary = showsResult ? `${operationText} → ${formatValue(value)}` : operationText;
     const outcomeText = { ok: '', fail: ' It failed.', info: ' The outcome is unknown.' }[outcome];
-    const lane = this.#clients.laneOf.get(client) as number;
+    const lane = this.#clientLanes.laneByClient.get(client) as number;
     const tone = outcome === 'info' ? 'unknown' : 'plain';
     const end =
       id < 0
@@ -270,12 +270,12 @@ export function computeSpans(steps: readonly StoryStep[], members: number): Trac
       const state = states.get(id) ?? 'up';
       if (state === 'down') leaders.delete(id);
       const reachable = ids.filter((other) => !cuts.has(`${id} ${other}`) && !cuts.has(`${other} ${id}`));
-      const isCut = reachable.length <= members / 2;
+      const isPartitioned = reachable.length <= members / 2;
       updateSpan(id, 'down', state === 'down', atUs);
       updateSpan(id, 'paused', state === 'paused', atUs);
-      updateSpan(id, 'cut', isCut, atUs);
-      updateSpan(id, 'leads', leaders.has(id) && !isCut, atUs);
-      updateSpan(id, 'alone', leaders.has(id) && isCut, atUs);
+      updateSpan(id, 'cut', isPartitioned, atUs);
+      updateSpan(id, 'leads', leaders.has(id) && !isPartitioned, atUs);
+      updateSpan(id, 'alone', leaders.has(id) && isPartitioned, atUs);
     }
   }
   return [...spans, ...[...openSpans.values()].map((span) => ({ ...span, toUs: null }))];

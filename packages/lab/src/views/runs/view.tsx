@@ -8,37 +8,37 @@ import { formatAddress } from '../../run/address.ts';
 import { ownScenario } from '../../run/own-scenario.ts';
 import type { RunStore } from '../../run/store.ts';
 import type { FileViewer } from './files.ts';
-import { currentPlan, currentRun, openFiles as files } from './open-files.ts';
-import type { ToWorker } from './opened.ts';
+import { currentPlan, currentRun, fileViewer as viewer } from './open-files.ts';
+import type { OpenRequest } from './opened.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from './viewer.tsx';
 
-export const view: View = { Words: TextPanel, Stage: DiagramPanel };
+export const view: View = { Sidebar: TextPanel, Stage: DiagramPanel };
 
 /** Identifies the last run or served file that this view handled, so that it is not opened again. */
 let lastOpenedKey = '';
 
 /** Opens a file that the user has dropped on any view. */
-export function openDropped(run: RunStore, file: File): void {
+export function openDroppedFile(run: RunStore, file: File): void {
   // The file takes precedence over the page's run.
   lastOpenedKey = JSON.stringify(run.plan);
-  void files.openFile(file);
+  void viewer.openFile(file);
 }
 
 function TextPanel({ run }: ViewProps): JSX.Element {
   useEffect(() => {
     // The page's own run is not visible in this view.
     run.pause();
-    void openInitial(run).catch((error: Error) => (files.problem.value = error.message));
+    void openInitialFile(run).catch((error: Error) => (viewer.errorMessage.value = error.message));
   }, []);
-  return <FilePanel files={files} onWatch={() => void showInCluster()} />;
+  return <FilePanel viewer={viewer} onWatch={() => void showInCluster()} />;
 }
 
 function DiagramPanel(): JSX.Element {
   return (
     <>
-      <Controls files={files} />
-      <Diagram files={files} />
-      <Overview files={files} />
+      <Controls viewer={viewer} />
+      <Diagram viewer={viewer} />
+      <Overview viewer={viewer} />
     </>
   );
 }
@@ -47,37 +47,37 @@ function DiagramPanel(): JSX.Element {
  * Opens the file or example named in the URL. Otherwise opens the page's run, if that run has a violation or comes from
  * a bug search or a trace. Falls back to an example.
  */
-async function openInitial(run: RunStore): Promise<void> {
+async function openInitialFile(run: RunStore): Promise<void> {
   const [, path, name] = SERVED_FILE.exec(run.viewState.peek()) ?? [];
   if (path !== undefined && name !== undefined && path !== lastOpenedKey) {
     lastOpenedKey = path;
-    return openServed(path, name);
+    return openServedFile(path, name);
   }
   const viewState = run.viewState.peek();
   if (EXAMPLES.some(({ id }) => id === viewState)) {
     // Removes the example's name from the URL, so that a link copied later does not reopen the example.
     run.viewState.value = '';
     lastOpenedKey = JSON.stringify(run.plan);
-    return openExample(files, viewState);
+    return openExample(viewer, viewState);
   }
   const setup = run.setup.peek();
   // `course` is the source of the run's faults: a bug search, a trace, or none (`calm`).
   const isWorthOpening = setup.course !== 'calm' || run.recording?.ending?.violation != null;
   if (!isWorthOpening || JSON.stringify(run.plan) === lastOpenedKey) {
-    if (files.opened.peek() === null && files.progress.peek() === null) await openExample(files, 'stale-read');
+    if (viewer.openedFile.peek() === null && viewer.progress.peek() === null) await openExample(viewer, 'stale-read');
     return;
   }
   lastOpenedKey = JSON.stringify(run.plan);
-  files.open(currentRun(run));
+  viewer.open(currentRun(run));
 }
 
 /** `polder lab FILE` serves the file, and names it in the URL. */
 const SERVED_FILE = /^(file-[\w-]+)\/(.+)$/;
 
-async function openServed(path: string, name: string): Promise<void> {
+async function openServedFile(path: string, name: string): Promise<void> {
   const response = await fetch(`./${path}`);
   if (!response.ok) throw new Error(`${name} is no longer served. Run "polder lab" with this file again.`);
-  files.open({
+  viewer.open({
     name,
     source: new Uint8Array(await response.arrayBuffer()),
     bug: null,
@@ -96,26 +96,26 @@ async function showInCluster(): Promise<void> {
 // ── The text column ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 interface FilePanelProps {
-  readonly files: FileViewer;
+  readonly viewer: FileViewer;
   /** Called to show the run in the ring of replicas. */
   readonly onWatch: () => void;
 }
 
-function FilePanel({ files, onWatch }: FilePanelProps): JSX.Element {
+function FilePanel({ viewer, onWatch }: FilePanelProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   // `opened.told` is the replayed run, or null if the file is not a run.
-  const opened = files.opened.value;
+  const opened = viewer.openedFile.value;
   return (
     <div class="file-words">
       <div class="about-file">
-        <ErrorMessage files={files} />
+        <ErrorMessage viewer={viewer} />
         {opened !== null && <p class="file-name">{opened.name}</p>}
         {opened === null ? (
           <h1>Open a run, and see what went wrong.</h1>
         ) : (
-          <FindingView finding={opened.finding} files={files} />
+          <FindingView finding={opened.finding} viewer={viewer} />
         )}
-        <Progress files={files} />
+        <Progress viewer={viewer} />
         <div class="acts">
           {opened?.told != null && opened.plan !== null && (
             <ActionButton icon="clock" label="Watch it on the cluster" shortcut="Enter" onClick={onWatch} />
@@ -129,7 +129,7 @@ function FilePanel({ files, onWatch }: FilePanelProps): JSX.Element {
             aria-label="File to open"
             onChange={({ currentTarget }) => {
               const [file] = currentTarget.files ?? [];
-              if (file !== undefined) void files.openFile(file);
+              if (file !== undefined) void viewer.openFile(file);
               currentTarget.value = '';
             }}
           />
@@ -140,7 +140,7 @@ function FilePanel({ files, onWatch }: FilePanelProps): JSX.Element {
           {EXAMPLES.map(({ id, name }, i) => (
             <>
               {i > 0 && ', '}
-              <button key={id} type="button" onClick={() => void openExample(files, id)}>
+              <button key={id} type="button" onClick={() => void openExample(viewer, id)}>
                 {name}
               </button>
             </>
@@ -148,13 +148,13 @@ function FilePanel({ files, onWatch }: FilePanelProps): JSX.Element {
           .
         </p>
       </div>
-      <SelectedEvent files={files} />
+      <SelectedEvent viewer={viewer} />
     </div>
   );
 }
 
-function Progress({ files }: { readonly files: FileViewer }): JSX.Element | null {
-  const progress = files.progress.value;
+function Progress({ viewer }: { readonly viewer: FileViewer }): JSX.Element | null {
+  const progress = viewer.progress.value;
   if (progress === null) return null;
   const { text, fraction } = progress;
   return (
@@ -162,15 +162,15 @@ function Progress({ files }: { readonly files: FileViewer }): JSX.Element | null
       <label>
         {text}… <progress {...(fraction === null ? {} : { value: fraction })} max={1} />
       </label>
-      <button type="button" class="text" aria-keyshortcuts="Escape" onClick={() => files.stop()}>
+      <button type="button" class="text" aria-keyshortcuts="Escape" onClick={() => viewer.stop()}>
         Stop
       </button>
     </div>
   );
 }
 
-function ErrorMessage({ files }: { readonly files: FileViewer }): JSX.Element {
-  const text = files.problem.value;
+function ErrorMessage({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
+  const text = viewer.errorMessage.value;
   return (
     <div role="alert" class={text === '' ? '' : 'problem'}>
       {text !== '' && <p>{text}</p>}
@@ -180,7 +180,7 @@ function ErrorMessage({ files }: { readonly files: FileViewer }): JSX.Element {
 
 // ── Examples, loaded on demand ───────────────────────────────────────────────────────────────────────────────────────
 
-interface Example extends Pick<ToWorker, 'bug'> {
+interface Example extends Pick<OpenRequest, 'bug'> {
   readonly id: string;
   readonly name: string;
   readonly file: string;
@@ -211,11 +211,11 @@ const EXAMPLES: readonly Example[] = [
   },
 ];
 
-async function openExample(files: FileViewer, id: string): Promise<void> {
+async function openExample(viewer: FileViewer, id: string): Promise<void> {
   const example = EXAMPLES.find((each) => each.id === id);
   if (example === undefined) return;
   const { default: text } = await example.load();
-  files.open({
+  viewer.open({
     name: `Example: ${example.file}`,
     source: new TextEncoder().encode(text),
     bug: example.bug,

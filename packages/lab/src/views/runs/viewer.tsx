@@ -9,8 +9,8 @@ import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
 import { drawOn } from '../../page/drawings.ts';
 import { Icon } from '../../page/icons.tsx';
-import { useSize } from '../../page/size.ts';
-import { themeChanges } from '../../page/theme.ts';
+import { type Size, useSize } from '../../page/size.ts';
+import { themeVersion } from '../../page/theme.ts';
 import type { FileViewer } from './files.ts';
 import { layOut, markAt, type Shapes } from './layout.ts';
 import type { Finding } from './opened.ts';
@@ -26,10 +26,10 @@ const ICONS: Readonly<Record<Finding['result'], string>> = {
 /** The verdict and its explanation. */
 export function FindingView({
   finding,
-  files,
+  viewer,
 }: {
   readonly finding: Finding;
-  readonly files: FileViewer;
+  readonly viewer: FileViewer;
 }): JSX.Element {
   const { result, title, more, order, notes } = finding;
   return (
@@ -61,7 +61,7 @@ export function FindingView({
                 <button
                   type="button"
                   class={result === 'broken' && i === order.steps.length - 1 ? 'breaks' : ''}
-                  onClick={() => files.goTo(id)}
+                  onClick={() => viewer.goTo(id)}
                 >
                   <span>{text}</span>
                   <span>{after}</span>
@@ -83,11 +83,11 @@ export function FindingView({
 // ── Controls ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Above the diagram: which part of the file is shown, and the search. */
-export function Controls({ files }: { readonly files: FileViewer }): JSX.Element {
+export function Controls({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
-  const views = files.opened.value?.views ?? [];
-  const matches = files.matches.value;
-  const matchNumber = matches === null ? 0 : matches.indexOf(files.selectedMark.value) + 1;
+  const views = viewer.openedFile.value?.views ?? [];
+  const matches = viewer.matches.value;
+  const matchNumber = matches === null ? 0 : matches.indexOf(viewer.selectedMark.value) + 1;
   return (
     <div class="controls">
       {views.length > 1 && (
@@ -96,8 +96,8 @@ export function Controls({ files }: { readonly files: FileViewer }): JSX.Element
             <button
               key={name}
               type="button"
-              aria-pressed={i === files.viewIndex.value}
-              onClick={() => files.showView(i)}
+              aria-pressed={i === viewer.viewIndex.value}
+              onClick={() => viewer.showView(i)}
             >
               {name}
             </button>
@@ -110,10 +110,10 @@ export function Controls({ files }: { readonly files: FileViewer }): JSX.Element
           type="search"
           placeholder="Search"
           aria-label="Search events"
-          value={files.search.value}
-          onInput={({ currentTarget }) => (files.search.value = currentTarget.value)}
+          value={viewer.search.value}
+          onInput={({ currentTarget }) => (viewer.search.value = currentTarget.value)}
           onKeyDown={(event) => {
-            if (event.key === 'Enter') files.step(event.shiftKey ? -1 : 1);
+            if (event.key === 'Enter') viewer.step(event.shiftKey ? -1 : 1);
             if (event.key === 'Escape') event.currentTarget.blur();
           }}
         />
@@ -131,7 +131,7 @@ export function Controls({ files }: { readonly files: FileViewer }): JSX.Element
           class="round quiet"
           aria-label="Show more"
           aria-keyshortcuts="-"
-          onClick={() => files.zoom(1.6)}
+          onClick={() => viewer.zoom(1.6)}
         >
           <svg class="icon" viewBox="0 0 20 20" aria-hidden="true">
             <path d="M5 10h10" />
@@ -142,7 +142,7 @@ export function Controls({ files }: { readonly files: FileViewer }): JSX.Element
           class="round quiet"
           aria-label="Show less, but larger"
           aria-keyshortcuts="+"
-          onClick={() => files.zoom(1 / 1.6)}
+          onClick={() => viewer.zoom(1 / 1.6)}
         >
           <svg class="icon" viewBox="0 0 20 20" aria-hidden="true">
             <path d="M5 10h10M10 5v10" />
@@ -154,8 +154,8 @@ export function Controls({ files }: { readonly files: FileViewer }): JSX.Element
 }
 
 /** The selected event, with buttons to step to its neighbours. */
-export function SelectedEvent({ files }: { readonly files: FileViewer }): JSX.Element {
-  const mark = files.mark.value;
+export function SelectedEvent({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
+  const mark = viewer.mark.value;
   return (
     <div class="chosen">
       <div class="steps">
@@ -164,7 +164,7 @@ export function SelectedEvent({ files }: { readonly files: FileViewer }): JSX.El
           class="round"
           aria-label="Previous event"
           aria-keyshortcuts="ArrowLeft"
-          onClick={() => files.step(-1)}
+          onClick={() => viewer.step(-1)}
         >
           <Icon name="left" />
         </button>
@@ -173,14 +173,14 @@ export function SelectedEvent({ files }: { readonly files: FileViewer }): JSX.El
           class="round"
           aria-label="Next event"
           aria-keyshortcuts="ArrowRight"
-          onClick={() => files.step(1)}
+          onClick={() => viewer.step(1)}
         >
           <Icon name="right" />
         </button>
-        <button type="button" class="unseen" aria-keyshortcuts="ArrowUp" onClick={() => files.stepLane(-1)}>
+        <button type="button" class="unseen" aria-keyshortcuts="ArrowUp" onClick={() => viewer.stepLane(-1)}>
           Event on the line above
         </button>
-        <button type="button" class="unseen" aria-keyshortcuts="ArrowDown" onClick={() => files.stepLane(1)}>
+        <button type="button" class="unseen" aria-keyshortcuts="ArrowDown" onClick={() => viewer.stepLane(1)}>
           Event on the line below
         </button>
       </div>
@@ -202,44 +202,40 @@ export function SelectedEvent({ files }: { readonly files: FileViewer }): JSX.El
 /** A pointer press that moves less than this counts as a click. */
 const CLICK_PX = 5;
 
-export function Diagram({ files }: { readonly files: FileViewer }): JSX.Element {
+export function Diagram({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
   const { box, size } = useSize();
   const canvas = useRef<HTMLCanvasElement>(null);
-  const top = useSignal(0);
+  const scrollTop = useSignal(0);
   const press = useRef<{ x: number; y: number; movedPx: number } | null>(null);
   const shapes = useComputed((): Shapes | null => {
-    const chart = files.chart.value;
+    const chart = viewer.chart.value;
     const { width, height } = size.value;
     if (chart === null || width === 0) return null;
-    return layOut(chart, { width, height, top: top.value, window: files.window.value }, files.cone.value);
+    return layOut(chart, { width, height, scrollTop: scrollTop.value, window: viewer.window.value }, viewer.cone.value);
   });
   useSignalEffect(() => {
-    if (size.value.width > 0) files.widthPx = size.value.width - 100;
+    if (size.value.width > 0) viewer.widthPx = size.value.width - 100;
   });
   useSignalEffect(() => {
-    void themeChanges.value;
-    const element = canvas.current;
+    void themeVersion.value;
     const currentShapes = shapes.value;
-    if (element === null || currentShapes === null) return;
-    const { selectedMark, violationMark, matchSet } = files;
-    const emphasis = { selectedMark: selectedMark.value, violationMark: violationMark.value, matches: matchSet.value };
-    drawOn(element, size.value, (pen) => new Painter(pen, element).paint(currentShapes, size.value, emphasis));
+    if (canvas.current !== null && currentShapes !== null) paint(canvas.current, currentShapes, size.value, viewer);
   });
   /** Scrolls the lanes if they overflow. */
   const scroll = (deltaPx: number): void => {
     const max = (shapes.peek()?.contentHeight ?? 0) - size.peek().height;
-    top.value = Math.max(0, Math.min(max, top.peek() + deltaPx));
+    scrollTop.value = Math.max(0, Math.min(max, scrollTop.peek() + deltaPx));
   };
   const stepsPerPx = (): number => {
-    const { from, to } = files.window.peek();
+    const { from, to } = viewer.window.peek();
     return (to - from) / (size.peek().width - (shapes.peek()?.left ?? 0));
   };
   const onWheel = (event: WheelEvent): void => {
     event.preventDefault();
     const left = shapes.peek()?.left ?? 0;
     if (event.offsetX < left || event.shiftKey) return scroll(event.deltaY + event.deltaX);
-    if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) return files.move(event.deltaX * stepsPerPx());
-    files.zoom(event.deltaY > 0 ? 1.2 : 1 / 1.2, files.window.peek().from + (event.offsetX - left) * stepsPerPx());
+    if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) return viewer.pan(event.deltaX * stepsPerPx());
+    viewer.zoom(event.deltaY > 0 ? 1.2 : 1 / 1.2, viewer.window.peek().from + (event.offsetX - left) * stepsPerPx());
   };
   return (
     <div class="diagram" ref={box}>
@@ -255,16 +251,20 @@ export function Diagram({ files }: { readonly files: FileViewer }): JSX.Element 
         onPointerMove={(event) => {
           const last = press.current;
           if (last === null) return;
-          const [x, y] = [event.clientX - last.x, event.clientY - last.y];
-          press.current = { x: event.clientX, y: event.clientY, movedPx: last.movedPx + Math.abs(x) + Math.abs(y) };
-          files.move(-x * stepsPerPx());
-          scroll(-y);
+          const [deltaX, deltaY] = [event.clientX - last.x, event.clientY - last.y];
+          press.current = {
+            x: event.clientX,
+            y: event.clientY,
+            movedPx: last.movedPx + Math.abs(deltaX) + Math.abs(deltaY),
+          };
+          viewer.pan(-deltaX * stepsPerPx());
+          scroll(-deltaY);
         }}
         onPointerUp={(event) => {
-          const moved = press.current?.movedPx ?? 0;
+          const movedPx = press.current?.movedPx ?? 0;
           press.current = null;
-          if (moved > CLICK_PX || shapes.value === null) return;
-          files.select(markAt(shapes.value, event.offsetX, event.offsetY));
+          if (movedPx > CLICK_PX || shapes.value === null) return;
+          viewer.select(markAt(shapes.value, event.offsetX, event.offsetY));
         }}
         onPointerCancel={() => (press.current = null)}
       />
@@ -277,12 +277,12 @@ export function Diagram({ files }: { readonly files: FileViewer }): JSX.Element 
 const HEIGHT = 40;
 
 /** A minimap of the whole file, in which the user drags the visible window. */
-export function Overview({ files }: { readonly files: FileViewer }): JSX.Element {
+export function Overview({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const { box, size } = useSize();
   useSignalEffect(() => {
-    void themeChanges.value;
-    const chart = files.chart.value;
+    void themeVersion.value;
+    const chart = viewer.chart.value;
     if (canvas.current === null || chart === null || size.value.width === 0) return;
     const { width } = size.value;
     const ratio = devicePixelRatio;
@@ -295,22 +295,22 @@ export function Overview({ files }: { readonly files: FileViewer }): JSX.Element
       context.fillStyle = colours[colour];
       context.fillRect(x, y, blockWidth, height);
     }
-    const { from, to } = files.window.value;
+    const { from, to } = viewer.window.value;
     const scale = width / chart.length;
     context.strokeStyle = colours.ink;
     context.lineWidth = 1.5;
     context.beginPath();
     context.roundRect(from * scale + 1, 1, Math.max(6, (to - from) * scale - 2), HEIGHT - 2, 5);
     context.stroke();
-    const x = files.mark.value?.x;
+    const x = viewer.mark.value?.x;
     if (x === undefined) return;
     context.fillStyle = colours.ink;
     context.fillRect(x * scale - 0.75, 0, 1.5, HEIGHT);
   });
   const goTo = (event: PointerEvent): void => {
-    const { from, to } = files.window.peek();
-    const position = (event.offsetX / size.value.width) * (files.chart.peek()?.length ?? 1);
-    files.move(position - (from + to) / 2);
+    const { from, to } = viewer.window.peek();
+    const position = (event.offsetX / size.value.width) * (viewer.chart.peek()?.length ?? 1);
+    viewer.pan(position - (from + to) / 2);
   };
   return (
     <div class="overview" ref={box}>
@@ -375,4 +375,14 @@ function computeOverview({ marks, spans, length }: Chart, width: number, height:
     });
   }
   return blocks;
+}
+
+function paint(element: HTMLCanvasElement, shapes: Shapes, size: Size, viewer: FileViewer): void {
+  const { selectedMark, violationMark, matchSet } = viewer;
+  const highlights = {
+    selectedMark: selectedMark.value,
+    violationMark: violationMark.value,
+    matches: matchSet.value,
+  };
+  drawOn(element, size, (pen) => new Painter(pen, element).paint(shapes, size, highlights));
 }

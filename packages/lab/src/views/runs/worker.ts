@@ -1,13 +1,13 @@
 /** Web Worker that reads and checks one file. The page terminates it if the user cancels. */
 import { open } from './open.ts';
-import type { ToView, ToWorker } from './opened.ts';
+import type { OpenRequest, WorkerResponse } from './opened.ts';
 
-const post = (message: ToView): void => postMessage(message);
+const post = (message: WorkerResponse): void => postMessage(message);
 
-onmessage = async ({ data }: MessageEvent<ToWorker>): Promise<void> => {
+onmessage = async ({ data }: MessageEvent<OpenRequest>): Promise<void> => {
   try {
     await open(data, post);
   } catch (error) {
-    post({ type: 'failed', sentence: error instanceof Error ? error.message : String(error) });
+    post({ type: 'failed', errorMessage: error instanceof Error ? error.message : String(error) });
   }
 };

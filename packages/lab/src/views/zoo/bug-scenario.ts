@@ -3,7 +3,7 @@
  * scenarios only when the user searches for one of its bugs.
  */
 import type { RunReport } from '@polder/core/simulation';
-import type { AnyScenario, Instrumentation, RecorderHook } from '../../engine/engine.ts';
+import type { AnyScenario, GetRecorder, Instrumentation } from '../../engine/engine.ts';
 import type { AnyRun, ProtocolAdapter } from '../../engine/recorder.ts';
 import { ZOO_BUGS, type ZooBug, type ZooProtocol } from './bugs.ts';
 
@@ -18,14 +18,14 @@ export interface BugScenario {
    */
   readonly createScenario: (
     bug: ZooBug,
-    tap: RecorderHook,
+    getRecorder: GetRecorder,
     writeIndexes: WriteIndexes,
     untilRead: boolean,
   ) => AnyScenario;
   /** Whether the violation is visible in the picture. */
-  readonly isVisible: (run: AnyRun, report: RunReport, writeIndexes: WriteIndexes) => boolean;
+  readonly isViolationVisible: (run: AnyRun, report: RunReport, writeIndexes: WriteIndexes) => boolean;
   /** Returns the acknowledged values that a run is about to lose. */
-  readonly lostWrites?: (report: RunReport, writeIndexes: WriteIndexes) => readonly unknown[];
+  readonly findLostWrites?: (report: RunReport, writeIndexes: WriteIndexes) => readonly unknown[];
   /** The labels of messages and states, if the scenario does not use the protocol's usual labels. */
   readonly adapter?: ProtocolAdapter;
 }
@@ -50,11 +50,11 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
  * Returns a factory for the scenario that a trace names, or null if that is not a zoo scenario. With `omitsBug`, the
  * bug is not injected.
  */
-export async function findTraceCampaign(
+export async function findScenarioForTrace(
   name: string,
   omitsBug: boolean,
 ): Promise<{
-  readonly campaign: (instrumentation: Instrumentation) => AnyScenario;
+  readonly buildScenario: (instrumentation: Instrumentation) => AnyScenario;
   readonly adapter: ProtocolAdapter | undefined;
 } | null> {
   const untilRead = name.endsWith(UNTIL_READ_SUFFIX);
@@ -62,8 +62,11 @@ export async function findTraceCampaign(
   if (bug === undefined) return null;
   const { createScenario, adapter } = await loadBugScenario(bug);
   // An empty ID matches no bug, so the scenario injects none.
-  const injected = omitsBug ? { ...bug, id: '' } : bug;
-  return { campaign: ({ tap }) => createScenario(injected, tap, new Map(), untilRead), adapter };
+  const injectedBug = omitsBug ? { ...bug, id: '' } : bug;
+  return {
+    buildScenario: ({ getRecorder }) => createScenario(injectedBug, getRecorder, new Map(), untilRead),
+    adapter,
+  };
 }
 
 /** Returns the name of the bug's scenario in traces. The page expects it to begin with the protocol. */

@@ -132,7 +132,8 @@ const RAFT_BUGS: readonly ZooBug[] = [
     id: 'r1-commits-by-counting',
     name: 'Counts the copies of an old write',
     rule: 'A leader counts copies only of writes from its own term.',
-    rationale: 'Even if a majority has an older write, a replica with a newer write can still be elected and overwrite the older one.',
+    rationale:
+      'Even if a majority has an older write, a replica with a newer write can still be elected and overwrite the older one.',
     section: '§5.4.2, Figure 8',
     distractors: ['s1-half-commits', 'r3-compares-nothing', 'r2-votes-again-in-a-term'],
     guarantee: 'saved writes stay',
@@ -190,8 +191,7 @@ const REGISTER_BUGS: readonly ZooBug[] = [
     id: 'g1-counts-only-the-reached',
     name: 'Takes a majority of the reachable replicas only',
     rule: 'A majority is more than half of all replicas, whether they can be reached or not.',
-    rationale:
-      'Two majorities of all replicas always overlap. Two majorities of only the reachable replicas may not.',
+    rationale: 'Two majorities of all replicas always overlap. Two majorities of only the reachable replicas may not.',
     section: 'on majorities',
     distractors: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
     guarantee: 'reads are up to date',
@@ -241,7 +241,8 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     id: 'm4-last-answer-wins',
     name: 'Continues the wrong write',
     rule: 'A new leader continues the reported write that has the highest ballot.',
-    rationale: 'If a majority has accepted a write, at least one replica reports it, and no other write has a higher ballot.',
+    rationale:
+      'If a majority has accepted a write, at least one replica reports it, and no other write has a higher ballot.',
     section: '§2.2, P2c',
     distractors: ['m1-promise-omits-the-chosen', 'm5-accepted-for-promised', 's1-half-chooses'],
     guarantee: 'saved writes stay',
@@ -263,7 +264,8 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     id: 'm5-accepted-for-promised',
     name: 'Breaks its promise to a new leader',
     rule: 'A replica that has promised to follow a new leader accepts nothing more from earlier ones.',
-    rationale: 'Otherwise an old leader can finish a write after the new one has asked the others what they have accepted.',
+    rationale:
+      'Otherwise an old leader can finish a write after the new one has asked the others what they have accepted.',
     section: '§2.2, P1a',
     distractors: ['m4-last-answer-wins', 's1-half-chooses', 'm8-reads-before-the-opening'],
     guarantee: 'saved writes stay',

@@ -22,17 +22,21 @@ function inputsUntil({ history, faults }: Recording, untilUs: number) {
   };
 }
 
-function expectClientReportsLoss({ seed, recording, story, drawn, last }: FailingRun): void {
-  const value = last.lost.slice('x='.length);
-  const saved =
+function expectClientReportsLoss({ seed, recording, story, drawnSceneAt, last }: FailingRun): void {
+  const value = last.lostWrite.slice('x='.length);
+  const commitMoment =
     story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never commits the write`);
   const read = recording.history.at(-1);
   expect(read, `seed ${seed}`).toMatchObject({ type: 'ok', f: 'read', key: 'x' });
   expect(String(read?.value), `seed ${seed}`).not.toBe(value);
   expect(recording.history).toContainEqual(expect.objectContaining({ type: 'ok', f: 'write', value: Number(value) }));
-  const writer = drawn(saved.atUs).clients?.find(({ says }) => says.includes(`x = ${value}`));
-  expect(drawn(last.atUs).clients, `seed ${seed}`).toContainEqual(
-    expect.objectContaining({ name: writer?.name, says: `You said ${value} was saved!`, mood: 'protests' }),
+  const writer = drawnSceneAt(commitMoment.atUs).clients?.find(({ bubbleText }) => bubbleText.includes(`x = ${value}`));
+  expect(drawnSceneAt(last.atUs).clients, `seed ${seed}`).toContainEqual(
+    expect.objectContaining({
+      name: writer?.name,
+      bubbleText: `You said ${value} was saved!`,
+      bubbleStyle: 'protests',
+    }),
   );
 }
 
@@ -53,20 +57,24 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
       return decorateWorlds(scenes, story, comparison);
     };
     const scenesAtDifference = drawnScenesAt(atUs);
-    const shown = [scenesAtDifference.withRule, scenesAtDifference.withoutRule].map(
+    const sceneSummaries = [scenesAtDifference.withRule, scenesAtDifference.withoutRule].map(
       ({ members, flights, clients = [] }) => ({
         members: members.map(({ role, log }) => [role, log.map(({ text, isSaved }) => [text, isSaved])]),
-        messages: flights.map(({ word }) => word).filter((word) => word !== ''),
-        clients: clients.map(({ says }) => says),
+        messages: flights.map(({ label }) => label).filter((word) => word !== ''),
+        clients: clients.map(({ bubbleText }) => bubbleText),
       }),
     );
-    const part = /a client/.test(toPlainText(words))
+    const differingField = /a client/.test(toPlainText(words))
       ? 'clients'
       : /says|votes for/.test(toPlainText(words))
         ? 'messages'
         : 'members';
-    expect(shown[0]?.[part], `seed ${seed}: ${toPlainText(words)}`).not.toEqual(shown[1]?.[part]);
-    expect(drawnScenesAt(recording.endUs).withRule.clients?.map(({ mood }) => mood) ?? []).not.toContain('protests');
+    expect(sceneSummaries[0]?.[differingField], `seed ${seed}: ${toPlainText(words)}`).not.toEqual(
+      sceneSummaries[1]?.[differingField],
+    );
+    expect(drawnScenesAt(recording.endUs).withRule.clients?.map(({ bubbleStyle }) => bubbleStyle) ?? []).not.toContain(
+      'protests',
+    );
   });
 
   if (guarantee !== 'saved writes stay') return;

@@ -25,7 +25,7 @@ export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Tr
   }).play();
   if (report.violation === null || report.trace === null) return null;
   const { spec } = bugScenario.createScenario(bug, () => null, new Map(), true);
-  const scripts = candidateScripts(report, bugScenario.lostWrites?.(report, writeIndexes) ?? []);
+  const scripts = candidateScripts(report, bugScenario.findLostWrites?.(report, writeIndexes) ?? []);
   for (const delayUs of HEAL_DELAYS_US) {
     const healedUs = report.violation.atUs + delayUs;
     for (const steps of scripts) {
@@ -89,23 +89,23 @@ function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: numb
   const restartAtUs = healedUs + AFTER_HEALING.restartUs;
   const { simulation } = runUntil(lossyTrace.script, restartAtUs).run;
   const stopped = simulation.ids.filter((id) => !simulation.member(id).alive);
-  const repaired = [
+  const scriptWithRestarts = [
     ...lossyTrace.script,
     ...stopped.map((member) => faultStep(restartAtUs, { type: 'restart', member })),
   ];
   for (const readDelayUs of AFTER_HEALING.readDelaysUs) {
     const atUs = healedUs + readDelayUs;
-    const beforeRead = runUntil(repaired, atUs);
+    const beforeRead = runUntil(scriptWithRestarts, atUs);
     const acknowledgedValue = beforeRead.history.findLast(
       ({ f, key, type }) => f === 'write' && key === 'x' && type === 'ok',
     )?.value;
     const write = scriptOperations(lossyTrace).find(({ f, value }) => f === 'write' && value === acknowledgedValue);
-    if (write === undefined || beforeRead.run.over) return null;
+    if (write === undefined || beforeRead.run.hasEnded) return null;
     const leaders = simulation.ids.filter((id) => beforeRead.run.simulation.member(id).status()?.leads === true);
     // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it.
     for (const member of leaders.length === 0 ? [] : new Set([...leaders, ...simulation.ids])) {
       const operation = { ...write, member, f: 'read', value: null, timeoutUs: AFTER_HEALING.timeoutUs };
-      const script: Script = [...repaired, { atUs, do: 'operation', operation }];
+      const script: Script = [...scriptWithRestarts, { atUs, do: 'operation', operation }];
       const { trace, run, history } = runUntil(script, atUs + AFTER_HEALING.timeoutUs);
       if (run.violation !== null && history.at(-1)?.f === 'read') return { ...trace, violation: run.violation };
     }

@@ -1,6 +1,6 @@
 /** Finds runs that expose a bug, and plays them in the engine, as the page does. */
 import { expect } from 'vitest';
-import { newRun } from '../../engine/session.test-support.ts';
+import { createTestRun } from '../../engine/session.test-support.ts';
 import { sceneAt } from '../../run/scene.ts';
 import type { Setup } from '../../run/setup.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
@@ -16,7 +16,7 @@ export function getBug(id: string): ZooBug {
 }
 
 async function playSetup(setup: Setup, untilUs: number) {
-  const { run, settle } = newRun();
+  const { run, settle } = createTestRun();
   run.open({ setup, changes: [], first: null }, untilUs, '');
   await settle();
   return { run, settle, recording: run.recording ?? expect.fail(run.notice.value) };
@@ -33,7 +33,7 @@ export async function findFailingRun(id: string, afterSeed = 0) {
     const { recording, run, settle } = await playSetup(setup, 1e10);
     const story = buildStory(recording, { bug, receivers: shrunk.receivers });
     const drawnSceneAt = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), story);
-    const compare = async (): Promise<WorldComparison> => {
+    const compareRuns = async (): Promise<WorldComparison> => {
       const recordings = {
         withRule: (await playSetup({ ...setup, keepsRule: true }, recording.endUs)).recording,
         withoutRule: recording,
@@ -44,8 +44,8 @@ export async function findFailingRun(id: string, afterSeed = 0) {
         requests: listRequests(recording, shrunk),
       };
     };
-    const last = story.at(-1) ?? expect.fail('there is no story');
-    return { seed, recording, story, drawn: drawnSceneAt, last, compare, run, settle };
+    const lastMoment = story.at(-1) ?? expect.fail('there is no story');
+    return { seed, recording, story, drawnSceneAt, last: lastMoment, compare: compareRuns, run, settle };
   }
   return expect.fail(`100 seeds after seed ${afterSeed} do not show ${id}`);
 }

@@ -144,8 +144,9 @@ export class Hunt {
     const disposers = [
       effect(() => {
         // A link opens the run at one moment, but the story needs the whole run.
-        if (failingRun.value !== null && story.value.length === 0 && this.#run.recording !== null) this.#run.finish();
-        if (story.value.length > 0 && this.#isNewRun) this.show(0);
+        if (failingRun.value !== null && story.value.length === 0 && this.#run.recording !== null)
+          this.#run.simulateToEnd();
+        if (story.value.length > 0 && this.#isNewRun) this.showMoment(0);
       }),
       effect(() => {
         // Reading `comparison` starts the bug-free run as soon as there is a story, so that it is ready after the guess.
@@ -175,7 +176,7 @@ export class Hunt {
   }
 
   /** Searches for the first run that shows this bug, or a random bug if the ID is unknown. */
-  find(id: string): void {
+  searchForBug(id: string): void {
     const bugs = bugsOfProtocol(this.protocol.peek());
     const randomBug = bugs[Math.floor(Math.random() * bugs.length)] as ZooBug;
     const bug = bugs.find((each) => each.id === id);
@@ -191,7 +192,7 @@ export class Hunt {
   }
 
   /** Goes back to the list of bugs. */
-  leave(): void {
+  returnToBugList(): void {
     this.search.stop();
     this.selectProtocol(this.protocol.peek());
   }
@@ -206,11 +207,11 @@ export class Hunt {
   /** Replays the story and clears the guess. */
   replayStory(): void {
     this.guess('');
-    this.show(0);
+    this.showMoment(0);
   }
 
   /** Jumps to a moment of the story. */
-  show(index: number): void {
+  showMoment(index: number): void {
     this.#showAt(this.story.peek()[index]?.atUs ?? 0);
   }
 
@@ -222,7 +223,7 @@ export class Hunt {
   }
 
   /** Plays on to the next moment, or jumps there if playback is already under way. */
-  next(): void {
+  playToNextMoment(): void {
     const now = this.#run.atUs.peek();
     const nextMoment = this.story.peek().find(({ atUs }) => atUs > now);
     if (nextMoment !== undefined) this.#playUpTo(nextMoment.atUs, now);

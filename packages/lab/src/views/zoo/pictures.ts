@@ -9,7 +9,7 @@ import type { Trial } from './trials.ts';
 
 export type CellStyle = 'saved' | 'waiting' | 'lost';
 
-export interface PictureMember {
+export interface ThumbnailMember {
   readonly id: number;
   readonly name: string;
   readonly look: Look;
@@ -19,30 +19,30 @@ export interface PictureMember {
   readonly cell: { readonly x: number; readonly y: number; readonly text: string; readonly look: CellStyle } | null;
 }
 
-export interface Picture {
-  readonly members: readonly PictureMember[];
+export interface Thumbnail {
+  readonly members: readonly ThumbnailMember[];
   /** The SVG path that depicts a network partition, or null if there is no partition. */
-  readonly river: string | null;
+  readonly partitionPath: string | null;
 }
 
-export const PICTURE = { width: 160, height: 124, disc: 13, river: 12 } as const;
+export const THUMBNAIL = { width: 160, height: 124, discRadius: 13, partitionWidth: 12 } as const;
 const RADIUS = { x: 44, y: 40 } as const;
 
 /**
  * Builds a thumbnail of a scene. `lostWrite` is the label of a committed entry that is lost at this moment, or empty.
  */
-export function buildThumbnail(scene: Scene, lostWrite = ''): Picture {
-  const layout = smallLayout(scene.members.length);
-  const members = scene.members.map((member): PictureMember => {
+export function buildThumbnail(scene: Scene, lostWrite = ''): Thumbnail {
+  const layout = thumbnailLayout(scene.members.length);
+  const members = scene.members.map((member): ThumbnailMember => {
     const { x, y, side } = layout.positions[member.id - 1] as ReplicaPosition;
     const newest = member.log.at(-1);
     const [, value = ''] = newest?.text.split('=') ?? [];
-    const offset = (side === 'left' ? -1 : 1) * (PICTURE.disc + 12);
+    const offset = (side === 'left' ? -1 : 1) * (THUMBNAIL.discRadius + 12);
     const cell = newest === undefined ? null : { x: x + offset, y, text: value, look: getCellStyle(newest, lostWrite) };
     return { id: member.id, name: member.name, look: memberLook(member), x, y, cell };
   });
   const isCut = partitionGroups(scene.members.length, scene.cuts).length > 1;
-  return { members, river: isCut ? (getRiver(layout, scene.cuts)?.path ?? null) : null };
+  return { members, partitionPath: isCut ? (getRiver(layout, scene.cuts)?.path ?? null) : null };
 }
 
 function getCellStyle({ text, isSaved }: SceneEntry, lostWrite: string): CellStyle {
@@ -50,8 +50,8 @@ function getCellStyle({ text, isSaved }: SceneEntry, lostWrite: string): CellSty
   return isSaved ? 'saved' : 'waiting';
 }
 
-function smallLayout(members: number): Layout {
-  const { width, height, disc } = PICTURE;
+function thumbnailLayout(members: number): Layout {
+  const { width, height, discRadius } = THUMBNAIL;
   const centre = { x: width / 2, y: height / 2 + 4 };
   const positions = Array.from({ length: members }, (_, i): ReplicaPosition => {
     const angle = (i * 2 * Math.PI) / members;
@@ -71,8 +71,8 @@ function smallLayout(members: number): Layout {
     centre,
     radiusX: RADIUS.x,
     radiusY: RADIUS.y,
-    disc,
-    halo: disc,
+    discRadius,
+    haloRadius: discRadius,
     positions,
   };
 }
@@ -88,8 +88,8 @@ export interface SeedShape {
 export interface SeedStrip {
   readonly lines: readonly SeedShape[];
   readonly lineWidth: number;
-  readonly passed: number;
-  readonly failed: number;
+  readonly passedCount: number;
+  readonly failedCount: number;
 }
 
 export interface SeedStripInput {
@@ -101,17 +101,22 @@ export interface SeedStripInput {
 }
 
 /** The strip has space for at least this many lines. Beyond that, the lines are drawn closer together. */
-const LINES_MIN = 100;
+const MIN_LINES = 100;
 
 export function layOutSeedStrip({ trials, shownSeed, width, height }: SeedStripInput): SeedStrip {
-  const all = [...trials.values()].sort((a, b) => a.seed - b.seed);
-  const spacing = width / Math.max(LINES_MIN, all.at(-1)?.seed ?? 0);
-  const max = Math.max(1, ...all.map(({ events }) => events));
-  const lines = all.map(({ seed, events, isFailure }): SeedShape => {
+  const sortedTrials = [...trials.values()].sort((a, b) => a.seed - b.seed);
+  const spacing = width / Math.max(MIN_LINES, sortedTrials.at(-1)?.seed ?? 0);
+  const maxEvents = Math.max(1, ...sortedTrials.map(({ eventCount }) => eventCount));
+  const lines = sortedTrials.map(({ seed, eventCount, isFailure }): SeedShape => {
     // Failing runs are drawn at full length. They end early, so they would otherwise be the shortest.
-    const relativeLength = isFailure ? 1 : 0.25 + (0.5 * events) / max;
+    const relativeLength = isFailure ? 1 : 0.25 + (0.5 * eventCount) / maxEvents;
     return { seed, x: (seed - 0.5) * spacing, length: relativeLength * height, isFailure, isShown: seed === shownSeed };
   });
-  const failed = all.filter(({ isFailure }) => isFailure).length;
-  return { lines, lineWidth: Math.max(0.75, Math.min(2.5, spacing * 0.35)), failed, passed: all.length - failed };
+  const failedCount = sortedTrials.filter(({ isFailure }) => isFailure).length;
+  return {
+    lines,
+    lineWidth: Math.max(0.75, Math.min(2.5, spacing * 0.35)),
+    failedCount,
+    passedCount: sortedTrials.length - failedCount,
+  };
 }

@@ -16,17 +16,17 @@ import type { StoryMoment } from './story.ts';
  * figures display.
  */
 export function decorateScene(scene: Scene, story: readonly StoryMoment[], operations = storyRequests(story)): Scene {
-  const { lost = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
-  const { members } = markLost(scene, lost);
+  const { lostWrite = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
+  const { members } = markLost(scene, lostWrite);
   if (operations.length === 0) return { ...scene, members };
   const read = isEnd ? story.at(-1)?.operations.findLast(({ f }) => f === 'read') : undefined;
   const figures = assignFigures(operations, members.length);
   const readerFigure = read === undefined ? -1 : figures[operations.findIndex((each) => isSameOperation(each, read))];
   const clients = sceneClients(scene, operations, figures).map((client, figure): SceneClient => {
     if (figure !== readerFigure) return client;
-    const says =
-      lost === '' ? `I get ${formatKeyValue(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
-    return { ...client, says, mood: 'protests', member: read?.member ?? 0 };
+    const bubbleText =
+      lostWrite === '' ? `I get ${formatKeyValue(read?.value)}` : `You said ${lostWrite.slice('x='.length)} was saved!`;
+    return { ...client, bubbleText, bubbleStyle: 'protests', member: read?.member ?? 0 };
   });
   return { ...scene, members, clients };
 }
@@ -49,14 +49,14 @@ export function decorateWorlds(
   const { withRule, withoutRule } = scenes;
   const isBeforeDifference =
     withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
-  const differingRequest = isBeforeDifference ? requests[difference?.request ?? -1] : undefined;
+  const differingRequest = isBeforeDifference ? requests[difference?.requestIndex ?? -1] : undefined;
   const operations = differingRequest === undefined ? storyRequests(story) : [differingRequest];
   const decorated = decorateScene(withoutRule, story, operations);
   if (operations.length === 0) return { withRule, withoutRule: decorated };
-  const others = listOperations(recordings.withRule, []);
+  const correctRunOperations = listOperations(recordings.withRule, []);
   const withRuleOperations = operations.map((each): ClientOperation => {
     const { value = each.value, end = null } =
-      others[requests.findIndex((other) => isSameOperation(each, other))] ?? {};
+      correctRunOperations[requests.findIndex((other) => isSameOperation(each, other))] ?? {};
     return { ...each, value, end };
   });
   const clients = sceneClients(withRule, withRuleOperations, assignFigures(operations, withRule.members.length));
@@ -64,11 +64,11 @@ export function decorateWorlds(
 }
 
 function storyRequests(story: readonly StoryMoment[]): readonly ClientOperation[] {
-  return [...new Set(story.flatMap((moment) => moment.operations))].sort((a, b) => a.beganUs - b.beganUs);
+  return [...new Set(story.flatMap((moment) => moment.operations))].sort((a, b) => a.invokedAtUs - b.invokedAtUs);
 }
 
 function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {
-  return a.beganUs === b.beganUs && a.member === b.member && a.f === b.f && a.value === b.value;
+  return a.invokedAtUs === b.invokedAtUs && a.member === b.member && a.f === b.f && a.value === b.value;
 }
 
 /**

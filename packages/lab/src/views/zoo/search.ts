@@ -14,7 +14,7 @@ export type SearchResponse =
   | { readonly type: 'shortened'; readonly shrunk: ShrunkRun | null };
 
 /** A worker, or a test double. */
-export interface Searcher {
+export interface SearchWorker {
   readonly request: (request: SearchRequest, onResponse: (response: SearchResponse) => void) => void;
   readonly terminate: () => void;
 }
@@ -28,11 +28,11 @@ export class Search {
   readonly trials = signal<ReadonlyMap<number, Trial>>(new Map());
   /** Whether the user is waiting for a failing run. */
   readonly isWaiting = signal(false);
-  readonly #newSearcher: () => Searcher;
+  readonly #createWorker: () => SearchWorker;
   readonly #workerCount: number;
   readonly #onFound: (shrunk: ShrunkRun | null) => void;
-  #searchers: readonly Searcher[] = [];
-  #idle: Searcher[] = [];
+  #workers: readonly SearchWorker[] = [];
+  #idleWorkers: SearchWorker[] = [];
   #bug = '';
   /** The last seed that was dispatched. */
   #lastSeed = 0;
@@ -41,9 +41,9 @@ export class Search {
   #isShrinking = false;
 
   /** `onFound` is called with the result of each `find`, or with null if no run fails. */
-  constructor(newSearcher: () => Searcher, count: number, onFound: (shrunk: ShrunkRun | null) => void) {
-    this.#newSearcher = newSearcher;
-    this.#workerCount = count;
+  constructor(createWorker: () => SearchWorker, workerCount: number, onFound: (shrunk: ShrunkRun | null) => void) {
+    this.#createWorker = createWorker;
+    this.#workerCount = workerCount;
     this.#onFound = onFound;
   }
 
@@ -54,8 +54,8 @@ export class Search {
     this.#bug = bug;
     this.#lastSeed = 0;
     this.trials.value = new Map();
-    this.#searchers = Array.from({ length: this.#workerCount }, this.#newSearcher);
-    for (const searcher of this.#searchers) this.#assignWork(searcher);
+    this.#workers = Array.from({ length: this.#workerCount }, this.#createWorker);
+    for (const worker of this.#workers) this.#assignWork(worker);
   }
 
   /** Searches for the first failing run after this seed. */
@@ -63,34 +63,34 @@ export class Search {
     this.begin(bug);
     this.#afterSeed = afterSeed;
     this.isWaiting.value = true;
-    for (const searcher of this.#idle.splice(0)) this.#assignWork(searcher);
+    for (const worker of this.#idleWorkers.splice(0)) this.#assignWork(worker);
   }
 
   /** Ends all workers. */
   stop(): void {
-    for (const searcher of this.#searchers) searcher.terminate();
-    this.#searchers = [];
-    this.#idle = [];
+    for (const worker of this.#workers) worker.terminate();
+    this.#workers = [];
+    this.#idleWorkers = [];
     this.#bug = '';
     this.#isShrinking = false;
     this.isWaiting.value = false;
   }
 
-  #assignWork(searcher: Searcher): void {
+  #assignWork(worker: SearchWorker): void {
     const failingSeed =
       this.isWaiting.peek() && !this.#isShrinking ? findFirstFailure(this.trials.peek(), this.#afterSeed) : null;
     if (failingSeed !== null) {
       this.#isShrinking = true;
-      return this.#dispatch(searcher, 'shorten', failingSeed);
+      return this.#dispatch(worker, 'shorten', failingSeed);
     }
     const seedLimit = this.isWaiting.peek() && !this.#isShrinking ? MAX_SEEDS : MIN_SEEDS;
-    if (this.#lastSeed < seedLimit) return this.#dispatch(searcher, 'try', ++this.#lastSeed);
-    this.#idle.push(searcher);
-    if (this.#idle.length === this.#searchers.length && this.isWaiting.peek()) this.#finish(null);
+    if (this.#lastSeed < seedLimit) return this.#dispatch(worker, 'try', ++this.#lastSeed);
+    this.#idleWorkers.push(worker);
+    if (this.#idleWorkers.length === this.#workers.length && this.isWaiting.peek()) this.#finish(null);
   }
 
-  #dispatch(searcher: Searcher, type: SearchRequest['type'], seed: number): void {
-    searcher.request({ type, bug: this.#bug, seed }, (response) => {
+  #dispatch(worker: SearchWorker, type: SearchRequest['type'], seed: number): void {
+    worker.request({ type, bug: this.#bug, seed }, (response) => {
       if (response.type === 'tried') {
         this.trials.value = new Map(this.trials.peek()).set(seed, response.trial);
       } else {
@@ -98,7 +98,7 @@ export class Search {
         if (response.shrunk === null) this.#afterSeed = seed;
         else this.#finish(response.shrunk);
       }
-      for (const each of [searcher, ...this.#idle.splice(0)]) this.#assignWork(each);
+      for (const each of [worker, ...this.#idleWorkers.splice(0)]) this.#assignWork(each);
     });
   }
 
@@ -109,13 +109,13 @@ export class Search {
 }
 
 /** The maximum number of workers. More would barely speed up the search. */
-const WORKERS_MAX = 4;
+const MAX_WORKERS = 4;
 
 export function searchInWorkers(
   onFound: (shrunk: ShrunkRun | null) => void,
   onError: (message: string) => void,
 ): Search {
-  const newSearcher = (): Searcher => {
+  const createWorker = (): SearchWorker => {
     const worker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
     worker.onerror = ({ message }) => onError(`The search has failed: ${message}`);
     return {
@@ -126,7 +126,7 @@ export function searchInWorkers(
       terminate: () => worker.terminate(),
     };
   };
-  return new Search(newSearcher, Math.min(WORKERS_MAX, navigator.hardwareConcurrency), onFound);
+  return new Search(createWorker, Math.min(MAX_WORKERS, navigator.hardwareConcurrency), onFound);
 }
 
 /** Returns the first failing seed after this one, or null while it is not known. */

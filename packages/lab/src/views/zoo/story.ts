@@ -5,7 +5,7 @@
 
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { TracedViolation } from '@polder/core/simulation';
-import type { Words } from '../../ring/names.tsx';
+import type { SentenceParts } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
 import { type ClientOperation, formatKeyValue, listOperations } from '../../run/client-operations.ts';
 import { countUntil, latestAt, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
@@ -16,8 +16,8 @@ interface MomentText {
   /** The caption of the thumbnail. */
   readonly title: string;
   /** `detail` is the explanation below the headline. */
-  readonly headline: Words;
-  readonly detail: Words;
+  readonly headline: SentenceParts;
+  readonly detail: SentenceParts;
 }
 
 /** A moment of the story. `operations` lists the client requests that its text mentions. */
@@ -30,7 +30,7 @@ export interface StoryMoment extends RequestMoment {
   /** Whether the violation occurs here. */
   readonly isEnd: boolean;
   /** The log label of the committed write that is lost at this moment, or empty. */
-  readonly lost: string;
+  readonly lostWrite: string;
 }
 
 /** The maximum number of moments. Earlier ones are omitted. */
@@ -73,12 +73,12 @@ export function buildStory(recording: Recording, runInfo: RunInfo): readonly Sto
   const describeEndAfter = (atUs: number): FinalMoment =>
     describeEnd(recording, violation, operations, describeFaults(recording, atUs, recording.endUs));
   const moments = recording.moments.some(({ type }) => type === 'elected')
-    ? buildLeaderMoments(recording, operations, violation.atUs, describeEndAfter(0).lost ?? '')
+    ? buildLeaderMoments(recording, operations, violation.atUs, describeEndAfter(0).lostWrite ?? '')
     : buildResponseMoments(recording, operations, violation.atUs, MAX_MOMENTS - 1);
   const last = describeEndAfter(moments.at(-1)?.atUs ?? 0);
-  const writes = operations.filter(({ f, value }) => f === 'write' && `x=${String(value)}` === last.lost);
-  const end = { lost: '', operations: writes, ...last, atUs: recording.endUs, isEnd: true };
-  return [...moments.map((moment) => ({ ...moment, isEnd: false, lost: '' })), end];
+  const writes = operations.filter(({ f, value }) => f === 'write' && `x=${String(value)}` === last.lostWrite);
+  const end = { lostWrite: '', operations: writes, ...last, atUs: recording.endUs, isEnd: true };
+  return [...moments.map((moment) => ({ ...moment, isEnd: false, lostWrite: '' })), end];
 }
 
 /** Explains a run that continues after a lost write, until its client reads. Returns null for any other run. */
@@ -91,34 +91,34 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
     .at(-1);
   if (last?.f !== 'read' || last.end?.atUs !== recording.endUs || write === undefined || healedUs === undefined)
     return null;
-  const lost = `x=${String(write.value)}`;
-  const earlierMoments = buildLeaderMoments(recording, operations, healedUs, lost).map((moment) => ({
+  const lostWrite = `x=${String(write.value)}`;
+  const earlierMoments = buildLeaderMoments(recording, operations, healedUs, lostWrite).map((moment) => ({
     ...moment,
     isEnd: false,
-    lost: '',
+    lostWrite: '',
   }));
-  const atUs = last.beganUs - 1;
-  earlierMoments.push(...explainSelfStop(recording, lost, write, earlierMoments.at(-1)?.atUs ?? 0, atUs));
+  const atUs = last.invokedAtUs - 1;
+  earlierMoments.push(...explainSelfStop(recording, lostWrite, write, earlierMoments.at(-1)?.atUs ?? 0, atUs));
   const lossMoment = {
-    ...describeCopies(recording, last.member, lost, earlierMoments.at(-1)?.atUs ?? 0, atUs),
+    ...describeCopies(recording, last.member, lostWrite, earlierMoments.at(-1)?.atUs ?? 0, atUs),
     atUs,
     isEnd: false,
-    lost,
+    lostWrite,
     operations: [write],
   };
   // Attributes the read to the writer, which has a new process number in the history if it timed out in between.
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
-    title: `${formatWrite(lost)} is lost`,
+    title: `${formatWrite(lostWrite)} is lost`,
     headline: [
-      `The client that wrote ${formatWrite(lost)} asks `,
+      `The client that wrote ${formatWrite(lostWrite)} asks `,
       read.member,
       ` for x, and gets ${formatKeyValue(read.value)}.`,
     ],
-    detail: [`Nobody wrote anything later to replace ${formatWrite(lost)}. A saved write is gone.`],
+    detail: [`Nobody wrote anything later to replace ${formatWrite(lostWrite)}. A saved write is gone.`],
   };
-  return [...earlierMoments, lossMoment, { ...end, isEnd: true, lost, operations: [read] }];
+  return [...earlierMoments, lossMoment, { ...end, isEnd: true, lostWrite, operations: [read] }];
 }
 
 /** Describes replicas that stop themselves, because a leader contradicts their committed entries. */
@@ -148,7 +148,7 @@ function explainSelfStop(
         `The log of the leader lacks ${formatWrite(lost)}, which was saved. A replica that sees this stops itself.`,
       ],
       isEnd: false,
-      lost: '',
+      lostWrite: '',
       operations: [write],
     },
   ];
@@ -184,7 +184,7 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
   };
 }
 
-function describeHolders(holders: readonly number[], reader: number, lost: string): Words {
+function describeHolders(holders: readonly number[], reader: number, lost: string): SentenceParts {
   if (holders.length === 0) return [`Now no replica has ${formatWrite(lost)}.`];
   if (holders.includes(reader)) return [reader, ' has the write in its log, but has not applied it.'];
   return buildSentence(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
@@ -197,11 +197,11 @@ function buildLeaderMoments(
   endUs: number,
   lost: string,
 ): readonly RequestMoment[] {
-  const all = listMilestones(recording, endUs, lost);
-  const commitPosition = all.findIndex(({ committedWrites }) => committedWrites.includes(lost));
+  const allMilestones = listMilestones(recording, endUs, lost);
+  const commitPosition = allMilestones.findIndex(({ committedWrites }) => committedWrites.includes(lost));
   // The commit of the lost write is always included, however much happens after it.
-  const first = Math.max(0, all.length + 1 - MAX_MOMENTS);
-  const milestones = all.filter(
+  const first = Math.max(0, allMilestones.length + 1 - MAX_MOMENTS);
+  const milestones = allMilestones.filter(
     (_, i) => i === commitPosition || i >= first + (commitPosition >= 0 && commitPosition < first ? 1 : 0),
   );
   let beforeUs = 0;
@@ -220,7 +220,7 @@ function buildLeaderMoments(
     if (text === undefined) {
       const leaderLacksWrite =
         commitPosition >= 0 &&
-        all.indexOf(milestone) > commitPosition &&
+        allMilestones.indexOf(milestone) > commitPosition &&
         !findHolders(recording, lost, atUs).includes(leader);
       const introduction = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
       const detail = leaderLacksWrite ? [leader, ` does not have ${formatWrite(lost)}.`] : introduction;
@@ -282,14 +282,14 @@ function listMilestones(recording: Recording, endUs: number, lost: string): Mile
 type Details = NonNullable<TracedViolation['details']>;
 
 /** The story's last moment. If a client got a wrong response, its read is the last element of `operations`. */
-type FinalMoment = MomentText & Partial<Pick<StoryMoment, 'lost' | 'operations'>>;
+type FinalMoment = MomentText & Partial<Pick<StoryMoment, 'lostWrite' | 'operations'>>;
 
 /** Describes the violation. `faultWords` describes the faults since the story's previous moment. */
 function describeEnd(
   recording: Recording,
   { rule, details = {} }: TracedViolation,
   operations: readonly ClientOperation[],
-  faultWords: Words,
+  faultWords: SentenceParts,
 ): FinalMoment {
   if (rule === 'Election Safety') return describeTwoLeaders(recording, details, faultWords);
   if (rule === 'Leader Completeness') return describeLostWrite(recording, details, faultWords);
@@ -298,11 +298,15 @@ function describeEnd(
   return describeWrongAnswer(operations, faultWords);
 }
 
-function describeTwoLeaders(recording: Recording, { members = [], term }: Details, faultWords: Words): FinalMoment {
+function describeTwoLeaders(
+  recording: Recording,
+  { members = [], term }: Details,
+  faultWords: SentenceParts,
+): FinalMoment {
   const [first = 0, second = 0] = members;
   const votes = [first, second].map((id) => votersAt(recording, id, recording.endUs));
   const doubleVoters = (votes[0] ?? []).filter((id) => votes[1]?.includes(id));
-  const voteCounts: Words = [
+  const voteCounts: SentenceParts = [
     first,
     ` has ${votes[0]?.length} of ${recording.size} votes, and `,
     second,
@@ -318,12 +322,12 @@ function describeTwoLeaders(recording: Recording, { members = [], term }: Detail
   };
 }
 
-function describeLostWrite(recording: Recording, details: Details, faultWords: Words): FinalMoment {
+function describeLostWrite(recording: Recording, details: Details, faultWords: SentenceParts): FinalMoment {
   const { members: [leader = 0] = [], index: from = Number.POSITIVE_INFINITY } = details;
   const text = recording.moments.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
   const votes = votersAt(recording, leader, recording.endUs).filter((id) => id !== leader);
   return {
-    lost: text,
+    lostWrite: text,
     title: `${formatWrite(text)} is lost`,
     headline: joinWords(faultWords, [
       ...listNames(votes),
@@ -339,7 +343,7 @@ function describeLostWrite(recording: Recording, details: Details, faultWords: W
   };
 }
 
-function describeReplacedWrite(recording: Recording, { index = 0 }: Details, faultWords: Words): FinalMoment {
+function describeReplacedWrite(recording: Recording, { index = 0 }: Details, faultWords: SentenceParts): FinalMoment {
   const text = acknowledgedAt(recording, index);
   const leader = newestLeader(recording);
   const votes = stateAt(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
@@ -348,7 +352,7 @@ function describeReplacedWrite(recording: Recording, { index = 0 }: Details, fau
       ? [leader, ' leads.']
       : [...listNames(votes), votes.length === 1 ? ' promises to follow ' : ' promise to follow ', leader, '.'];
   return {
-    lost: text,
+    lostWrite: text,
     title: `${formatWrite(text)} is lost`,
     headline: joinWords(faultWords, electionWords),
     detail: [leader, ` puts something else in the place of ${formatWrite(text)}. A saved write is gone.`],
@@ -373,23 +377,23 @@ function newestLeader(recording: Recording): number {
   return Math.max(0, terms.indexOf(Math.max(...terms)));
 }
 
-function describeDisagreement(recording: Recording, details: Details, faultWords: Words): FinalMoment {
+function describeDisagreement(recording: Recording, details: Details, faultWords: SentenceParts): FinalMoment {
   const { members: [member = 0] = [], index: sequence = 0 } = details;
-  const savedBy = (id: number): string =>
+  const writesOf = (id: number): string =>
     stateAt(recording, id, recording.endUs)
       ?.log.filter(({ index, text }) => index > sequence - 1 && index <= sequence && text !== '')
       .map(({ text }) => formatWrite(text))
       .join(' and ') ?? '';
-  const ownWrites = savedBy(member);
+  const ownWrites = writesOf(member);
   const other = recording.members.findIndex((_, id) => {
     const state = stateAt(recording, id, recording.endUs);
-    return id !== member && state !== null && state.commitIndex >= sequence && savedBy(id) !== ownWrites;
+    return id !== member && state !== null && state.commitIndex >= sequence && writesOf(id) !== ownWrites;
   });
   return {
     title: 'Two truths',
     headline: joinWords(faultWords, [
       other,
-      ` saves ${savedBy(other) || 'nothing'}, and `,
+      ` saves ${writesOf(other) || 'nothing'}, and `,
       member,
       ` ${ownWrites || 'nothing'} in its place.`,
     ]),
@@ -421,10 +425,10 @@ type CompletedOperation = ClientOperation & { readonly atUs: number; readonly ty
 function describeResponse(
   recording: Recording,
   { member, f, value, atUs, type }: CompletedOperation,
-  faultWords: Words,
+  faultWords: SentenceParts,
 ): MomentText {
   const text = formatKeyValue(value);
-  const locationWords: Words = member === 0 ? [] : [' at ', member];
+  const locationWords: SentenceParts = member === 0 ? [] : [' at ', member];
   if (f === 'read') {
     const headline = joinWords(faultWords, ['A client reads x', ...locationWords, ` and gets ${text}.`]);
     return { title: `Somebody reads ${text}`, headline, detail: [] };
@@ -439,12 +443,13 @@ function describeResponse(
 }
 
 /** Explains why the last response is wrong. */
-function describeWrongAnswer(operations: readonly ClientOperation[], faultWords: Words): FinalMoment {
+function describeWrongAnswer(operations: readonly ClientOperation[], faultWords: SentenceParts): FinalMoment {
   const read = operations.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
   if (read === undefined) return { title: 'A wrong answer', headline: faultWords, detail: [] };
   const resultText = formatKeyValue(read.value);
-  const who: Words = read.member === 0 ? ['Now a client reads x'] : ['Now a client asks ', read.member, ' for x'];
-  const headline = joinWords(faultWords, [...who, ` and gets ${resultText}.`]);
+  const opening: SentenceParts =
+    read.member === 0 ? ['Now a client reads x'] : ['Now a client asks ', read.member, ' for x'];
+  const headline = joinWords(faultWords, [...opening, ` and gets ${resultText}.`]);
   const write = operations.find(({ f, value }) => f === 'write' && value === read.value);
   if (read.value !== null && write === undefined) {
     return {
@@ -463,7 +468,7 @@ function describeWrongAnswer(operations: readonly ClientOperation[], faultWords:
     };
   }
   const precedingOperation = operations
-    .filter(({ value, end }) => value !== read.value && end?.type === 'ok' && end.atUs <= read.beganUs)
+    .filter(({ value, end }) => value !== read.value && end?.type === 'ok' && end.atUs <= read.invokedAtUs)
     .sort((a, b) => (a.end?.atUs ?? 0) - (b.end?.atUs ?? 0))
     .at(-1);
   const earlierReadPhrase = precedingOperation?.f === 'read' ? 'another client had read' : '';
@@ -480,7 +485,7 @@ function describeWrongAnswer(operations: readonly ClientOperation[], faultWords:
 }
 
 /** Describes the net effect of the faults and repairs between two times. */
-function describeFaults(recording: Recording, fromUs: number, toUs: number): Words {
+function describeFaults(recording: Recording, fromUs: number, toUs: number): SentenceParts {
   const faults = recording.faults.filter(({ atUs }) => atUs > fromUs && atUs <= toUs).map(({ fault }) => fault);
   const crashed = new Set(faults.flatMap((fault) => (fault.type === 'crash' ? [fault.member] : [])));
   const members = memberIds(recording);
@@ -506,11 +511,11 @@ function describeFaults(recording: Recording, fromUs: number, toUs: number): Wor
   );
 }
 
-function buildSentence(members: readonly number[], one: string, many: string): Words {
-  return members.length === 0 ? [] : [...listNames(members), ` ${members.length === 1 ? one : many}.`];
+function buildSentence(members: readonly number[], singular: string, plural: string): SentenceParts {
+  return members.length === 0 ? [] : [...listNames(members), ` ${members.length === 1 ? singular : plural}.`];
 }
 
-function describePartitionChange(recording: Recording, fromUs: number, toUs: number): Words {
+function describePartitionChange(recording: Recording, fromUs: number, toUs: number): SentenceParts {
   const groupsAt = (atUs: number): number[][] =>
     partitionGroups(recording.size, latestAt(recording.cuts, atUs)?.links ?? []);
   const [before, now] = [groupsAt(fromUs), groupsAt(toUs)];
@@ -520,16 +525,16 @@ function describePartitionChange(recording: Recording, fromUs: number, toUs: num
   return ['The network is cut: ', ...listNames(smallest), ` cannot reach the others.`];
 }
 
-function describeElection(recording: Recording, leader: number, atUs: number): Words {
+function describeElection(recording: Recording, leader: number, atUs: number): SentenceParts {
   const votes = votersAt(recording, leader, atUs).filter((id) => id !== leader);
   if (votes.length === 0) return [leader, ' leads.'];
   const [verb, connective] =
-    stateAt(recording, leader, atUs)?.quorumRule?.by === 'promise' ? ['promise', 'to follow'] : ['vote', 'for'];
+    stateAt(recording, leader, atUs)?.quorumRule?.electedBy === 'promise' ? ['promise', 'to follow'] : ['vote', 'for'];
   return [...listNames(votes), ` ${verb}${votes.length === 1 ? 's' : ''} ${connective} `, leader, ', which now leads.'];
 }
 
 /** Returns a sentence that lists the replicas with this write. */
-function describeReplicasWith(recording: Recording, text: string, atUs: number): Words {
+function describeReplicasWith(recording: Recording, text: string, atUs: number): SentenceParts {
   return buildSentence(findHolders(recording, text, atUs), `has ${formatWrite(text)}`, `have ${formatWrite(text)}`);
 }
 
@@ -561,11 +566,11 @@ function votersAt(recording: Recording, leader: number, atUs: number): readonly 
   return pastStates.findLast(({ role, votes }) => role === 'leader' && votes.length > 0)?.votes ?? [];
 }
 
-function joinWords(...parts: readonly Words[]): Words {
+function joinWords(...parts: readonly SentenceParts[]): SentenceParts {
   return parts.filter((part) => part.length > 0).flatMap((part, i) => (i === 0 ? part : [' ', ...part]));
 }
 
-function listNames(members: readonly number[]): Words {
+function listNames(members: readonly number[]): SentenceParts {
   return members.flatMap((id, i): (string | number)[] => {
     if (i === 0) return [id];
     return [i === members.length - 1 ? ' and ' : ', ', id];

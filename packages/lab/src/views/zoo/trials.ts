@@ -17,7 +17,7 @@ import { extendUntilRead, scriptOperations } from './extend-until-read.ts';
 /** One run with the bug. */
 export interface Trial {
   readonly seed: number;
-  readonly events: number;
+  readonly eventCount: number;
   readonly isFailure: boolean;
 }
 
@@ -42,7 +42,7 @@ const MIN_REPLICAS = { pbft: 4, others: 3 } as const;
  * The simulator's invariants for each guarantee. Runs that violate any other invariant are skipped, because the story
  * would explain them wrongly.
  */
-const RULES: { readonly [guarantee in Guarantee]: readonly string[] } = {
+const INVARIANTS_BY_GUARANTEE: { readonly [guarantee in Guarantee]: readonly string[] } = {
   'one leader': ['Election Safety'],
   'saved writes stay': ['Leader Completeness', 'One value chosen', ONLY_LINEARIZABILITY.rule],
   'reads are up to date': [ONLY_LINEARIZABILITY.rule],
@@ -52,13 +52,13 @@ const RULES: { readonly [guarantee in Guarantee]: readonly string[] } = {
 
 export function runTrial(bugScenario: BugScenario, bug: ZooBug, seed: number): Trial {
   const { events, violation } = runSeed(bugScenario, bug, seed, {});
-  return { seed, events, isFailure: violation !== null };
+  return { seed, eventCount: events, isFailure: violation !== null };
 }
 
 /** Shrinks a failing run. Returns null if it loses a write that no client can observe. */
 export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): ShrunkRun | null {
-  const { trace: recorded } = runSeed(bugScenario, bug, seed, { record: true });
-  const search = createShrinkSearch(defined(recorded ?? undefined, 'the run was recorded'), {
+  const { trace: recordedTrace } = runSeed(bugScenario, bug, seed, { record: true });
+  const search = createShrinkSearch(defined(recordedTrace ?? undefined, 'the run was recorded'), {
     maxRuns: MAX_SHRINK_ATTEMPTS,
   });
   let step = search.next();
@@ -96,9 +96,12 @@ function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: R
   const run = new Run(bugScenario.createScenario(bug, () => null, writeIndexes, false).spec, seed, options);
   const report = run.play();
   const hasEnoughMembers = report.members >= (bug.protocol === 'pbft' ? MIN_REPLICAS.pbft : MIN_REPLICAS.others);
-  const isExpectedRule = RULES[bug.guarantee].includes(report.violation?.rule ?? '');
+  const isExpectedRule = INVARIANTS_BY_GUARANTEE[bug.guarantee].includes(report.violation?.rule ?? '');
   const isShowable =
-    hasEnoughMembers && isExpectedRule && isDrawable(report) && bugScenario.isVisible(run, report, writeIndexes);
+    hasEnoughMembers &&
+    isExpectedRule &&
+    isDrawable(report) &&
+    bugScenario.isViolationVisible(run, report, writeIndexes);
   return isShowable ? report : { ...report, violation: null };
 }
 

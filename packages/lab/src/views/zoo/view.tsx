@@ -9,21 +9,21 @@ import { Sentence } from '../../ring/names.tsx';
 import { Ring } from '../../ring/ring.tsx';
 import { sceneAt } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
-import { shownScene } from '../../run/store.ts';
+import { displaySceneAt } from '../../run/store.ts';
 import { TwoWorlds } from '../../worlds/two-worlds.tsx';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
 import { describeOutcome, type FailingRun, formatHeadline, getHunt, type Hunt, quizOptions } from './hunt.ts';
-import { buildThumbnail, layOutSeedStrip, PICTURE, type Picture } from './pictures.ts';
+import { buildThumbnail, layOutSeedStrip, THUMBNAIL, type Thumbnail } from './pictures.ts';
 import { decorateScene, decorateWorlds } from './scenes.ts';
 import type { StoryMoment } from './story.ts';
 
-export const view: View = { Words, Stage };
+export const view: View = { Sidebar, Stage };
 
 /** The ID of the form to which the list of bugs belongs. */
 const FORM_ID = 'mistakes';
 
-function Words({ run }: ViewProps): JSX.Element {
+function Sidebar({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   useEffect(() => hunt.start(), []);
   const failingRun = hunt.failingRun.value;
@@ -49,7 +49,12 @@ function Words({ run }: ViewProps): JSX.Element {
         <Quiz hunt={hunt} found={failingRun} />
       ) : (
         <div class="acts">
-          <ActionButton icon="right" label="What happens next" shortcut="Enter" onClick={() => hunt.next()} />
+          <ActionButton
+            icon="right"
+            label="What happens next"
+            shortcut="Enter"
+            onClick={() => hunt.playToNextMoment()}
+          />
         </div>
       )}
       <MembersTable scene={scene} />
@@ -72,8 +77,8 @@ const INTRODUCTIONS: { readonly [protocol in ZooProtocol]: string } = {
 function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   const submit = (event: Event): void => {
     event.preventDefault();
-    const chosen = new FormData(event.currentTarget as HTMLFormElement).get('mistake');
-    hunt.find(typeof chosen === 'string' ? chosen : '');
+    const selectedBugId = new FormData(event.currentTarget as HTMLFormElement).get('mistake');
+    hunt.searchForBug(typeof selectedBugId === 'string' ? selectedBugId : '');
   };
   if (hunt.search.isWaiting.value) {
     return (
@@ -83,7 +88,12 @@ function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
           <p class="more">Each line is one run. In each, different replicas stop, and the network is cut elsewhere.</p>
         </div>
         <div class="acts">
-          <ActionButton icon="back" label="Choose another bug" shortcut="Escape" onClick={() => hunt.leave()} />
+          <ActionButton
+            icon="back"
+            label="Choose another bug"
+            shortcut="Escape"
+            onClick={() => hunt.returnToBugList()}
+          />
         </div>
       </>
     );
@@ -174,7 +184,7 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
           onClick={() => hunt.findNext()}
         />
         <ActionButton icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.replayStory()} />
-        <ActionButton icon="back" label="Another bug" shortcut="B" onClick={() => hunt.leave()} />
+        <ActionButton icon="back" label="Another bug" shortcut="B" onClick={() => hunt.returnToBugList()} />
       </div>
     </>
   );
@@ -209,7 +219,7 @@ function Comparison({ run, found }: ViewProps & { readonly found: FailingRun }):
   return (
     <TwoWorlds
       scenes={decorateWorlds(
-        { withRule: shownScene(recordings.withRule, scene.atUs), withoutRule: scene },
+        { withRule: displaySceneAt(recordings.withRule, scene.atUs), withoutRule: scene },
         hunt.story.value,
         comparison,
       )}
@@ -245,23 +255,23 @@ function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
 }
 
 /** The height of the seed strip when it is shown alone, and beside a picture. */
-const SEEDS_HEIGHT = { alone: 150, beside: 40 } as const;
+const SEED_STRIP_HEIGHT = { alone: 150, beside: 40 } as const;
 
 function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun | null }): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;
   const trials = hunt.search.trials.value;
-  const height = found === null ? SEEDS_HEIGHT.alone : SEEDS_HEIGHT.beside;
+  const height = found === null ? SEED_STRIP_HEIGHT.alone : SEED_STRIP_HEIGHT.beside;
   const shownSeed = found?.seed ?? 0;
-  const { lines, lineWidth, passed, failed } = layOutSeedStrip({ trials, shownSeed, width, height });
+  const { lines, lineWidth, passedCount, failedCount } = layOutSeedStrip({ trials, shownSeed, width, height });
   const isSearchingNext = found !== null && hunt.search.isWaiting.value;
   return (
     <div class={found === null ? 'seeds alone' : 'seeds'} ref={box}>
       <p>
         <b>{isSearchingNext ? 'Looking for the next failure.' : found === null ? '' : formatHeadline(found)}</b>
-        {passed + failed > 0 && (
+        {passedCount + failedCount > 0 && (
           <span class="count">
-            {passed} runs went well{failed > 0 && <b>, {failed} did not</b>}
+            {passedCount} runs went well{failedCount > 0 && <b>, {failedCount} did not</b>}
           </span>
         )}
       </p>
@@ -269,7 +279,7 @@ function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: F
         width={width}
         height={height + 12}
         role="img"
-        aria-label={`${passed + failed} runs, of which ${failed} violated a guarantee`}
+        aria-label={`${passedCount + failedCount} runs, of which ${failedCount} violated a guarantee`}
       >
         <path class="ground" d={`M0 ${height}H${width}`} />
         {lines.map(({ seed, x, length, isFailure, isShown }) => (
@@ -302,15 +312,15 @@ function Story({ run }: ViewProps): JSX.Element {
   }, [storyIndex]);
   return (
     <ol class="story" aria-label="What happened" ref={list}>
-      {hunt.story.value.map(({ atUs, title, isEnd, lost }, i) => (
+      {hunt.story.value.map(({ atUs, title, isEnd, lostWrite }, i) => (
         <li key={atUs}>
           <button
             type="button"
             class={isEnd ? 'moment end' : 'moment'}
             aria-current={i === storyIndex ? 'step' : undefined}
-            onClick={() => hunt.show(i)}
+            onClick={() => hunt.showMoment(i)}
           >
-            {recording !== null && <PictureView picture={buildThumbnail(sceneAt(recording, atUs, 0), lost)} />}
+            {recording !== null && <ThumbnailView picture={buildThumbnail(sceneAt(recording, atUs, 0), lostWrite)} />}
             <span>{title}</span>
           </button>
         </li>
@@ -319,19 +329,19 @@ function Story({ run }: ViewProps): JSX.Element {
   );
 }
 
-function PictureView({ picture }: { readonly picture: Picture }): JSX.Element {
-  const { width, height, disc, river } = PICTURE;
+function ThumbnailView({ picture }: { readonly picture: Thumbnail }): JSX.Element {
+  const { width, height, discRadius, partitionWidth } = THUMBNAIL;
   return (
     <svg class="cluster picture" viewBox={`0 0 ${width} ${height}`} width={width} height={height} aria-hidden="true">
-      {picture.river !== null && (
+      {picture.partitionPath !== null && (
         <g class="water">
-          <path class="water-edge" stroke-width={river + 2} d={picture.river} />
-          <path class="bed" stroke-width={river} d={picture.river} />
+          <path class="water-edge" stroke-width={partitionWidth + 2} d={picture.partitionPath} />
+          <path class="bed" stroke-width={partitionWidth} d={picture.partitionPath} />
         </g>
       )}
       {picture.members.map(({ id, name, look, x, y, cell }) => (
         <g key={id} class={`replica ${look}`}>
-          <circle class="disc" cx={x} cy={y} r={disc} />
+          <circle class="disc" cx={x} cy={y} r={discRadius} />
           <text class="name" x={x} y={y + 4.3} text-anchor="middle">
             {name}
           </text>

@@ -1,12 +1,12 @@
 import { BUGS } from '@polder/core/simulation';
 import { describe, expect, test } from 'vitest';
-import { toPlainText as said } from '../../ring/names.tsx';
+import { toPlainText } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
 import { findFailingRun, getBug } from './failing.test-support.ts';
 import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, quizOptions } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip } from './pictures.ts';
-import { findFirstFailure, Search, type Searcher, type SearchRequest, type SearchResponse } from './search.ts';
+import { findFirstFailure, Search, type SearchRequest, type SearchResponse, type SearchWorker } from './search.ts';
 import { findMomentIndex } from './story.ts';
 import type { Trial } from './trials.ts';
 
@@ -30,14 +30,14 @@ describe('the story of a failing run', () => {
   test('describes two leaders, and who voted for both', async () => {
     const { recording, last } = await findFailingRun('r2-votes-again-in-a-term');
     expect(last).toMatchObject({ title: 'Two leaders', isEnd: true, atUs: recording.endUs });
-    expect(said(last.headline)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
-    expect(said(last.detail)).toMatch(/voted for both/);
+    expect(toPlainText(last.headline)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
+    expect(toPlainText(last.detail)).toMatch(/voted for both/);
     const { members } = buildThumbnail(sceneAt(recording, last.atUs, 0));
     expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
   });
 
   test('continues until a committed write is overwritten, and its client reads and reports the loss', async () => {
-    const { recording, story, drawn, last } = await findFailingRun('s1-half-commits');
+    const { recording, story, drawnSceneAt, last } = await findFailingRun('s1-half-commits');
     expect(story.map(({ title }) => title).slice(-5)).toEqual([
       'x = 1 is saved',
       expect.stringMatching(/^[A-E] leads$/),
@@ -45,17 +45,19 @@ describe('the story of a failing run', () => {
       'x = 1 is replaced',
       'x = 1 is lost',
     ]);
-    const [saved, , , replaced] = story.slice(-5).map(({ atUs }) => drawn(atUs));
+    const [commitScene, , , overwriteScene] = story.slice(-5).map(({ atUs }) => drawnSceneAt(atUs));
     const membersWithCopy = (scene: Scene | undefined) => scene?.members.filter(({ log }) => log.length > 0);
     // The write was committed without a majority.
-    expect(membersWithCopy(saved)).toHaveLength(2);
-    expect(saved?.clients).toContainEqual(expect.objectContaining({ says: 'x = 1 is saved', mood: 'saved' }));
-    expect(membersWithCopy(replaced)).toEqual([]);
-    expect(said(story.at(-2)?.headline ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
+    expect(membersWithCopy(commitScene)).toHaveLength(2);
+    expect(commitScene?.clients).toContainEqual(
+      expect.objectContaining({ bubbleText: 'x = 1 is saved', bubbleStyle: 'saved' }),
+    );
+    expect(membersWithCopy(overwriteScene)).toEqual([]);
+    expect(toPlainText(story.at(-2)?.headline ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
     expect(recording.ending?.violation?.rule).toBe('Linearizability');
-    const name = saved?.clients?.find(({ mood }) => mood === 'saved')?.name;
-    expect(drawn(last.atUs).clients).toContainEqual(
-      expect.objectContaining({ name, says: 'You said 1 was saved!', mood: 'protests' }),
+    const name = commitScene?.clients?.find(({ bubbleStyle }) => bubbleStyle === 'saved')?.name;
+    expect(drawnSceneAt(last.atUs).clients).toContainEqual(
+      expect.objectContaining({ name, bubbleText: 'You said 1 was saved!', bubbleStyle: 'protests' }),
     );
   });
 
@@ -65,47 +67,49 @@ describe('the story of a failing run', () => {
   });
 
   test('shows the writer complaining about the lost write, even while another client has a pending read', async () => {
-    const { drawn, last } = await findFailingRun('s1-confirms-before-copying');
-    expect(drawn(last.atUs).clients?.map(({ says }) => says)).toContain('You said 1 was saved!');
+    const { drawnSceneAt, last } = await findFailingRun('s1-confirms-before-copying');
+    expect(drawnSceneAt(last.atUs).clients?.map(({ bubbleText }) => bubbleText)).toContain('You said 1 was saved!');
   });
 
   test('describes a stale read, and the replica that served it', async () => {
     const { last } = await findFailingRun('r9-any-member-answers-reads');
-    expect(said(last.headline)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
-    expect(said(last.detail)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
+    expect(toPlainText(last.headline)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
+    expect(toPlainText(last.detail)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
   test('narrates a run of the leaderless registers in terms of the responses that clients get', async () => {
     const { recording, story } = await findFailingRun('g1-counts-only-the-reached');
     expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
-    expect(said(story[0]?.detail ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
-    expect(said(story[1]?.headline ?? [])).toMatch(/^Now a client asks [A-E] for x and gets nothing\.$/);
+    expect(toPlainText(story[0]?.detail ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
+    expect(toPlainText(story[1]?.headline ?? [])).toMatch(/^Now a client asks [A-E] for x and gets nothing\.$/);
     const { members } = buildThumbnail(sceneAt(recording, recording.endUs, 0));
     expect(members.filter(({ cell }) => cell?.text === '1')).not.toHaveLength(0);
   });
 
   test('moves other writes to key y if they would mask a new Paxos leader’s loss of x', async () => {
-    const { recording, story, last, drawn } = await findFailingRun('m1-promise-omits-the-chosen');
+    const { recording, story, last, drawnSceneAt } = await findFailingRun('m1-promise-omits-the-chosen');
     expect(recording.history.filter(({ type }) => type === 'invoke').map(({ f, key }) => `${f} ${key}`)).toEqual([
       'write x',
       'write y',
       'read x',
     ]);
-    expect(story.map(({ headline }) => said(headline)).join(' ')).not.toMatch(/vote/);
-    const { members, clients } = drawn(last.atUs);
-    expect(clients).toContainEqual(expect.objectContaining({ says: 'You said 1 was saved!', mood: 'protests' }));
+    expect(story.map(({ headline }) => toPlainText(headline)).join(' ')).not.toMatch(/vote/);
+    const { members, clients } = drawnSceneAt(last.atUs);
+    expect(clients).toContainEqual(
+      expect.objectContaining({ bubbleText: 'You said 1 was saved!', bubbleStyle: 'protests' }),
+    );
     // The other replicas keep the write, so the picture marks their copies.
-    const copies = members.flatMap(({ log }) => log.filter(({ text }) => text === last.lost));
+    const copies = members.flatMap(({ log }) => log.filter(({ text }) => text === last.lostWrite));
     expect(new Set(copies.map(({ isLost }) => isLost))).toEqual(new Set([true]));
   });
 
   test('draws a replica as stopped from the moment at which it notices a contradiction', async () => {
-    const { recording, story, drawn } = await findFailingRun('r3-compares-nothing');
-    const stop = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
-    expect(said(stop.headline)).toMatch(/^A, B and C notice a contradiction, and stop\./);
+    const { recording, story, drawnSceneAt } = await findFailingRun('r3-compares-nothing');
+    const stopMoment = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
+    expect(toPlainText(stopMoment.headline)).toMatch(/^A, B and C notice a contradiction, and stop\./);
     expect(recording.faults.filter(({ fault }) => fault.type === 'crash')).toEqual([]);
     expect(
-      buildThumbnail(drawn(stop.atUs))
+      buildThumbnail(drawnSceneAt(stopMoment.atUs))
         .members.map(({ look }) => look)
         .slice(0, 3),
     ).toEqual(Array(3).fill('stopped'));
@@ -113,7 +117,7 @@ describe('the story of a failing run', () => {
 
   test('describes a forged reply that a PBFT client accepts', async () => {
     const { last } = await findFailingRun('b9-believes-the-first-reply');
-    expect(said(last.headline)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
+    expect(toPlainText(last.headline)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
   });
 
   test('maps a time between two moments to the later one', () => {
@@ -123,7 +127,7 @@ describe('the story of a failing run', () => {
       headline: [],
       detail: [],
       isEnd: false,
-      lost: '',
+      lostWrite: '',
       operations: [],
     }));
     expect([0, 10, 11, 30, 31].map((atUs) => findMomentIndex(story, atUs))).toEqual([0, 0, 1, 2, 2]);
@@ -139,22 +143,22 @@ test('explain() describes what the members did at the violation', async () => {
 });
 
 describe('the search', () => {
-  const FAILURES = new Set([4, 6, 120]);
-  const SHRUNK = { trace: '', receivers: [] };
+  const FAILING_SEEDS = new Set([4, 6, 120]);
+  const EMPTY_SHRUNK_RUN = { trace: '', receivers: [] };
 
   /** Returns a search whose fake workers respond out of order. Shrinking the seed `unshowableSeed` yields no run. */
   function newSearch(unshowableSeed = 0) {
     const pending: (() => void)[] = [];
     const found: (number | null)[] = [];
-    const newSearcher = (): Searcher => ({
-      request: ({ type, seed }: SearchRequest, onAnswer: (answer: SearchResponse) => void) => {
-        const trial: Trial = { seed, events: 100, isFailure: FAILURES.has(seed) };
-        const shrunk = seed === unshowableSeed ? null : { ...SHRUNK, seed };
-        pending.push(() => onAnswer(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', shrunk }));
+    const createWorker = (): SearchWorker => ({
+      request: ({ type, seed }: SearchRequest, onResponse: (response: SearchResponse) => void) => {
+        const trial: Trial = { seed, eventCount: 100, isFailure: FAILING_SEEDS.has(seed) };
+        const shrunk = seed === unshowableSeed ? null : { ...EMPTY_SHRUNK_RUN, seed };
+        pending.push(() => onResponse(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', shrunk }));
       },
       terminate: () => void (pending.length = 0),
     });
-    const search = new Search(newSearcher, 3, (shrunk) => found.push(shrunk?.seed ?? null));
+    const search = new Search(createWorker, 3, (shrunk) => found.push(shrunk?.seed ?? null));
     const settle = (): void => {
       // Delivers the responses out of order.
       for (let round = 1; pending.length > 0; round++) pending.splice((round * 7) % pending.length, 1)[0]?.();
@@ -195,7 +199,7 @@ describe('the search', () => {
   });
 
   test('a failure counts only when all seeds before it are known', () => {
-    const trial = (seed: number, isFailure: boolean) => [seed, { seed, events: 1, isFailure }] as const;
+    const trial = (seed: number, isFailure: boolean) => [seed, { seed, eventCount: 1, isFailure }] as const;
     expect(findFirstFailure(new Map([trial(1, false), trial(3, true)]), 0)).toBe(null);
     expect(findFirstFailure(new Map([trial(1, false), trial(2, false), trial(3, true)]), 0)).toBe(3);
     expect(findFirstFailure(new Map([trial(1, true), trial(2, true)]), 1)).toBe(2);
@@ -203,15 +207,15 @@ describe('the search', () => {
 
   test('the strip has a line for each run, and failing ones are the longest', () => {
     const trials = new Map([
-      [1, { seed: 1, events: 900, isFailure: false }],
-      [2, { seed: 2, events: 100, isFailure: true }],
+      [1, { seed: 1, eventCount: 900, isFailure: false }],
+      [2, { seed: 2, eventCount: 100, isFailure: true }],
     ]);
-    const { lines, passed, failed } = layOutSeedStrip({ trials, shownSeed: 2, width: 500, height: 40 });
+    const { lines, passedCount, failedCount } = layOutSeedStrip({ trials, shownSeed: 2, width: 500, height: 40 });
     expect(lines).toMatchObject([
       { seed: 1, x: 2.5, length: 30, isShown: false },
       { seed: 2, x: 7.5, length: 40, isShown: true },
     ]);
-    expect({ passed, failed }).toEqual({ passed: 1, failed: 1 });
+    expect({ passedCount, failedCount }).toEqual({ passedCount: 1, failedCount: 1 });
   });
 });
 
@@ -225,11 +229,11 @@ describe('a link to a failing run', () => {
   };
 
   test('round-trips the bug and the guess', () => {
-    for (const found of [FAILING_RUN, { ...FAILING_RUN, isSecret: false, guess: 's1-half-commits' }]) {
-      expect(parseFailingRun(formatFailingRun(found))).toEqual(found);
+    for (const failingRun of [FAILING_RUN, { ...FAILING_RUN, isSecret: false, guess: 's1-half-commits' }]) {
+      expect(parseFailingRun(formatFailingRun(failingRun))).toEqual(failingRun);
     }
-    for (const damaged of ['', 'x', 'r0-unknown.1.2.0.', 's1-half-elects.1.-2.0.'])
-      expect(parseFailingRun(damaged)).toBe(null);
+    for (const malformed of ['', 'x', 'r0-unknown.1.2.0.', 's1-half-elects.1.-2.0.'])
+      expect(parseFailingRun(malformed)).toBe(null);
   });
 
   test('still parses in the legacy format, which has only the last request’s replica', () => {

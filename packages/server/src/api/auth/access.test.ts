@@ -8,7 +8,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, enableAuth, grant } from '../../testing/client.ts';
+import { Client, enableAuth, grantReadWrite } from '../../testing/client.ts';
 
 const DENIED = { code: 7, message: 'etcdserver: permission denied' };
 const USER_EMPTY = { code: 3, message: 'etcdserver: user name is empty' };
@@ -61,13 +61,13 @@ describe('one member with authentication', () => {
   });
 
   test('does not write rejected requests to the log', async () => {
-    const before = member.status().appliedIndex;
+    const indexBefore = member.status().appliedIndex;
     await expect(ann.put('secret')).rejects.toMatchObject(DENIED);
     await expect(anonymous.put('a')).rejects.toMatchObject(USER_EMPTY);
     await expect(ann.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'x', password: 'x' })).rejects.toMatchObject(
       DENIED,
     );
-    expect(member.status().appliedIndex).toBe(before);
+    expect(member.status().appliedIndex).toBe(indexBefore);
   });
 
   test('limits a watch to permitted keys, and cancels it when permission is revoked (etcd issue 12385)', async () => {
@@ -77,7 +77,7 @@ describe('one member with authentication', () => {
       expect(value).toMatchObject({ ...rejection, cancelReason: expect.stringContaining(DENIED.message) });
     }
     expect((await ann.watch('a', { rangeEnd: utf8('\0') }).next()).value).toMatchObject(rejection);
-    await grant(root, 'watched');
+    await grantReadWrite(root, 'watched');
     const watch = ann.watch('watched');
     expect((await watch.next()).value).toMatchObject({ created: true, canceled: false });
     await root.put('watched');
@@ -108,19 +108,22 @@ describe('one member with authentication', () => {
   });
 
   test('checks permissions for registers, backups, members, faults and addresses too (GHSA-q8m4-xhhv-38mg)', async () => {
-    const read = { key: 'secret' };
-    expect((await ann.http('/polder/registers/read', read))[0]).toBe(403);
-    expect((await ann.http('/polder/registers/siblings', read))[0]).toBe(403);
-    expect((await ann.http('/polder/registers/range', { prefix: '' }))[0]).toBe(403);
-    expect((await ann.http('/polder/registers/write', { ...read, value: 'x' }))[0]).toBe(403);
-    expect((await anonymous.http('/polder/registers/delete', read))[0]).toBe(401);
-    expect((await ann.http('/polder/registers/write', { key: 'a', value: 'x' }))[0]).toBe(200);
-    expect(await root.http('/polder/registers/read', read)).toEqual([200, expect.stringContaining('hidden')]);
+    const readRequest = { key: 'secret' };
+    expect((await ann.requestHttp('/polder/registers/read', readRequest))[0]).toBe(403);
+    expect((await ann.requestHttp('/polder/registers/siblings', readRequest))[0]).toBe(403);
+    expect((await ann.requestHttp('/polder/registers/range', { prefix: '' }))[0]).toBe(403);
+    expect((await ann.requestHttp('/polder/registers/write', { ...readRequest, value: 'x' }))[0]).toBe(403);
+    expect((await anonymous.requestHttp('/polder/registers/delete', readRequest))[0]).toBe(401);
+    expect((await ann.requestHttp('/polder/registers/write', { key: 'a', value: 'x' }))[0]).toBe(200);
+    expect(await root.requestHttp('/polder/registers/read', readRequest)).toEqual([
+      200,
+      expect.stringContaining('hidden'),
+    ]);
     for (const client of [anonymous, ann]) {
-      expect((await client.http('/polder/snapshot'))[0]).toBeGreaterThan(400);
-      expect((await client.http('/polder/links', []))[0]).toBeGreaterThan(400);
+      expect((await client.requestHttp('/polder/snapshot'))[0]).toBeGreaterThan(400);
+      expect((await client.requestHttp('/polder/links', []))[0]).toBeGreaterThan(400);
       const transfer = { request: { type: 'transfer', to: 1 }, timeoutMs: 1_000 };
-      expect((await client.http('/polder/members', transfer))[0]).toBeGreaterThan(400);
+      expect((await client.requestHttp('/polder/members', transfer))[0]).toBeGreaterThan(400);
       await expect(client.call('Cluster/MemberRemove', rpc.MemberRemoveRequest, { ID: 1n })).rejects.toThrow(
         /denied|empty/,
       );
@@ -129,12 +132,15 @@ describe('one member with authentication', () => {
     for (const name of ['Defragment', 'Hash', 'HashKV', 'Snapshot']) {
       await expect(ann.call(`Maintenance/${name}`, rpc.HashRequest), name).rejects.toMatchObject(DENIED);
     }
-    expect(await ann.http('/v3/kv/range', { key: 'c2VjcmV0' })).toEqual([403, expect.stringContaining(DENIED.message)]);
-    expect(await root.http('/v3/kv/range', { key: 'c2VjcmV0' })).toEqual([200, expect.stringContaining('kvs')]);
-    expect((await anonymous.http('/polder/status'))[1]).not.toContain('clientUrl');
-    expect((await ann.http('/polder/status'))[1]).toContain('clientUrl');
-    expect((await anonymous.http('/livez'))[0]).toBe(200);
-    expect((await root.http('/polder/snapshot'))[0]).toBe(200);
+    expect(await ann.requestHttp('/v3/kv/range', { key: 'c2VjcmV0' })).toEqual([
+      403,
+      expect.stringContaining(DENIED.message),
+    ]);
+    expect(await root.requestHttp('/v3/kv/range', { key: 'c2VjcmV0' })).toEqual([200, expect.stringContaining('kvs')]);
+    expect((await anonymous.requestHttp('/polder/status'))[1]).not.toContain('clientUrl');
+    expect((await ann.requestHttp('/polder/status'))[1]).toContain('clientUrl');
+    expect((await anonymous.requestHttp('/livez'))[0]).toBe(200);
+    expect((await root.requestHttp('/polder/snapshot'))[0]).toBe(200);
   });
 
   test('works with the etcd3 npm client, using a user name and password', async () => {
@@ -182,9 +188,9 @@ describe('members of a cluster', () => {
     clients.push(client);
     await enableAuth(client);
     await Promise.all(others.map((member) => member.close()));
-    const readStatus = async (user: string, key: string): Promise<number> => {
-      const authorization = `Basic ${Buffer.from(user).toString('base64')}`;
-      return (await client.http('/polder/registers/read', { key }, { authorization }))[0];
+    const readStatus = async (credentials: string, key: string): Promise<number> => {
+      const authorization = `Basic ${Buffer.from(credentials).toString('base64')}`;
+      return (await client.requestHttp('/polder/registers/read', { key }, { authorization }))[0];
     };
     expect([
       await readStatus('ann:ann', 'a'),

@@ -1,7 +1,7 @@
 /** Authenticates clients by token, password or certificate. */
 import { randomBytes } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import { type Caller, NOBODY } from '@polder/core/kv';
+import { ANONYMOUS, type Caller } from '@polder/core/kv';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { unwrapResponse } from '../../store/kv-errors.ts';
@@ -39,7 +39,7 @@ const TOKEN_BYTES = 24;
 /** Maximum number of splits of `name:password` to try. The split is ambiguous if names contain colons. */
 const MAX_CREDENTIAL_SPLITS = 4;
 
-export class Access {
+export class AccessControl {
   readonly #host: GuardedHost & Pick<KvHost, 'nowUs'>;
   readonly #services: MemberServices;
   readonly #tokens: Tokens;
@@ -79,8 +79,8 @@ export class Access {
    * GrpcError `unavailable`, `resourceExhausted` or `deadlineExceeded` if the caller cannot be determined.
    */
   identifyCaller(requester: Requester): Caller | Promise<Caller> {
-    const started = this.#startGuard.wait(requester.path);
-    return started === null ? this.#identify(requester) : started.then(() => this.#identify(requester));
+    const startupWait = this.#startGuard.waitUntilReady(requester.path);
+    return startupWait === null ? this.#identify(requester) : startupWait.then(() => this.#identify(requester));
   }
 
   #identify(requester: Requester): Caller | Promise<Caller> {
@@ -93,7 +93,7 @@ export class Access {
       headers['grpc-metadata-authorization'],
     ].find((each) => typeof each === 'string' && each !== '') as string | undefined;
     if (authHeader === undefined)
-      return certificateName === null ? NOBODY : this.#identifyByCertificate(certificateName);
+      return certificateName === null ? ANONYMOUS : this.#identifyByCertificate(certificateName);
     const [, scheme = '', credentials = authHeader] = /^(basic|bearer) +(.*)$/i.exec(authHeader) ?? [];
     if (scheme.toLowerCase() === 'basic') return this.#identifyByPassword(credentials, requester);
     if (this.#webTokens !== null)
@@ -107,7 +107,7 @@ export class Access {
     const { auth } = this.#startGuard.users;
     // The token is newer than this member's state, so catch up first.
     if (claims.revision > auth.revision) return this.#catchUpAndCheckClaims(claims, path);
-    if (!auth.enabled) return NOBODY;
+    if (!auth.enabled) return ANONYMOUS;
     if (claims.revision === auth.revision) {
       return { user: claims.username, since: auth.user(claims.username)?.since ?? 0 };
     }
@@ -124,7 +124,7 @@ export class Access {
 
   #identifyByCertificate(name: string): Caller | Promise<Caller> {
     const { auth } = this.#startGuard.users;
-    if (!auth.enabled) return NOBODY;
+    if (!auth.enabled) return ANONYMOUS;
     const user = auth.user(name);
     if (user !== undefined) return { user: name, since: user.since };
     // Another member may have added this user a moment ago.
@@ -134,7 +134,7 @@ export class Access {
   /** Checks passwords against this member's own state, so that an administrator can log in even without a quorum. */
   async #identifyByPassword(encoded: string, requester: Requester): Promise<Caller> {
     const { auth } = this.#startGuard.users;
-    if (!auth.enabled) return NOBODY;
+    if (!auth.enabled) return ANONYMOUS;
     const text = decodeStrictUtf8(Buffer.from(encoded, 'base64'));
     if (text === null) return UNKNOWN_CALLER;
     const signal = AbortSignal.timeout(PASSWORD_TIMEOUT_MS);
@@ -153,7 +153,7 @@ export class Access {
    */
   #splitCredentials(text: string): [name: string, password: string][] {
     const colons = [...text.matchAll(/:/g)].map(({ index }) => index);
-    const splits = colons.map((at): [string, string] => [text.slice(0, at), text.slice(at + 1)]);
+    const splits = colons.map((index): [string, string] => [text.slice(0, index), text.slice(index + 1)]);
     const existingUserSplits = splits.filter(([name]) => this.#startGuard.users.auth.user(name) !== undefined);
     return existingUserSplits.length === 0
       ? [splits[0] ?? [text, '']]
@@ -182,8 +182,12 @@ export class Access {
     return guardServices(this.#services.store.for(caller, this.#authorizer), this.#services);
   }
 
-  write(out: Exposition): void {
-    out.gauge('polder_password_checks_waiting', 'Number of queued password checks.', this.#passwords.queue.waiting);
+  writeMetrics(out: Exposition): void {
+    out.gauge(
+      'polder_password_checks_waiting',
+      'Number of queued password checks.',
+      this.#passwords.queue.waitingCount,
+    );
   }
 
   /** Sets the callback that gets a log message when the queue of password checks is full. */
@@ -191,14 +195,14 @@ export class Access {
     this.#passwords.queue.onFull = onFull;
   }
 
-  hash(password: string, signal: AbortSignal): Promise<Uint8Array> {
+  hashPassword(password: string, signal: AbortSignal): Promise<Uint8Array> {
     return this.#passwords.hash(password, signal);
   }
 
   /** Returns a login service for clients at `address`. Logins are queued fairly by address. */
   loginServiceFor(address: string): LoginService {
     return {
-      hash: (...args) => this.hash(...args),
+      hashPassword: (...args) => this.hashPassword(...args),
       logIn: (...args) => this.logIn(...args, address),
     };
   }
@@ -213,7 +217,7 @@ export class Access {
       // Catch up before every attempt: a repair may have emptied the state machine, which then looks as if
       // authentication were off.
       await store.confirm({ signal });
-      this.#startGuard.onCurrent();
+      this.#startGuard.onCaughtUp();
       const { auth } = this.#host.machine;
       if (!auth.enabled) throw etcdError('authNotEnabled');
       // If the password changes during the check, the token gets the old revision and is invalid.

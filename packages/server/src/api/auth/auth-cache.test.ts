@@ -51,12 +51,12 @@ test('a damaged file is reported as unreadable, and is replaced later', () => {
 });
 
 test('users stay cached in memory if the write fails, and are stored later', () => {
-  const missing = join(directory, 'missing');
-  const cache = new AuthCache(missing);
+  const missingDirectory = join(directory, 'missing');
+  const cache = new AuthCache(missingDirectory);
   const { auth } = createMachineWithRoot();
   expect(() => cache.save(auth)).toThrow('ENOENT');
   expect(cache.getUsersIfNewerThan(new KvStateMachine().auth)).toMatchObject({ auth: { enabled: true } });
-  mkdirSync(missing);
+  mkdirSync(missingDirectory);
   cache.save(auth);
-  expect(readdirSync(missing)).toEqual(['access']);
+  expect(readdirSync(missingDirectory)).toEqual(['access']);
 });

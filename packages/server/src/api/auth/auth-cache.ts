@@ -20,13 +20,13 @@ export class AuthCache {
   /** The data directory, or null if the member keeps everything in memory. */
   readonly #directory: string | null;
   /** Whether `#cached` has been written to the file. A store repair relies on `#cached` even if that write failed. */
-  #isStored = true;
+  #isPersisted = true;
   /** The newest auth state seen, or null if none is cached. `users` is null if the file is unreadable. */
   #cached: { readonly users: KnownUsers | null } | null;
 
   constructor(directory: string | null) {
     this.#directory = directory;
-    this.#cached = directory === null ? null : read(join(directory, FILE));
+    this.#cached = directory === null ? null : readCacheFile(join(directory, FILE));
   }
 
   /**
@@ -43,7 +43,7 @@ export class AuthCache {
   }
 
   /** Returns whether this auth state is already cached, or needs no caching. */
-  has({ enabled, revision }: Auth): boolean {
+  isUpToDate({ enabled, revision }: Auth): boolean {
     if (this.#cached === null) return !enabled || this.#directory === null;
     const cached = this.#cached.users?.auth;
     return cached?.revision === revision && cached.enabled === enabled;
@@ -54,21 +54,21 @@ export class AuthCache {
    * never enabled authentication have no file. Throws the file system's error.
    */
   save(auth: Auth): void {
-    if (this.#directory === null || (this.has(auth) && this.#isStored)) return;
+    if (this.#directory === null || (this.isUpToDate(auth) && this.#isPersisted)) return;
     const writer = new ByteWriter();
     auth.save(writer);
     const bytes = writer.finish();
     this.#cached = { users: new KnownUsers(bytes) };
-    this.#isStored = false;
+    this.#isPersisted = false;
     const tempPath = join(this.#directory, TEMP_FILE);
     writeFileSync(tempPath, bytes, { mode: FILE_MODE, flush: true });
     renameSync(tempPath, join(this.#directory, FILE));
     syncDirectorySync(this.#directory);
-    this.#isStored = true;
+    this.#isPersisted = true;
   }
 }
 
-function read(path: string): { readonly users: KnownUsers | null } | null {
+function readCacheFile(path: string): { readonly users: KnownUsers | null } | null {
   try {
     return { users: new KnownUsers(readFileSync(path)) };
   } catch (error) {

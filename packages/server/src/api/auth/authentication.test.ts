@@ -16,10 +16,10 @@ import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest
 import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, enableAuth } from '../../testing/client.ts';
 
-const SELF = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] };
+const SINGLE_MEMBER = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] };
 const KEY_A = 'YQ==';
 
-const basic = (credentials: string | Buffer): string => `Basic ${Buffer.from(credentials).toString('base64')}`;
+const basicAuth = (credentials: string | Buffer): string => `Basic ${Buffer.from(credentials).toString('base64')}`;
 
 describe('a member with users', () => {
   let member: Member;
@@ -27,7 +27,7 @@ describe('a member with users', () => {
   let root: Client;
 
   beforeEach(async () => {
-    member = await startMember(SELF);
+    member = await startMember(SINGLE_MEMBER);
     anonymous = await Client.connect(member);
     await enableAuth(anonymous);
     root = await anonymous.loginAs('root');
@@ -39,8 +39,8 @@ describe('a member with users', () => {
   });
 
   /** Reads the key `a` through the JSON gateway and returns the HTTP status. */
-  const read = async (headers: Record<string, string>): Promise<number> =>
-    (await anonymous.http('/v3/kv/range', { key: KEY_A }, headers))[0];
+  const getReadStatus = async (headers: Record<string, string>): Promise<number> =>
+    (await anonymous.requestHttp('/v3/kv/range', { key: KEY_A }, headers))[0];
 
   test('accepts tokens wherever etcd does, and schemes in upper or lower case', async () => {
     const token = await anonymous.login('ann', 'ann');
@@ -49,19 +49,19 @@ describe('a member with users', () => {
       { 'Grpc-Metadata-Token': token },
       { 'Grpc-Metadata-Authorization': token },
       { authorization: `bearer ${token}` },
-      { authorization: basic('ann:ann').replace('Basic', 'BASIC') },
+      { authorization: basicAuth('ann:ann').replace('Basic', 'BASIC') },
     ];
-    for (const headers of headerVariants) expect(await read(headers), Object.keys(headers)[0]).toBe(200);
-    expect(await read({ authorization: '' })).toBe(400);
-    expect(await read({ authorization: basic('ann:Ann') })).toBe(401);
+    for (const headers of headerVariants) expect(await getReadStatus(headers), Object.keys(headers)[0]).toBe(200);
+    expect(await getReadStatus({ authorization: '' })).toBe(400);
+    expect(await getReadStatus({ authorization: basicAuth('ann:Ann') })).toBe(401);
   });
 
   test('accepts a user name that contains a colon, in both token and password authentication', async () => {
     await root.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'ann:ops', password: 'x:y' });
     await root.call('Auth/UserGrantRole', rpc.AuthUserGrantRoleRequest, { user: 'ann:ops', role: 'some' });
-    expect(await read({ authorization: basic('ann:ops:x:y') })).toBe(200);
-    expect(await read({ authorization: basic('ann:ann') })).toBe(200);
-    expect(await read({ authorization: basic('ann:ops:x') })).toBe(401);
+    expect(await getReadStatus({ authorization: basicAuth('ann:ops:x:y') })).toBe(200);
+    expect(await getReadStatus({ authorization: basicAuth('ann:ann') })).toBe(200);
+    expect(await getReadStatus({ authorization: basicAuth('ann:ops:x') })).toBe(401);
     await (await anonymous.loginAs('ann:ops', 'x:y')).get('a');
   });
 
@@ -92,23 +92,25 @@ describe('a member with users', () => {
   });
 
   test('rejects invalid Unicode, because different passwords could become equal', async () => {
-    const [latin, loneSurrogate] = [Buffer.from('päss', 'latin1'), '"\\ud800"'];
-    const field = (number: number, value: Uint8Array): Uint8Array =>
+    const [latin1Password, loneSurrogate] = [Buffer.from('päss', 'latin1'), '"\\ud800"'];
+    const encodeField = (number: number, value: Uint8Array): Uint8Array =>
       Buffer.concat([Buffer.from([number * 8 + 2, value.length]), value]);
     const { hostname, port } = new URL(member.clientUrl ?? '');
     const client = await GrpcClient.connect(hostname, Number(port), 60_000);
-    const login = Buffer.concat([field(1, utf8('ann')), field(2, latin)]);
+    const login = Buffer.concat([encodeField(1, utf8('ann')), encodeField(2, latin1Password)]);
     await expect(client.call('/etcdserverpb.Auth/Authenticate', login, { timeoutMs: 60_000 })).rejects.toMatchObject({
       code: 13,
       message: expect.stringContaining('invalid UTF-8'),
     });
     await client.close();
-    expect(await read({ authorization: basic(Buffer.concat([Buffer.from('ann:'), latin])) })).toBe(401);
+    expect(
+      await getReadStatus({ authorization: basicAuth(Buffer.concat([Buffer.from('ann:'), latin1Password])) }),
+    ).toBe(401);
     const post = async (path: string, body: string | Uint8Array): Promise<number> => {
-      const headers = { 'content-type': 'application/json', authorization: basic('root:root') };
+      const headers = { 'content-type': 'application/json', authorization: basicAuth('root:root') };
       return (await fetch(new URL(path, member.clientUrl ?? ''), { method: 'POST', headers, body })).status;
     };
-    const quoted = Buffer.concat([Buffer.from('"'), latin, Buffer.from('"')]);
+    const quoted = Buffer.concat([Buffer.from('"'), latin1Password, Buffer.from('"')]);
     for (const value of [Buffer.from(loneSurrogate), quoted]) {
       const body = (name: string): Buffer => Buffer.concat([Buffer.from(`{"${name}":`), value, Buffer.from('}')]);
       expect(await post('/v3/auth/user/add', body('name'))).toBe(400);
@@ -133,7 +135,7 @@ describe('a member without users', () => {
   let anonymous: Client;
 
   beforeEach(async () => {
-    member = await startMember({ ...SELF, breakable: false });
+    member = await startMember({ ...SINGLE_MEMBER, breakable: false });
     anonymous = await Client.connect(member);
   });
 
@@ -145,9 +147,9 @@ describe('a member without users', () => {
   test('rejects all requests from web pages', async () => {
     const origin = { origin: 'http://page.example' };
     for (const path of ['/v3/kv/range', '/polder/registers/write', '/polder/members', '/polder/links', '/polder/nix']) {
-      expect((await anonymous.http(path, {}, origin))[0], path).toBe(403);
+      expect((await anonymous.requestHttp(path, {}, origin))[0], path).toBe(403);
     }
-    expect((await anonymous.http('/polder/snapshot', undefined, origin))[0]).toBe(403);
+    expect((await anonymous.requestHttp('/polder/snapshot', undefined, origin))[0]).toBe(403);
   });
 
   test('rejects a backup request that uses DNS rebinding', async () => {
@@ -188,16 +190,20 @@ describe('client certificates', () => {
     authority = await TestAuthority.create(directory);
   });
 
-  const pem = (path: string): string => readFileSync(path, 'utf8');
+  const readPem = (path: string): string => readFileSync(path, 'utf8');
 
   /** Starts a member, and clients with certificates for these names. */
   async function startWithClients(clientCertAuth: boolean, names: readonly string[]): Promise<[Member, ...Client[]]> {
     const files = await authority.issue('member');
     const clientTls = { ...files, trustedCaFile: authority.caFile, clientCertAuth };
-    const member = await startMember({ ...SELF, clientTls });
+    const member = await startMember({ ...SINGLE_MEMBER, clientTls });
     const clients = names.map(async (name) => {
       const { certFile, keyFile } = await authority.issue(name);
-      return Client.connect(member, '', { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) });
+      return Client.connect(member, '', {
+        ca: readPem(authority.caFile),
+        cert: readPem(certFile),
+        key: readPem(keyFile),
+      });
     });
     return [member, ...(await Promise.all(clients))];
   }
@@ -224,7 +230,7 @@ describe('client certificates', () => {
     await enableAuth(root);
     const url = member.clientUrl ?? '';
     const { certFile, keyFile } = await authority.issue('root');
-    const tls = { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) };
+    const tls = { ca: readPem(authority.caFile), cert: readPem(certFile), key: readPem(keyFile) };
     const fetchStatus = async (isCertificateUser: boolean): Promise<number> => {
       const client = new PolderMember(url, { tls, isCertificateUser });
       const response = await client.fetch('/polder/snapshot', { asUser: true });
@@ -233,14 +239,14 @@ describe('client certificates', () => {
     };
     expect([await fetchStatus(true), await fetchStatus(false)]).toEqual([200, 401]);
     // A proxy forwards its client's headers, which may contain the proof of another connection.
-    const other = connect({ ...tls, host: '127.0.0.1', port: Number(new URL(url).port) });
-    await once(other, 'secureConnect');
-    const headers = { [PROOF_HEADER]: certificateProof(other).toString('base64') };
+    const otherConnection = connect({ ...tls, host: '127.0.0.1', port: Number(new URL(url).port) });
+    await once(otherConnection, 'secureConnect');
+    const headers = { [PROOF_HEADER]: certificateProof(otherConnection).toString('base64') };
     const forwarded = requestTls(`${url}/polder/snapshot`, { ...tls, headers }).end();
     const [{ statusCode }] = (await once(forwarded, 'response')) as [IncomingMessage];
     expect(statusCode).toBe(401);
     forwarded.destroy();
-    other.destroy();
+    otherConnection.destroy();
     await root.close();
     await member.close();
   });

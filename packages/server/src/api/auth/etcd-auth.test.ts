@@ -1,7 +1,7 @@
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
-import { collectAuthFacts } from '../../testing/auth-facts.ts';
+import { recordAuthTranscript } from '../../testing/auth-transcript.ts';
 
 /** The responses of etcd 3.4.23. */
 const ETCD_RESPONSES = `
@@ -101,22 +101,22 @@ root: Auth/AuthDisable done
 nobody: KV/Put done
 `;
 
-const joinLines = (facts: readonly string[]): string => `\n${facts.join('\n')}\n`;
+const joinLines = (responses: readonly string[]): string => `\n${responses.join('\n')}\n`;
 
 test('users, roles and permissions give the same responses as in etcd', async () => {
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   try {
     const { hostname, port } = new URL(member.clientUrl ?? '');
-    expect(joinLines(await collectAuthFacts(hostname, Number(port)))).toBe(ETCD_RESPONSES);
+    expect(joinLines(await recordAuthTranscript(hostname, Number(port)))).toBe(ETCD_RESPONSES);
   } finally {
     await member.close();
   }
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  const facts = await withEtcd((address) => {
+  const responses = await withEtcd((address) => {
     const { hostname, port } = new URL(`http://${address}`);
-    return collectAuthFacts(hostname, Number(port));
+    return recordAuthTranscript(hostname, Number(port));
   });
-  expect(joinLines(facts)).toBe(ETCD_RESPONSES);
+  expect(joinLines(responses)).toBe(ETCD_RESPONSES);
 });

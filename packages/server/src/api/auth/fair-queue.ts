@@ -16,7 +16,7 @@ export class FairQueue {
   readonly #maxWaiting: number;
   /** One queue per owner, in round-robin order. No queue is empty. */
   readonly #queues = new Map<string, QueuedJob[]>();
-  #waiting = 0;
+  #waitingCount = 0;
   #isBusy = false;
   #isFull = false;
   /** Called with a log message when the queue overflows. */
@@ -26,8 +26,8 @@ export class FairQueue {
     this.#maxWaiting = maxWaiting;
   }
 
-  get waiting(): number {
-    return this.#waiting;
+  get waitingCount(): number {
+    return this.#waitingCount;
   }
 
   /**
@@ -39,8 +39,8 @@ export class FairQueue {
       const queue = this.#queues.get(owner) ?? [];
       this.#queues.set(owner, queue);
       queue.push({ work: () => work().then(resolve, reject), reject: reject });
-      this.#waiting++;
-      if (this.#waiting > this.#maxWaiting) this.#dropOne();
+      this.#waitingCount++;
+      if (this.#waitingCount > this.#maxWaiting) this.#dropFromLongestQueue();
       if (!this.#isBusy) void this.#drain();
     });
   }
@@ -52,8 +52,8 @@ export class FairQueue {
       // Reinsert the owner at the end, where this loop reaches it again.
       this.#queues.delete(owner);
       if (queue.length > 0) this.#queues.set(owner, queue);
-      this.#waiting--;
-      if (this.#waiting < this.#maxWaiting / 2) this.#isFull = false;
+      this.#waitingCount--;
+      if (this.#waitingCount < this.#maxWaiting / 2) this.#isFull = false;
       await next?.work();
     }
     this.#isBusy = false;
@@ -63,7 +63,7 @@ export class FairQueue {
    * Drops the last job of the longest queue, so that a flooding owner loses its own jobs. On a tie, the last queue in
    * round-robin order is chosen.
    */
-  #dropOne(): void {
+  #dropFromLongestQueue(): void {
     const [owner, queue] = [...this.#queues].reduce((one, other) => (other[1].length >= one[1].length ? other : one));
     if (!this.#isFull) {
       this.onFull(
@@ -73,6 +73,6 @@ export class FairQueue {
     this.#isFull = true;
     queue.pop()?.reject(new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests'));
     if (queue.length === 0) this.#queues.delete(owner);
-    this.#waiting--;
+    this.#waitingCount--;
   }
 }

@@ -4,20 +4,20 @@ import { join } from 'node:path';
 import { PolderError } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { type JsonWebTokens, readAuthToken } from './json-web-tokens.ts';
+import { type JsonWebTokens, parseTokenSetting } from './json-web-tokens.ts';
 
 const directory = temporaryDirectory();
 const ANN = { username: 'ann', revision: 8 };
 
-function write(name: string, content: string | Buffer): string {
+function writeTempFile(name: string, content: string | Buffer): string {
   writeFileSync(join(directory, name), content);
   return join(directory, name);
 }
 
-function writePair(name: string, { publicKey, privateKey }: { publicKey: KeyObject; privateKey: KeyObject }) {
+function writeKeyPair(name: string, { publicKey, privateKey }: { publicKey: KeyObject; privateKey: KeyObject }) {
   return {
-    key: write(`${name}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' })),
-    pub: write(`${name}.pub`, publicKey.export({ type: 'spki', format: 'pem' })),
+    key: writeTempFile(`${name}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' })),
+    pub: writeTempFile(`${name}.pub`, publicKey.export({ type: 'spki', format: 'pem' })),
   };
 }
 
@@ -28,15 +28,15 @@ const pairs = {
   p521: generateKeyPairSync('ec', { namedCurve: 'P-521' }),
   ed: generateKeyPairSync('ed25519'),
 };
-const rsa = writePair('rsa', pairs.rsa);
-const p256 = writePair('p256', pairs.p256);
-const p384 = writePair('p384', pairs.p384);
-const p521 = writePair('p521', pairs.p521);
-const ed = writePair('ed', pairs.ed);
-const secret = write('secret', 'a secret of thirty-two characters');
+const rsa = writeKeyPair('rsa', pairs.rsa);
+const p256 = writeKeyPair('p256', pairs.p256);
+const p384 = writeKeyPair('p384', pairs.p384);
+const p521 = writeKeyPair('p521', pairs.p521);
+const ed25519 = writeKeyPair('ed', pairs.ed);
+const secret = writeTempFile('secret', 'a secret of thirty-two characters');
 
 function createTokens(setting: string): JsonWebTokens {
-  const tokens = readAuthToken(setting);
+  const tokens = parseTokenSetting(setting);
   if (tokens === null) throw new Error('expected a JWT setting');
   return tokens;
 }
@@ -45,8 +45,10 @@ const RS256 = `jwt,sign-method=RS256,priv-key=${rsa.key},pub-key=${rsa.pub}`;
 
 /** Signs any content with the RSA key. */
 function forge(header: object, claims: object): string {
-  const signed = [header, claims].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
-  return `${signed}.${sign('sha256', Buffer.from(signed), pairs.rsa.privateKey).toString('base64url')}`;
+  const signingInput = [header, claims]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
+    .join('.');
+  return `${signingInput}.${sign('sha256', Buffer.from(signingInput), pairs.rsa.privateKey).toString('base64url')}`;
 }
 
 test.each([
@@ -54,15 +56,15 @@ test.each([
   ['ES256', p256] as const,
   ['ES384', p384] as const,
   ['ES512', p521] as const,
-  ['EdDSA', ed] as const,
+  ['EdDSA', ed25519] as const,
 ])('%s: the public key alone verifies a token and detects tampering, but cannot sign', (method, { key, pub }) => {
   const token = createTokens(`jwt,sign-method=${method},priv-key=${key},pub-key=${pub}`).issue(ANN);
-  const checker = createTokens(`jwt,sign-method=${method},pub-key=${pub}`);
-  expect(checker.verifyClaims(token)).toMatchObject(ANN);
+  const verifier = createTokens(`jwt,sign-method=${method},pub-key=${pub}`);
+  expect(verifier.verifyClaims(token)).toMatchObject(ANN);
   const [header, , signature] = token.split('.');
-  const root = Buffer.from(JSON.stringify({ username: 'root', revision: 8 })).toString('base64url');
-  expect(checker.verifyClaims(`${header}.${root}.${signature}`)).toBeNull();
-  expect(() => checker.issue(ANN)).toThrow('auth: token signing attempted with verify-only key');
+  const rootPayload = Buffer.from(JSON.stringify({ username: 'root', revision: 8 })).toString('base64url');
+  expect(verifier.verifyClaims(`${header}.${rootPayload}.${signature}`)).toBeNull();
+  expect(() => verifier.issue(ANN)).toThrow('auth: token signing attempted with verify-only key');
 });
 
 test('HS256, HS384 and HS512 tokens verify only with the secret that signed them', () => {
@@ -74,8 +76,8 @@ test('HS256, HS384 and HS512 tokens verify only with the secret that signed them
 });
 
 test('a weak or public key gets a warning that names its file', () => {
-  const small = writePair('small', generateKeyPairSync('rsa', { modulusLength: 1_024 }));
-  const [oneLetterKey, longKey] = [write('letter', 'a'), write('long', 'x'.repeat(64))];
+  const small = writeKeyPair('small', generateKeyPairSync('rsa', { modulusLength: 1_024 }));
+  const [oneLetterKey, longKey] = [writeTempFile('letter', 'a'), writeTempFile('long', 'x'.repeat(64))];
   for (const [method, file, weakness] of [
     ['HS256', oneLetterKey, 'is shorter than 32 bytes'],
     ['HS512', secret, 'is shorter than 64 bytes'],
@@ -87,7 +89,7 @@ test('a weak or public key gets a warning that names its file', () => {
     ['ES256', p256.key, null],
   ] as const) {
     const warnings: string[] = [];
-    readAuthToken(`jwt,sign-method=${method},priv-key=${file}`, (message) => warnings.push(message));
+    parseTokenSetting(`jwt,sign-method=${method},priv-key=${file}`, (message) => warnings.push(message));
     const expected = weakness === null ? [] : [expect.stringMatching(`${file} is weak: .* ${weakness}`)];
     expect(warnings, `${method} ${file}`).toEqual(expected);
   }
@@ -97,12 +99,12 @@ test('a token cannot choose its verification algorithm', () => {
   const tokens = createTokens(RS256);
   expect(tokens.verifyClaims(forge({ alg: 'RS256', typ: 'JWT' }, ANN))).toMatchObject(ANN);
   const unsigned = forge({ alg: 'none' }, ANN).replace(/[^.]*$/, '');
-  const [signed = ''] = /^[^.]+\.[^.]+/.exec(forge({ alg: 'HS256' }, ANN)) ?? [];
+  const [signingInput = ''] = /^[^.]+\.[^.]+/.exec(forge({ alg: 'HS256' }, ANN)) ?? [];
   const publicKey = pairs.rsa.publicKey.export({ type: 'spki', format: 'pem' });
-  const withPublicKey = `${signed}.${createHmac('sha256', publicKey).update(signed).digest('base64url')}`;
+  const signedWithPublicKey = `${signingInput}.${createHmac('sha256', publicKey).update(signingInput).digest('base64url')}`;
   const invalidTokens = [
     unsigned,
-    withPublicKey,
+    signedWithPublicKey,
     forge({ alg: 'RS512' }, ANN),
     forge({}, ANN),
     '',
@@ -136,7 +138,7 @@ test('a token is valid only between nbf and exp, and only with etcd’s claims',
 });
 
 test('an invalid setting is rejected, and the error names the reason', () => {
-  expect([readAuthToken(), readAuthToken('simple')]).toEqual([null, null]);
+  expect([parseTokenSetting(), parseTokenSetting('simple')]).toEqual([null, null]);
   for (const [setting, reason] of [
     ['', 'must be "simple"'],
     ['JWT,sign-method=RS256', 'must be "simple"'],
@@ -150,11 +152,11 @@ test('an invalid setting is rejected, and the error names the reason', () => {
     [`jwt,sign-method=ES256,priv-key=${p384.key}`, 'needs a key of type prime256v1, but this one is secp384r1'],
     [`jwt,sign-method=ES256,priv-key=${p256.key},pub-key=${rsa.pub}`, 'this one is rsa'],
     [
-      `jwt,sign-method=ES256,priv-key=${p256.key},pub-key=${write('x', 'y')}`,
+      `jwt,sign-method=ES256,priv-key=${p256.key},pub-key=${writeTempFile('x', 'y')}`,
       'the file given as pub-key contains no suitable PEM key',
     ],
     [
-      `${RS256.replace(rsa.pub, writePair('other', generateKeyPairSync('rsa', { modulusLength: 2_048 })).pub)}`,
+      `${RS256.replace(rsa.pub, writeKeyPair('other', generateKeyPairSync('rsa', { modulusLength: 2_048 })).pub)}`,
       'do not match',
     ],
     ['jwt,sign-method=RS256,priv-key=/no/such/file', 'cannot read priv-key /no/such/file (ENOENT)'],
@@ -162,8 +164,8 @@ test('an invalid setting is rejected, and the error names the reason', () => {
     [`${RS256},ttl=5m,ttl=6m`, 'ttl needs one value'],
     [`${RS256},exp=5m`, '"exp" is unknown'],
   ] as const) {
-    expect(() => readAuthToken(setting), setting).toThrow(PolderError);
-    expect(() => readAuthToken(setting), setting).toThrow(reason);
+    expect(() => parseTokenSetting(setting), setting).toThrow(PolderError);
+    expect(() => parseTokenSetting(setting), setting).toThrow(reason);
   }
 });
 

@@ -34,7 +34,10 @@ const MAX_CACHED_TOKENS = 1_000;
  * Parses etcd's setting. Returns null for `simple`, which is the default. Calls `warn` if the key is weak. Throws
  * `InvalidOptions`.
  */
-export function readAuthToken(setting = 'simple', warn: (message: string) => void = () => {}): JsonWebTokens | null {
+export function parseTokenSetting(
+  setting = 'simple',
+  warn: (message: string) => void = () => {},
+): JsonWebTokens | null {
   const [kind, ...pairs] = setting.split(',');
   if (kind === 'simple' && pairs.length === 0) return null;
   if (kind !== 'jwt') throw invalidSettingError('it must be "simple", or begin with "jwt,"');
@@ -84,7 +87,7 @@ export class JsonWebTokens {
       { alg: this.#method, typ: 'JWT' },
       { username, revision, exp },
     ]
-      .map(encode)
+      .map(encodeSegment)
       .join('.');
     return `${signingInput}.${sign(Buffer.from(signingInput)).toString('base64url')}`;
   }
@@ -100,13 +103,13 @@ export class JsonWebTokens {
 
   #verify(token: string): (Claims & ValidityPeriod) | null {
     const [header = '', payload = '', signature = '', ...rest] = token.split('.');
-    const fields = decode(header);
+    const headerFields = decodeSegment(header);
     // Never let the token choose its algorithm. Otherwise anybody could sign a token with the public key, or with `none`.
-    if (rest.length > 0 || fields?.['alg'] !== this.#method) return null;
+    if (rest.length > 0 || headerFields?.['alg'] !== this.#method) return null;
     // No extension is supported, so a token with a critical one is invalid (RFC 7515 §4.1.11).
-    if ('crit' in fields) return null;
+    if ('crit' in headerFields) return null;
     if (!this.#keys.verify(Buffer.from(`${header}.${payload}`), Buffer.from(signature, 'base64url'))) return null;
-    const claims = decode(payload);
+    const claims = decodeSegment(payload);
     if (claims === null || !hasValidClaims(claims)) return null;
     if (this.#verifiedTokens.size >= MAX_CACHED_TOKENS) this.#verifiedTokens.clear();
     this.#verifiedTokens.set(token, claims);
@@ -122,11 +125,11 @@ function hasValidClaims(
   return typeof username === 'string' && typeof revision === 'number' && isTime(exp) && isTime(nbf);
 }
 
-function encode(part: object): string {
+function encodeSegment(part: object): string {
   return Buffer.from(JSON.stringify(part)).toString('base64url');
 }
 
-function decode(part: string): Readonly<Record<string, unknown>> | null {
+function decodeSegment(part: string): Readonly<Record<string, unknown>> | null {
   try {
     const value: unknown = JSON.parse(Buffer.from(part, 'base64url').toString());
     return typeof value === 'object' ? (value as Record<string, unknown> | null) : null;

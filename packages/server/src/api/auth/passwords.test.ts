@@ -46,8 +46,8 @@ describe('a password', () => {
     const hash = await passwords.hash('secret', NEVER_ABORTED);
     const clients = Array.from({ length: 100 }, (_, n) => passwords.matches(hash, 'secret', NEVER_ABORTED, String(n)));
     // A later check waits for one other check, not for a hundred.
-    const later = passwords.matches(hash, 'guess', NEVER_ABORTED, 'later').then(() => 'later');
-    expect(await Promise.race([Promise.all(clients).then((all) => all.every(Boolean)), later])).toBe(true);
-    await later;
+    const laterCheck = passwords.matches(hash, 'guess', NEVER_ABORTED, 'later').then(() => 'later');
+    expect(await Promise.race([Promise.all(clients).then((all) => all.every(Boolean)), laterCheck])).toBe(true);
+    await laterCheck;
   });
 });

@@ -13,7 +13,7 @@ const SALT_BYTES = 16;
 const KEY_BYTES = 32;
 const HASH_BYTES = 2 + SALT_BYTES + KEY_BYTES;
 const MAX_PASSWORD_BYTES = 1024;
-const MAX_VERIFIED_PROOFS = 10_000;
+const MAX_VERIFIED_HMACS = 10_000;
 /** Delay before the response to a wrong password. Other clients are not delayed. */
 const FAILURE_DELAY_MS = 250;
 /** A dummy hash for unknown users and those without a password, so that timing does not reveal who exists. */
@@ -21,11 +21,11 @@ const DUMMY_HASH = new Uint8Array(HASH_BYTES).fill(0).fill(COST_LOG2, 0, 1).fill
 
 export class Passwords {
   /** A random key, so that the password HMACs below are useless outside this process. */
-  readonly #secret = randomBytes(KEY_BYTES);
+  readonly #hmacKey = randomBytes(KEY_BYTES);
   /** HMACs of passwords that were verified before, so that their clients skip scrypt. */
-  readonly #verifiedProofs = new Set<string>();
+  readonly #verifiedHmacs = new Set<string>();
   /** In-flight checks, keyed by HMAC, so that concurrent clients with the same password share one check. */
-  readonly #checks = new Map<string, Promise<boolean>>();
+  readonly #checksInFlight = new Map<string, Promise<boolean>>();
   /** The queue of checks and hash computations. */
   readonly queue = new FairQueue();
   readonly #failureDelayMs: number;
@@ -41,7 +41,7 @@ export class Passwords {
     }
     const header = new Uint8Array([COST_LOG2, BLOCK_SIZE, ...randomBytes(SALT_BYTES)]);
     const hashed = this.queue.run('', async () => Buffer.concat([header, await deriveKey(header, password)]));
-    return unlessAborted(hashed, signal);
+    return raceWithAbort(hashed, signal);
   }
 
   /**
@@ -50,36 +50,36 @@ export class Passwords {
    */
   async matches(hash: Uint8Array | null, password: string, signal: AbortSignal, queueKey = ''): Promise<boolean> {
     if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES) return false;
-    const proof = createHmac('sha256', this.#secret)
+    const hmac = createHmac('sha256', this.#hmacKey)
       .update(hash ?? DUMMY_HASH)
       .update(password)
       .digest('base64');
-    if (this.#verifiedProofs.has(proof)) return true;
-    const isValid = await unlessAborted(
-      this.#checks.get(proof) ?? this.#check(proof, hash, password, queueKey),
+    if (this.#verifiedHmacs.has(hmac)) return true;
+    const isValid = await raceWithAbort(
+      this.#checksInFlight.get(hmac) ?? this.#startCheck(hmac, hash, password, queueKey),
       signal,
     );
     if (!isValid) await sleep(this.#failureDelayMs);
     return isValid;
   }
 
-  #check(proof: string, hash: Uint8Array | null, password: string, queueKey: string): Promise<boolean> {
+  #startCheck(hmac: string, hash: Uint8Array | null, password: string, queueKey: string): Promise<boolean> {
     const check = this.queue.run(queueKey, async () => {
       const key = await deriveKey(hash ?? DUMMY_HASH, password);
       const isValid = hash !== null && timingSafeEqual(key, hash.subarray(-KEY_BYTES));
-      if (this.#verifiedProofs.size >= MAX_VERIFIED_PROOFS) this.#verifiedProofs.clear();
-      if (isValid) this.#verifiedProofs.add(proof);
+      if (this.#verifiedHmacs.size >= MAX_VERIFIED_HMACS) this.#verifiedHmacs.clear();
+      if (isValid) this.#verifiedHmacs.add(hmac);
       return isValid;
     });
-    this.#checks.set(proof, check);
-    const forget = (): void => void this.#checks.delete(proof);
+    this.#checksInFlight.set(hmac, check);
+    const forget = (): void => void this.#checksInFlight.delete(hmac);
     check.then(forget, forget);
     return check;
   }
 }
 
 /** Stops waiting when the signal fires. The job continues, because others may wait for it. */
-function unlessAborted<Result>(result: Promise<Result>, signal: AbortSignal): Promise<Result> {
+function raceWithAbort<Result>(result: Promise<Result>, signal: AbortSignal): Promise<Result> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded'));
     if (signal.aborted) abort();

@@ -96,7 +96,7 @@ const USER_RPCS: Record<string, Uint8Array> = {
   '/etcdserverpb.Auth/RoleGet': encode(rpc.AuthRoleGetRequest, { role: 'some' }),
 };
 
-const OPEN_RPCS = [
+const PUBLIC_RPCS = [
   '/etcdserverpb.Auth/Authenticate',
   '/etcdserverpb.Maintenance/Status',
   '/polder.registers.v1.Registers/Status',
@@ -115,7 +115,7 @@ const DENIED_ROUTES: Record<string, object | undefined> = {
   '/polder/registers/range': { prefix: 's' },
   '/polder/registers/siblings': { key: 'secret' },
 };
-const OPEN_ROUTES = /^\/(health|livez|readyz|metrics|version|polder\/status|polder\/registers\/status)\b/;
+const PUBLIC_ROUTES = /^\/(health|livez|readyz|metrics|version|polder\/status|polder\/registers\/status)\b/;
 
 let member: Member;
 let connection: GrpcClient;
@@ -152,7 +152,7 @@ async function tryCall(path: string, request: Uint8Array, token?: string): Promi
   }
 }
 
-function declaredRpcs(): string[] {
+function listDeclaredRpcs(): string[] {
   const files = readdirSync(PROTO_DIRECTORY, { recursive: true, encoding: 'utf8' });
   return files
     .filter((file) => file.endsWith('.proto') && !file.startsWith('grpc'))
@@ -171,8 +171,8 @@ function declaredRpcs(): string[] {
 
 describe('gRPC', () => {
   test('every declared RPC has an entry', () => {
-    const listed = new Set([...Object.keys({ ...DENIED_RPCS, ...USER_RPCS }), ...OPEN_RPCS, WATCH_RPC]);
-    expect([...listed].toSorted()).toEqual(declaredRpcs().toSorted());
+    const listed = new Set([...Object.keys({ ...DENIED_RPCS, ...USER_RPCS }), ...PUBLIC_RPCS, WATCH_RPC]);
+    expect([...listed].toSorted()).toEqual(listDeclaredRpcs().toSorted());
   });
 
   test.each(Object.entries(DENIED_RPCS))('%s rejects a caller without the permission', async (path, request) => {
@@ -200,22 +200,22 @@ describe('gRPC', () => {
 
 describe('HTTP', () => {
   test('every served route has an entry', async () => {
-    const [, listing] = await anonymous.http('/unknown');
+    const [, listing] = await anonymous.requestHttp('/unknown');
     const routes = listing.trim().split('\n');
-    expect(routes.filter((route) => !OPEN_ROUTES.test(route)).toSorted()).toEqual(
+    expect(routes.filter((route) => !PUBLIC_ROUTES.test(route)).toSorted()).toEqual(
       Object.keys(DENIED_ROUTES).toSorted(),
     );
   });
 
   test.each(Object.entries(DENIED_ROUTES))('%s rejects a caller without the permission', async (path, body) => {
-    expect(await ann.http(path, body)).toEqual([403, expect.stringContaining('permission denied')]);
-    expect((await anonymous.http(path, body))[0]).toBe(401);
+    expect(await ann.requestHttp(path, body)).toEqual([403, expect.stringContaining('permission denied')]);
+    expect((await anonymous.requestHttp(path, body))[0]).toBe(401);
   });
 
   test.each([...Object.keys(DENIED_ROUTES), '/polder/status', '/metrics', '/v3/kv/range'])(
     '%s rejects a request from a web page',
     async (path) => {
-      const response = await ann.http(path, DENIED_ROUTES[path], { origin: 'https://example.com' });
+      const response = await ann.requestHttp(path, DENIED_ROUTES[path], { origin: 'https://example.com' });
       expect(response).toEqual([403, expect.stringContaining('web pages')]);
     },
   );

@@ -35,7 +35,7 @@ afterAll(async () => {
 });
 
 async function fetchStatus(route: string, body: object): Promise<number> {
-  const [status] = await ann.http(`/polder/registers/${route}`, { ...body, timeoutMs: TIMEOUT_MS });
+  const [status] = await ann.requestHttp(`/polder/registers/${route}`, { ...body, timeoutMs: TIMEOUT_MS });
   return status;
 }
 
@@ -47,9 +47,9 @@ test.each([
   { operation: 'a write of a sibling', needs: 'write', route: 'write', key: 'cart', value: 'x', context: '' },
   { operation: 'a deletion of siblings', needs: 'write', route: 'delete', key: 'cart', context: '' },
 ])('$operation requires $needs permission', async ({ needs, route, key, value, context }) => {
-  const other = needs === 'read' ? 'write' : 'read';
+  const otherPermission = needs === 'read' ? 'write' : 'read';
   expect(await fetchStatus(route, { key: `${needs}/${key}`, value, context })).toBe(200);
-  expect(await fetchStatus(route, { key: `${other}/${key}`, value, context })).toBe(403);
+  expect(await fetchStatus(route, { key: `${otherPermission}/${key}`, value, context })).toBe(403);
 });
 
 test.each([

@@ -1,6 +1,6 @@
 /** The services on a member's client port, and their per-client permission checks. */
 import { utf8 } from '@polder/core';
-import { type OwnRequest, ROOT_PROBE } from '@polder/core/kv';
+import { type InternalRequest, ROOT_PROBE } from '@polder/core/kv';
 import type { RegisterRequest } from '@polder/core/registers';
 import type { RegistersClient } from '../../registers/registers-client.ts';
 import type { LeaseOperations, MembershipOperations, Store } from '../../store/store.ts';
@@ -29,7 +29,7 @@ export function guardServices(
 ): Services {
   // Checks the permission after a quorum read, because permissions may have changed since this member last heard from
   // its peers.
-  const confirmPermission = async (request: OwnRequest, signal: AbortSignal): Promise<void> => {
+  const confirmPermission = async (request: InternalRequest, signal: AbortSignal): Promise<void> => {
     await store.confirm({ signal });
     checkPermission(store, request);
   };
@@ -50,7 +50,7 @@ export function guardServices(
         return leases.keepAlive(id, options);
       },
     },
-    registers: registers && registers.guarded((request) => checkPermission(store, toStoreRequest(request))),
+    registers: registers && registers.withAuthorization((request) => checkPermission(store, toStoreRequest(request))),
     faults: faults && {
       apply: (rules) => {
         checkPermission(store, ROOT_PROBE);
@@ -64,7 +64,7 @@ export function guardServices(
 const ALL_KEYS = new Uint8Array([0]);
 
 /** Returns the equivalent store request. Permissions apply to key names, whether in the store or in the registers. */
-function toStoreRequest(request: RegisterRequest): OwnRequest {
+function toStoreRequest(request: RegisterRequest): InternalRequest {
   if (request.type === 'range') return { type: 'range', ...prefixRange(request.prefix) };
   const isWrite = request.type === 'write' || request.type === 'writeSibling';
   return { type: isWrite ? 'deleteRange' : 'range', key: utf8(request.key) };
@@ -72,10 +72,10 @@ function toStoreRequest(request: RegisterRequest): OwnRequest {
 
 function prefixRange(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   const key = utf8(prefix);
-  const last = key.at(-1);
-  if (last === undefined) return { key: ALL_KEYS, rangeEnd: ALL_KEYS };
+  const lastByte = key.at(-1);
+  if (lastByte === undefined) return { key: ALL_KEYS, rangeEnd: ALL_KEYS };
   // The byte 255 does not occur in UTF-8, so adding 1 never overflows.
   const rangeEnd = key.slice();
-  rangeEnd[key.length - 1] = last + 1;
+  rangeEnd[key.length - 1] = lastByte + 1;
   return { key, rangeEnd };
 }

@@ -8,7 +8,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, enableAuth } from '../../testing/client.ts';
-import { readAuthToken } from './json-web-tokens.ts';
+import { parseTokenSetting } from './json-web-tokens.ts';
 
 const directory = temporaryDirectory();
 const keyFile = join(directory, 'key');
@@ -38,9 +38,9 @@ test('a login writes no log entry, and all members accept its token until users 
   if (first === undefined) throw new Error('expected three members');
   const anonymous = await connect(first);
   await enableAuth(anonymous);
-  const before = first.status().appliedIndex;
+  const indexBefore = first.status().appliedIndex;
   const token = await anonymous.login('ann', 'ann');
-  expect(first.status().appliedIndex).toBe(before);
+  expect(first.status().appliedIndex).toBe(indexBefore);
   const memberClients = await Promise.all(members.map((member) => connect(member, token)));
   for (const client of memberClients) {
     await client.put('a');
@@ -72,7 +72,7 @@ test('a token survives a restart but not a password change, and may name a futur
   const root = await (await connect(member)).loginAs('root');
   await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password: 'new' });
   await expect(ann.put('a')).rejects.toMatchObject(OLD_REVISION);
-  const issuer = readAuthToken(authToken);
+  const issuer = parseTokenSetting(authToken);
   const futureToken = issuer?.issue({ username: 'ann', revision: Number.MAX_SAFE_INTEGER });
   await (await connect(member, futureToken)).put('a');
   const unknownUser = await connect(member, issuer?.issue({ username: 'nix', revision: Number.MAX_SAFE_INTEGER }));

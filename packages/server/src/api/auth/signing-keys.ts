@@ -52,7 +52,7 @@ export function loadSigningKeys(method: string, privateKey: Buffer | null, publi
   if (signingKey === null && publicKey === null) throw new Error('priv-key is missing');
   const verificationKey = parseKey('pub-key', () => createPublicKey(publicKey ?? (privateKey as Buffer)));
   for (const key of signingKey === null ? [verificationKey] : [signingKey, verificationKey])
-    checkType(method, algorithm, key);
+    checkKeyType(method, algorithm, key);
   if (signingKey !== null && !createPublicKey(signingKey).equals(verificationKey)) {
     throw new Error('pub-key and priv-key do not match');
   }
@@ -97,7 +97,7 @@ function createHmacKeys(digest: string, digestBytes: number, secret: Buffer | nu
   };
 }
 
-function checkType(
+function checkKeyType(
   method: string,
   { keyTypes }: AlgorithmFamily,
   { asymmetricKeyType, asymmetricKeyDetails }: KeyObject,

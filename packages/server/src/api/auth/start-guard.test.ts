@@ -12,12 +12,12 @@ import { Client, enableAuth } from '../../testing/client.ts';
 import { type GuardedHost, StartGuard } from './start-guard.ts';
 
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000 };
-const SECRET = { key: 'c2VjcmV0', serializable: true };
-const HIDDEN = Buffer.from('hidden').toString('base64');
+const SECRET_READ = { key: 'c2VjcmV0', serializable: true };
+const SECRET_VALUE_BASE64 = Buffer.from('hidden').toString('base64');
 
 let directory = '';
 let addresses: MemberAddresses[] = [];
-const running = new Map<string, Member>();
+const runningMembers = new Map<string, Member>();
 const clients: Client[] = [];
 
 beforeEach(async () => {
@@ -27,8 +27,8 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));
-  await Promise.all([...running.values()].map((member) => member.close({ handOver: false })));
-  running.clear();
+  await Promise.all([...runningMembers.values()].map((member) => member.close({ handOver: false })));
+  runningMembers.clear();
 });
 
 async function start(
@@ -45,7 +45,7 @@ async function start(
     ...extraOptions,
   };
   const member = await startMember(options as MemberOptions);
-  running.set(name, member);
+  runningMembers.set(name, member);
   const client = await Client.connect(member);
   clients.push(client);
   return client;
@@ -56,8 +56,8 @@ async function startAll(storage: 'lmdb' | 'memory'): Promise<[Client, Client, Cl
 }
 
 async function stop(...names: string[]): Promise<void> {
-  await Promise.all(names.map((name) => running.get(name)?.close({ handOver: false })));
-  for (const name of names) running.delete(name);
+  await Promise.all(names.map((name) => runningMembers.get(name)?.close({ handOver: false })));
+  for (const name of names) runningMembers.delete(name);
 }
 
 /**
@@ -65,34 +65,36 @@ async function stop(...names: string[]): Promise<void> {
  * connected.
  */
 async function writeRegister(key: string, value: string): Promise<void> {
-  const write = async (): Promise<boolean> => {
-    const written = running.get('m3')?.registers.write(key, value, { level: 'strong' });
+  const tryWrite = async (): Promise<boolean> => {
+    const pendingWrite = runningMembers.get('m3')?.registers.write(key, value, { level: 'strong' });
     return (
-      written?.then(
+      pendingWrite?.then(
         () => true,
         () => false,
       ) ?? false
     );
   };
-  await expect.poll(write).toBe(true);
+  await expect.poll(tryWrite).toBe(true);
 }
 
-const basic = (text: string): Record<string, string> => ({
-  authorization: `Basic ${Buffer.from(text).toString('base64')}`,
+const basicAuthHeader = (credentials: string): Record<string, string> => ({
+  authorization: `Basic ${Buffer.from(credentials).toString('base64')}`,
 });
 
 describe('a member that was down when authentication was enabled', () => {
   test('reveals nothing while it catches up', async () => {
     const [first] = await startAll('lmdb');
-    await running.get('m1')?.put('secret', 'hidden');
+    await runningMembers.get('m1')?.put('secret', 'hidden');
     await stop('m3');
     // Writes a backlog that the member cannot apply within a few requests.
     for (let n = 0; n < 10; n++) await Promise.all(Array.from({ length: 200 }, (_, i) => first.put(`k${n * 200 + i}`)));
     await enableAuth(first);
     const lateClient = await start('m3', 'lmdb');
-    const responses = await Promise.all(Array.from({ length: 50 }, () => lateClient.http('/v3/kv/range', SECRET)));
+    const responses = await Promise.all(
+      Array.from({ length: 50 }, () => lateClient.requestHttp('/v3/kv/range', SECRET_READ)),
+    );
     expect(new Set(responses.map(([status]) => status))).toEqual(new Set([400]));
-    expect(responses.join()).not.toContain(HIDDEN);
+    expect(responses.join()).not.toContain(SECRET_VALUE_BASE64);
     expect(await (await lateClient.loginAs('root')).get('secret')).toEqual(['hidden']);
   });
 });
@@ -113,7 +115,7 @@ async function awaitPastTimeouts(blockedRequest: Promise<void> | null): Promise<
 test('a member that is catching up serves registers once its leader reports that authentication is off', async () => {
   const leader = 2;
   let deliver: (from: number, directory: number, frame: Uint8Array) => void = () => undefined;
-  const sent: [number, string][] = [];
+  const sentFrames: [number, string][] = [];
   const startGuard = new StartGuard({
     options: { self: { id: 1 } },
     machine: { auth: { enabled: false, revision: 1 } },
@@ -123,17 +125,17 @@ test('a member that is catching up serves registers once its leader reports that
     catchUp,
     openChannel: (_: number, onFrame: typeof deliver) => {
       deliver = onFrame;
-      return { send: (to: number, frame: Uint8Array) => void sent.push([to, text(frame)]) };
+      return { send: (to: number, frame: Uint8Array) => void sentFrames.push([to, text(frame)]) };
     },
   } as unknown as GuardedHost);
-  expect(startGuard.wait('/health')).toBeNull();
+  expect(startGuard.waitUntilReady('/health')).toBeNull();
   deliver(3, 1, utf8('off'));
-  const blockedRequest = startGuard.wait('/polder/registers/read');
+  const blockedRequest = startGuard.waitUntilReady('/polder/registers/read');
   expect(blockedRequest).toBeInstanceOf(Promise);
-  await expect.poll(() => sent).toContainEqual([leader, '?']);
+  await expect.poll(() => sentFrames).toContainEqual([leader, '?']);
   deliver(leader, 1, utf8('off'));
   await blockedRequest;
-  await expect(awaitPastTimeouts(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
+  await expect(awaitPastTimeouts(startGuard.waitUntilReady('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
 test('link faults can be removed on a member that receives from its leader but cannot send to it', async () => {
@@ -147,28 +149,28 @@ test('link faults can be removed on a member that receives from its leader but c
     catchUp,
     openChannel: () => ({ send: () => undefined }),
   } as unknown as GuardedHost);
-  await awaitPastTimeouts(startGuard.wait('/polder/links'));
-  await expect(awaitPastTimeouts(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
+  await awaitPastTimeouts(startGuard.waitUntilReady('/polder/links'));
+  await expect(awaitPastTimeouts(startGuard.waitUntilReady('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
 describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restarts alone', (storage) => {
   test('reveals no data that was protected before the restart', async () => {
     const [first, , third] = await startAll(storage);
-    await running.get('m1')?.put('secret', 'hidden');
+    await runningMembers.get('m1')?.put('secret', 'hidden');
     await writeRegister('secret', 'hidden');
     await enableAuth(first);
     await (await third.loginAs('root')).get('secret');
     await stop('m1', 'm2', 'm3');
     const isolatedClient = await start('m3', storage);
-    const [kv, read, written] = await Promise.all([
-      isolatedClient.http('/v3/kv/range', SECRET),
-      isolatedClient.http('/polder/registers/read', { key: 'secret', level: 'weak' }),
-      isolatedClient.http('/polder/registers/write', { key: 'planted', value: 'x' }),
+    const [kvRead, registerRead, registerWrite] = await Promise.all([
+      isolatedClient.requestHttp('/v3/kv/range', SECRET_READ),
+      isolatedClient.requestHttp('/polder/registers/read', { key: 'secret', level: 'weak' }),
+      isolatedClient.requestHttp('/polder/registers/write', { key: 'planted', value: 'x' }),
     ]);
-    expect([kv[0], read[0], written[0]].every((status) => status >= 400)).toBe(true);
-    expect(`${kv[1]}${read[1]}`).not.toMatch(new RegExp(`hidden|${HIDDEN}`));
-    expect((await isolatedClient.http('/livez'))[0]).toBe(200);
-    expect((await isolatedClient.http('/polder/status'))[0]).toBe(200);
+    expect([kvRead[0], registerRead[0], registerWrite[0]].every((status) => status >= 400)).toBe(true);
+    expect(`${kvRead[1]}${registerRead[1]}`).not.toMatch(new RegExp(`hidden|${SECRET_VALUE_BASE64}`));
+    expect((await isolatedClient.requestHttp('/livez'))[0]).toBe(200);
+    expect((await isolatedClient.requestHttp('/polder/status'))[0]).toBe(200);
   });
 
   test('serves registers to its cached users', async () => {
@@ -178,25 +180,27 @@ describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restar
     await (await third.loginAs('root')).get('secret');
     await stop('m1', 'm2', 'm3');
     const isolatedClient = await start('m3', storage);
-    const readStatus = async (user: string, key: string): Promise<number> =>
-      (await isolatedClient.http('/polder/registers/read', { key, level: 'weak' }, basic(user)))[0];
+    const readStatus = async (credentials: string, key: string): Promise<number> =>
+      (
+        await isolatedClient.requestHttp('/polder/registers/read', { key, level: 'weak' }, basicAuthHeader(credentials))
+      )[0];
     expect([
       await readStatus('ann:ann', 'a'),
       await readStatus('ann:ann', 'secret'),
       await readStatus('ann:no', 'a'),
     ]).toEqual([200, 403, 401]);
     // The KV store stays unavailable, because its permissions may have changed since the restart.
-    expect((await isolatedClient.http('/v3/kv/range', SECRET, basic('root:root')))[0]).toBe(503);
+    expect((await isolatedClient.requestHttp('/v3/kv/range', SECRET_READ, basicAuthHeader('root:root')))[0]).toBe(503);
   });
 
   test('serves registers and serializable reads if authentication is off', async () => {
     await startAll(storage);
     // Write twice, because a member persists the commit index of an entry only with the next write.
-    for (const value of ['v', 'w']) await running.get('m3')?.put('open', value);
+    for (const value of ['v', 'w']) await runningMembers.get('m3')?.put('open', value);
     await writeRegister('open', 'v');
     await stop('m1', 'm2', 'm3');
     const isolatedClient = await start('m3', storage);
-    expect((await isolatedClient.http('/v3/kv/range', SECRET))[0]).toBe(200);
-    expect((await isolatedClient.http('/polder/registers/read', { key: 'open', level: 'weak' }))[0]).toBe(200);
+    expect((await isolatedClient.requestHttp('/v3/kv/range', SECRET_READ))[0]).toBe(200);
+    expect((await isolatedClient.requestHttp('/polder/registers/read', { key: 'open', level: 'weak' }))[0]).toBe(200);
   });
 });

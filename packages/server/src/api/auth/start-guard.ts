@@ -34,12 +34,12 @@ const POLL_INTERVAL_MS = 100;
  * later.
  */
 const AUTH_OFF_TTL_MS = 500;
-const [QUERY, AUTH_OFF_REPLY] = [utf8('?'), utf8('off')];
+const [AUTH_STATE_QUERY, AUTH_OFF_REPLY] = [utf8('?'), utf8('off')];
 
 /**
  * Paths that are never blocked. They either report the member's state or, like a login, consult a quorum themselves.
  */
-const ALWAYS_OPEN =
+const ALWAYS_OPEN_PATHS =
   /^\/(health$|(livez|readyz)(\/\w+)?$|metrics$|version$|grpc\.(health|reflection)\.|etcdserverpb\.(Maintenance\/Status|Auth\/Authenticate)$|polder\/(registers\/)?status$|polder\.registers\.v1\.Registers\/Status$)/;
 /** The always-open paths whose responses depend on the replicated state. */
 const STATUS_PATHS = /^\/(etcdserverpb\.Maintenance\/Status|polder\/status)$/;
@@ -58,40 +58,40 @@ const WATCH_PATHS = /^\/(etcdserverpb\.Watch\/Watch|v3(alpha|beta)?\/watch)$/;
 
 /** Returns whether `path` is served to everybody at any time. */
 export function isAlwaysOpen(path: string): boolean {
-  return ALWAYS_OPEN.test(path);
+  return ALWAYS_OPEN_PATHS.test(path);
 }
 
 export class StartGuard {
   readonly #host: GuardedHost;
   readonly #cache: AuthCache;
   readonly #startedMs = performance.now();
-  readonly #peers: Network;
+  readonly #channel: Network;
   #authOffUntilMs = 0;
 
   constructor(host: GuardedHost) {
     this.#host = host;
     this.#cache = new AuthCache(host.options.dataDirectory ?? null);
-    this.#peers = host.openChannel(CHANNELS.authState, (from, _, frame) => this.#onFrame(from, frame));
+    this.#channel = host.openChannel(CHANNELS.authState, (from, _, frame) => this.#onFrame(from, frame));
     host
-      .until(() => this.isCurrent)
+      .until(() => this.isCaughtUp)
       .then(
-        () => this.onCurrent(),
+        () => this.onCaughtUp(),
         () => undefined,
       );
     // Users also change through snapshots. While the store is being repaired, only the cache has them.
     host.notifications.on('applied', () => {
-      if (!this.#cache.has(host.machine.auth)) this.onUsersChanged();
+      if (!this.#cache.isUpToDate(host.machine.auth)) this.onUsersChanged();
     });
     void this.#pollLeader();
   }
 
   /** Whether a majority has confirmed this member's state since its start. */
-  get isCurrent(): boolean {
+  get isCaughtUp(): boolean {
     return this.#host.catchUp.isDone;
   }
 
   /** Called when a majority has confirmed this member's state. */
-  onCurrent(): void {
+  onCaughtUp(): void {
     this.onUsersChanged();
   }
 
@@ -99,7 +99,7 @@ export class StartGuard {
   onUsersChanged(): void {
     const { machine, options } = this.#host;
     // Entries from the replayed log are older than the stored users.
-    if (!this.isCurrent && this.#cache.getUsersIfNewerThan(machine.auth) !== null) return;
+    if (!this.isCaughtUp && this.#cache.getUsersIfNewerThan(machine.auth) !== null) return;
     try {
       this.#cache.save(machine.auth);
     } catch (error) {
@@ -113,7 +113,7 @@ export class StartGuard {
   /** The newest users that this member knows, from its state or from the cache. */
   get users(): Pick<KvMachine, 'auth' | 'refusal'> {
     const { machine } = this.#host;
-    const cached = this.isCurrent ? null : this.#cache.getUsersIfNewerThan(machine.auth);
+    const cached = this.isCaughtUp ? null : this.#cache.getUsersIfNewerThan(machine.auth);
     return cached === null || cached === 'unreadable' ? machine : cached;
   }
 
@@ -121,16 +121,16 @@ export class StartGuard {
    * Returns null if `path` can be served now. Otherwise resolves when it can. Throws a GrpcError `unavailable` after a
    * few seconds.
    */
-  wait(path: string): Promise<void> | null {
-    if (this.isCurrent || this.#canServe(path)) return null;
+  waitUntilReady(path: string): Promise<void> | null {
+    if (this.isCaughtUp || this.#canServe(path)) return null;
     if (isAlwaysOpen(path)) return STATUS_PATHS.test(path) ? this.#host.catchUp.waitAtStartup(STATUS_WAIT_MS) : null;
-    return this.#wait(path);
+    return this.#pollUntilReady(path);
   }
 
-  async #wait(path: string): Promise<void> {
-    const untilMs = Math.max(performance.now() + MAX_WAIT_MS, this.#startedMs + STARTUP_WAIT_MS);
+  async #pollUntilReady(path: string): Promise<void> {
+    const deadlineMs = Math.max(performance.now() + MAX_WAIT_MS, this.#startedMs + STARTUP_WAIT_MS);
     while (!this.#canServe(path)) {
-      if (performance.now() > untilMs || this.#host.catchUp.isAlone)
+      if (performance.now() > deadlineMs || this.#host.catchUp.isAlone)
         throw new GrpcError(GrpcCode.unavailable, NO_LEADER_MESSAGE);
       await this.#host.catchUp.nextPoll();
     }
@@ -139,7 +139,7 @@ export class StartGuard {
   #canServe(path: string): boolean {
     const nowMs = performance.now();
     const needsState = path !== LINK_FAULTS_PATH && !REGISTER_PATHS.test(path);
-    if (this.isCurrent || (!needsState && nowMs < this.#authOffUntilMs)) return true;
+    if (this.isCaughtUp || (!needsState && nowMs < this.#authOffUntilMs)) return true;
     const { isAlone, state } = this.#host.catchUp;
     const mayServe = needsState ? state === 'alone' : isAlone || nowMs >= this.#startedMs + SERVE_ALONE_AFTER_MS;
     return mayServe && this.#canServeAlone(path);
@@ -167,7 +167,7 @@ export class StartGuard {
    */
   async #pollLeader(): Promise<void> {
     const { self } = this.#host.options;
-    while (!this.isCurrent) {
+    while (!this.isCaughtUp) {
       const isClosed = await this.#host
         .until(({ leader }) => leader !== 0)
         .then(
@@ -176,16 +176,16 @@ export class StartGuard {
         );
       if (isClosed) return;
       const { leader } = this.#host.status();
-      if (leader !== 0 && leader !== self.id) this.#peers.send(leader, QUERY);
+      if (leader !== 0 && leader !== self.id) this.#channel.send(leader, AUTH_STATE_QUERY);
       await sleep(POLL_INTERVAL_MS, undefined, { ref: false });
     }
   }
 
   #onFrame(from: number, frame: Uint8Array): void {
     const { leader, role } = this.#host.status();
-    if (equalBytes(frame, QUERY)) {
-      const isOff = this.isCurrent && role === 'leader' && !this.#host.machine.auth.enabled;
-      if (isOff) this.#peers.send(from, AUTH_OFF_REPLY);
+    if (equalBytes(frame, AUTH_STATE_QUERY)) {
+      const isAuthOff = this.isCaughtUp && role === 'leader' && !this.#host.machine.auth.enabled;
+      if (isAuthOff) this.#channel.send(from, AUTH_OFF_REPLY);
     } else if (equalBytes(frame, AUTH_OFF_REPLY) && from === leader) {
       this.#authOffUntilMs = performance.now() + AUTH_OFF_TTL_MS;
     }

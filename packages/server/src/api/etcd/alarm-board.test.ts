@@ -57,7 +57,7 @@ async function requestAlarm(
   ).json()) as AlarmResponse;
 }
 
-async function putErrorCodes(): Promise<(string | null)[]> {
+async function tryPutOnAllMembers(): Promise<(string | null)[]> {
   const codes = members.map((member) =>
     member.put('k', 'v').then(
       () => null,
@@ -69,28 +69,28 @@ async function putErrorCodes(): Promise<(string | null)[]> {
 
 test('an alarm raised by a client stops all writes, survives restarts, and ends when it is disarmed', async () => {
   expect(await requestAlarm(members[0], 'ACTIVATE')).toMatchObject({ alarms: [{ alarm: 'NOSPACE' }] });
-  await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  await expect.poll(tryPutOnAllMembers).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
   await stop();
   await start();
-  expect(await putErrorCodes()).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  expect(await tryPutOnAllMembers()).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
   for (const member of members) expect((await requestAlarm(member, 'GET')).alarms).toHaveLength(1);
 
   expect((await requestAlarm(members[2], 'DEACTIVATE', '7')).alarms ?? []).toEqual([]);
-  expect(await putErrorCodes()).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  expect(await tryPutOnAllMembers()).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
   expect((await requestAlarm(members[2], 'DEACTIVATE')).alarms).toHaveLength(1);
-  await expect.poll(putErrorCodes).toEqual([null, null, null]);
+  await expect.poll(tryPutOnAllMembers).toEqual([null, null, null]);
 });
 
 test('a client can raise an alarm even through a member that has missed earlier alarms', async () => {
   await requestAlarm(members[0], 'ACTIVATE');
-  await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  await expect.poll(tryPutOnAllMembers).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
   await requestAlarm(members[0], 'DEACTIVATE');
-  await expect.poll(putErrorCodes).toEqual([null, null, null]);
+  await expect.poll(tryPutOnAllMembers).toEqual([null, null, null]);
   await stop();
   await rm(join(directory, 'm3', 'alarms.json'));
   await start();
   await requestAlarm(members[2], 'ACTIVATE');
-  await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  await expect.poll(tryPutOnAllMembers).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
 });
 
 test('members that are out of space have NOSPACE alarms that peers list but cannot disarm', async () => {

@@ -14,7 +14,7 @@ import type { Host } from '../../host/host.ts';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
 import { FILE_MODE } from '../../storage/disk/file-system.ts';
 import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
-import { type CorruptionAlarms, HASHES_DIFFER } from '../../store/integrity/alarms.ts';
+import { type CorruptionAlarms, HASH_MISMATCH_REASON } from '../../store/integrity/alarms.ts';
 import type { Alarms } from '../../store/store.ts';
 import { type AlarmSet, mergeAlarmSets, NO_ALARMS, parseAlarmSet, withAlarm, withoutAlarm } from './raised-alarms.ts';
 
@@ -66,12 +66,12 @@ export class AlarmBoard implements Alarms {
     this.corruption = this.#createCorruptionAlarms();
     this.#network = host.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
     const timer = setInterval(() => {
-      if (this.isNoSpaceRaised || conditions.lacksRoom() || this.#listCorrupt().length > 0) this.#sendToAll();
+      if (this.isNoSpaceRaised || conditions.lacksRoom() || this.#listCorrupt().length > 0) this.#broadcastReport();
     }, BROADCAST_INTERVAL_MS);
     timer.unref();
     host.onClose(async () => {
       clearInterval(timer);
-      if (conditions.isDamaged()) this.#sendToAll();
+      if (conditions.isDamaged()) this.#broadcastReport();
     });
   }
 
@@ -81,17 +81,18 @@ export class AlarmBoard implements Alarms {
   }
 
   list(): readonly bigint[] {
-    const since = performance.now() - REPORT_TTL_MS;
-    const lacksSpace = (id: number): boolean => (this.#noSpaceReportedMs.get(id) ?? Number.NEGATIVE_INFINITY) > since;
+    const cutoffMs = performance.now() - REPORT_TTL_MS;
+    const lacksSpace = (id: number): boolean =>
+      (this.#noSpaceReportedMs.get(id) ?? Number.NEGATIVE_INFINITY) > cutoffMs;
     return this.#listAlarmIds(this.#noSpaceAlarms, this.#localConditions.lacksRoom(), lacksSpace);
   }
 
   raise(id: bigint): void {
-    this.#change(withAlarm(this.#noSpaceAlarms, id), this.#corruptAlarms);
+    this.#updateAndBroadcast(withAlarm(this.#noSpaceAlarms, id), this.#corruptAlarms);
   }
 
   disarm(id: bigint): boolean {
-    return this.#change(withoutAlarm(this.#noSpaceAlarms, id), this.#corruptAlarms);
+    return this.#updateAndBroadcast(withoutAlarm(this.#noSpaceAlarms, id), this.#corruptAlarms);
   }
 
   #createCorruptionAlarms(): CorruptionAlarms {
@@ -99,14 +100,14 @@ export class AlarmBoard implements Alarms {
     const { isDamaged } = this.#localConditions;
     return {
       list: () => this.#listCorrupt(),
-      raise: (id) => void this.#change(this.#noSpaceAlarms, withAlarm(this.#corruptAlarms, id)),
-      disarm: (id) => this.#change(this.#noSpaceAlarms, withoutAlarm(this.#corruptAlarms, id)),
+      raise: (id) => void this.#updateAndBroadcast(this.#noSpaceAlarms, withAlarm(this.#corruptAlarms, id)),
+      disarm: (id) => this.#updateAndBroadcast(this.#noSpaceAlarms, withoutAlarm(this.#corruptAlarms, id)),
       get stopsWrites() {
         return stopsWrites();
       },
       get reason() {
         if (isDamaged()) return 'this member’s store is damaged';
-        return stopsWrites() ? HASHES_DIFFER : null;
+        return stopsWrites() ? HASH_MISMATCH_REASON : null;
       },
     };
   }
@@ -117,20 +118,26 @@ export class AlarmBoard implements Alarms {
     );
   }
 
-  #listAlarmIds(raised: AlarmSet, hasLocalAlarm: boolean, hasAlarm: (peer: number) => boolean): readonly bigint[] {
+  #listAlarmIds(
+    raisedAlarms: AlarmSet,
+    hasLocalAlarm: boolean,
+    peerHasAlarm: (peer: number) => boolean,
+  ): readonly bigint[] {
     const { options, clusterMembers } = this.#host;
-    const members = clusterMembers.members.filter(({ id }) => (id === options.self.id ? hasLocalAlarm : hasAlarm(id)));
-    return [...new Set([...raised.ids.map(BigInt), ...members.map(({ id }) => memberId64(options.cluster, id))])];
+    const members = clusterMembers.members.filter(({ id }) =>
+      id === options.self.id ? hasLocalAlarm : peerHasAlarm(id),
+    );
+    return [...new Set([...raisedAlarms.ids.map(BigInt), ...members.map(({ id }) => memberId64(options.cluster, id))])];
   }
 
-  #change(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
-    const isChanged = this.#adopt(noSpace, corrupt);
-    if (isChanged) this.#sendToAll();
+  #updateAndBroadcast(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
+    const isChanged = this.#updateAlarms(noSpace, corrupt);
+    if (isChanged) this.#broadcastReport();
     return isChanged;
   }
 
   /** Replaces and persists the alarm sets. Returns whether they changed. */
-  #adopt(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
+  #updateAlarms(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
     if (noSpace === this.#noSpaceAlarms && corrupt === this.#corruptAlarms) return false;
     const { logger, dataDirectory } = this.#host.options;
     this.#noSpaceAlarms = noSpace;
@@ -157,12 +164,12 @@ export class AlarmBoard implements Alarms {
     }
   }
 
-  #sendToAll(): void {
-    for (const { id } of this.#host.reachable()) this.#sendTo(id);
+  #broadcastReport(): void {
+    for (const { id } of this.#host.reachable()) this.#sendReport(id);
   }
 
   /** Sends this member's alarm report. NOSPACE is at the top level, where older releases read it. */
-  #sendTo(to: number): void {
+  #sendReport(to: number): void {
     const conditions = { lacksRoom: this.#localConditions.lacksRoom(), isDamaged: this.#localConditions.isDamaged() };
     const report = {
       ...this.#noSpaceAlarms,
@@ -182,10 +189,13 @@ export class AlarmBoard implements Alarms {
     else this.#damagedPeers.delete(from);
     // One Byzantine member must not be able to declare the cluster corrupt.
     const corrupt = (protocolOf(this.#host.options.consensus).signs ? null : report.corrupt) ?? this.#corruptAlarms;
-    this.#adopt(mergeAlarmSets(this.#noSpaceAlarms, report.noSpace), mergeAlarmSets(this.#corruptAlarms, corrupt));
-    const isBehind =
+    this.#updateAlarms(
+      mergeAlarmSets(this.#noSpaceAlarms, report.noSpace),
+      mergeAlarmSets(this.#corruptAlarms, corrupt),
+    );
+    const isPeerBehind =
       report.noSpace.version < this.#noSpaceAlarms.version || corrupt.version < this.#corruptAlarms.version;
-    if (isBehind || (report.listsYou && !this.#localConditions.isDamaged())) this.#sendTo(from);
+    if (isPeerBehind || (report.listsYou && !this.#localConditions.isDamaged())) this.#sendReport(from);
   }
 }
 

@@ -15,7 +15,7 @@ import { responseHeader, unary } from './method.ts';
 
 export function alarmMethod(store: Store): [string, GrpcMethod] {
   return unary('/etcdserverpb.Maintenance/Alarm', AlarmRequest, AlarmResponse, async (request, signal) => {
-    const alarms = await handle(store, request, signal);
+    const alarms = await handleAlarmRequest(store, request, signal);
     return { header: responseHeader(store, store.status().revision), alarms };
   });
 }
@@ -26,24 +26,28 @@ interface Alarm {
 }
 
 /** Returns the alarms that were requested, raised or disarmed. */
-async function handle(store: Store, { action, memberID, alarm }: AlarmRequest, signal: AbortSignal): Promise<Alarm[]> {
+async function handleAlarmRequest(
+  store: Store,
+  { action, memberID, alarm }: AlarmRequest,
+  signal: AbortSignal,
+): Promise<Alarm[]> {
   checkPermission(store, action === AlarmAction.GET ? AUTHENTICATED_PROBE : ROOT_PROBE);
   // As in etcd, the response lists the alarms of all members, even if the request names a member.
   if (action === AlarmAction.GET)
     return listAlarms(store).filter((each) => alarm === AlarmType.NONE || alarm === each.alarm);
   if (action !== AlarmAction.ACTIVATE && action !== AlarmAction.DEACTIVATE) return [];
-  const board = boardsByType(store).get(alarm);
-  if (board === undefined && action === AlarmAction.ACTIVATE) {
+  const alarmSet = alarmSetsByType(store).get(alarm);
+  if (alarmSet === undefined && action === AlarmAction.ACTIVATE) {
     throw new GrpcError(GrpcCode.unimplemented, 'only the alarms NOSPACE and CORRUPT can be raised');
   }
   // Require a quorum: an isolated member could neither stop nor resume the cluster's writes.
   await store.confirm({ signal });
-  if (action === AlarmAction.DEACTIVATE) return board?.disarm(memberID) === true ? [{ memberID, alarm }] : [];
-  board?.raise(memberID);
+  if (action === AlarmAction.DEACTIVATE) return alarmSet?.disarm(memberID) === true ? [{ memberID, alarm }] : [];
+  alarmSet?.raise(memberID);
   return [{ memberID, alarm }];
 }
 
-function boardsByType({ alarms }: Store): Map<AlarmType, Omit<Alarms, 'corruption'>> {
+function alarmSetsByType({ alarms }: Store): Map<AlarmType, Omit<Alarms, 'corruption'>> {
   return new Map<AlarmType, Omit<Alarms, 'corruption'>>([
     [AlarmType.NOSPACE, alarms],
     [AlarmType.CORRUPT, alarms.corruption],
@@ -51,7 +55,9 @@ function boardsByType({ alarms }: Store): Map<AlarmType, Omit<Alarms, 'corruptio
 }
 
 function listAlarms(store: Store): Alarm[] {
-  return [...boardsByType(store)].flatMap(([alarm, board]) => board.list().map((memberID) => ({ memberID, alarm })));
+  return [...alarmSetsByType(store)].flatMap(([alarm, alarmSet]) =>
+    alarmSet.list().map((memberID) => ({ memberID, alarm })),
+  );
 }
 
 /** Returns the errors for a member's status, worded as in etcd. */

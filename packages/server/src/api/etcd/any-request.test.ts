@@ -37,9 +37,9 @@ beforeEach(() => {
 });
 
 /** Applies each request to an in-memory member and to an LMDB member. Both must end in the same state. */
-class TwoMembers extends MemoryStore {
+class DifferentialStore extends MemoryStore {
   readonly #storage = new LmdbStorage({ directory, owner: 'me', deliver: (_, result) => this.#onDelivered(result) });
-  readonly #durable = new DurableKvStateMachine({ storage: this.#storage });
+  readonly #lmdbMachine = new DurableKvStateMachine({ storage: this.#storage });
   #onDelivered: (result: DiskResult) => void = () => undefined;
   lastAppliedIndex = 0;
 
@@ -47,14 +47,14 @@ class TwoMembers extends MemoryStore {
     const response = await super.propose(request, options);
     const { index, term, result } = response;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
-    expectSame(result, this.#durable.apply({ term, index, origin, command: encodeKvRequest(request) }));
+    expectSame(result, this.#lmdbMachine.apply({ term, index, origin, command: encodeKvRequest(request) }));
     this.lastAppliedIndex = index;
     return response;
   }
 
   override async read(...args: Parameters<MemoryStore['read']>): Promise<StoreResponse> {
     const response = await super.read(...args);
-    expectSame(response.result, this.#durable.query(args[0]));
+    expectSame(response.result, this.#lmdbMachine.query(args[0]));
     return response;
   }
 
@@ -63,12 +63,12 @@ class TwoMembers extends MemoryStore {
   }
 
   async checkpoint(): Promise<void> {
-    if (this.#durable.durable.index < this.lastAppliedIndex)
+    if (this.#lmdbMachine.durable.index < this.lastAppliedIndex)
       await this.#runDiskOperation((machine) => machine.checkpoint(1, 7));
   }
 
   async close(): Promise<void> {
-    const states = [this.snapshotBytes(), serialize(this.#durable)] as const;
+    const states = [this.snapshotBytes(), serialize(this.#lmdbMachine)] as const;
     await this.#storage.close();
     expect(equalBytes(...states)).toBe(true);
   }
@@ -81,9 +81,9 @@ class TwoMembers extends MemoryStore {
     const outcome = new Promise<DiskResult>((resolve) => {
       this.#onDelivered = resolve;
     });
-    begin(this.#durable);
+    begin(this.#lmdbMachine);
     expect(await outcome).toEqual({ type: 'done' });
-    this.#durable.settle('done');
+    this.#lmdbMachine.settle('done');
   }
 }
 
@@ -110,23 +110,23 @@ const bytes = (...args: number[]): Uint8Array => Uint8Array.from(args);
  * Picks from `usual` most of the time. Invalid values must be rare, because a single invalid value fails a whole
  * transaction.
  */
-const mostly = <T>(usual: fc.Arbitrary<T>, odd: fc.Arbitrary<T>, weight = 30): fc.Arbitrary<T> =>
-  fc.oneof({ weight, arbitrary: usual }, { weight: 1, arbitrary: odd });
-const oddKey = fc.constantFrom(
+const biasedOneOf = <T>(usual: fc.Arbitrary<T>, unusual: fc.Arbitrary<T>, weight = 30): fc.Arbitrary<T> =>
+  fc.oneof({ weight, arbitrary: usual }, { weight: 1, arbitrary: unusual });
+const edgeCaseKey = fc.constantFrom(
   ...[bytes(), bytes(0), bytes(0, 0), bytes(0x61, 0), bytes(0xff), bytes(0xff, 0xff)],
   ...[1_899, 1_900, 4_000].map((length) => new Uint8Array(length).fill(0x62)),
 );
-const key = mostly(fc.constantFrom(bytes(0x61), bytes(0x62), bytes(0x63), bytes(0x64)), oddKey, 10);
+const key = biasedOneOf(fc.constantFrom(bytes(0x61), bytes(0x62), bytes(0x63), bytes(0x64)), edgeCaseKey, 10);
 const rangeEnd = fc.oneof(fc.constant(bytes()), fc.constant(bytes(0)), key);
 const int64 = fc.oneof(
   { weight: 8, arbitrary: fc.constant(0n) },
   { weight: 2, arbitrary: fc.bigInt({ min: -2n, max: 40n }) },
   { weight: 1, arbitrary: fc.constantFrom(2n ** 53n - 1n, 2n ** 53n, 2n ** 63n - 1n, -(2n ** 53n), -(2n ** 63n)) },
 );
-const lease = mostly(fc.constant(0n), fc.constantFrom(1n, 2n, -1n, 2n ** 63n - 1n, -(2n ** 63n)), 5);
+const lease = biasedOneOf(fc.constant(0n), fc.constantFrom(1n, 2n, -1n, 2n ** 63n - 1n, -(2n ** 63n)), 5);
 /** Generates an enum value, occasionally one that the proto file does not define. */
 const arbitraryEnum = <Name extends number>(valueCount: number): fc.Arbitrary<Name> =>
-  mostly(fc.nat(valueCount - 1), fc.constantFrom(valueCount, -1, 2 ** 31 - 1), 200) as fc.Arbitrary<Name>;
+  biasedOneOf(fc.nat(valueCount - 1), fc.constantFrom(valueCount, -1, 2 ** 31 - 1), 200) as fc.Arbitrary<Name>;
 const flag = fc.boolean();
 const value = fc.uint8Array({ maxLength: 3 });
 
@@ -150,8 +150,8 @@ const put: fc.Arbitrary<PutRequest> = fc.record({
   value: fc.oneof(fc.constant(bytes()), value),
   lease,
   prevKv: flag,
-  ignoreValue: mostly(fc.constant(false), fc.constant(true), 3),
-  ignoreLease: mostly(fc.constant(false), fc.constant(true), 3),
+  ignoreValue: biasedOneOf(fc.constant(false), fc.constant(true), 3),
+  ignoreLease: biasedOneOf(fc.constant(false), fc.constant(true), 3),
 });
 const deleteRange: fc.Arbitrary<DeleteRangeRequest> = fc.record({ key, rangeEnd, prevKv: flag });
 const compare: fc.Arbitrary<Compare> = fc.record({
@@ -229,7 +229,7 @@ async function tryCall(methods: ReadonlyMap<string, GrpcMethod>, { path, message
 }
 
 it('no client request crashes a member, and all members reach the same state (K17)', async () => {
-  const members = new TwoMembers();
+  const members = new DifferentialStore();
   await members.open();
   const methods = new Map(etcdMethods(members, null, LEASES));
   let [sent, succeeded] = [0, 0];

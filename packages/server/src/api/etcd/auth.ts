@@ -4,7 +4,7 @@ import { Permission_Type as Type, type Permission as WirePermission } from '@pol
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { compareBytes } from '@polder/core';
-import { type AuthAnswer, type AuthCommand, type Permission, upperBound } from '@polder/core/kv';
+import { type AuthCommand, type AuthResult, type Permission, upperBound } from '@polder/core/kv';
 import type { Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, etcdError } from './errors.ts';
@@ -13,7 +13,7 @@ import { responseHeader, unary } from './method.ts';
 
 /** Handles passwords. `AccessControl` implements it and documents the errors. */
 export interface LoginService {
-  hash(password: string, signal: AbortSignal): Promise<Uint8Array>;
+  hashPassword(password: string, signal: AbortSignal): Promise<Uint8Array>;
   /** Resolves with a token. */
   logIn(name: string, password: string, signal: AbortSignal): Promise<string>;
 }
@@ -22,7 +22,7 @@ interface HasHeader {
   header: rpc.ResponseHeader | undefined;
 }
 
-export function authMethods(store: Store, access: LoginService): [string, GrpcMethod][] {
+export function authMethods(store: Store, loginService: LoginService): [string, GrpcMethod][] {
   return [
     commandMethod(store, 'AuthEnable', rpc.AuthEnableRequest, rpc.AuthEnableResponse, () => ({ do: 'enable' })),
     commandMethod(store, 'AuthDisable', rpc.AuthDisableRequest, rpc.AuthDisableResponse, () => ({ do: 'disable' })),
@@ -31,21 +31,21 @@ export function authMethods(store: Store, access: LoginService): [string, GrpcMe
       return { header, enabled, authRevision: BigInt(revision) };
     }),
     unary(rpcPath('Authenticate'), rpc.AuthenticateRequest, rpc.AuthenticateResponse, async (request, signal) => {
-      const token = await access.logIn(request.name, request.password, signal);
+      const token = await loginService.logIn(request.name, request.password, signal);
       return { header: responseHeader(store, store.status().revision), token };
     }),
-    ...userMethods(store, access),
+    ...userMethods(store, loginService),
     ...roleMethods(store),
   ];
 }
 
-function userMethods(store: Store, access: LoginService): [string, GrpcMethod][] {
+function userMethods(store: Store, loginService: LoginService): [string, GrpcMethod][] {
   return [
     commandMethod(store, 'UserAdd', rpc.AuthUserAddRequest, rpc.AuthUserAddResponse, (request, signal) => {
       const command = { do: 'addUser', user: request.name, password: null } as const;
       return request.options?.noPassword === true
         ? command
-        : withHashedPassword(store, access, command, request.password, signal);
+        : withHashedPassword(store, loginService, command, request.password, signal);
     }),
     commandMethod(
       store,
@@ -53,7 +53,7 @@ function userMethods(store: Store, access: LoginService): [string, GrpcMethod][]
       rpc.AuthUserChangePasswordRequest,
       rpc.AuthUserChangePasswordResponse,
       ({ name: user, password }, signal) =>
-        withHashedPassword(store, access, { do: 'changePassword', user, password: null }, password, signal),
+        withHashedPassword(store, loginService, { do: 'changePassword', user, password: null }, password, signal),
     ),
     commandMethod(store, 'UserDelete', rpc.AuthUserDeleteRequest, rpc.AuthUserDeleteResponse, ({ name: user }) => ({
       do: 'deleteUser',
@@ -141,21 +141,21 @@ function commandMethod<Request>(
   });
 }
 
-async function executeAuthCommand<Type extends AuthAnswer['type']>(
+async function executeAuthCommand<Type extends AuthResult['type']>(
   store: Store,
   command: AuthCommand,
   type: Type,
   signal: AbortSignal,
-): Promise<Extract<AuthAnswer, { type: Type }> & HasHeader> {
+): Promise<Extract<AuthResult, { type: Type }> & HasHeader> {
   const { header, answer } = await executeRequest(store, { type: 'auth', command }, 'auth', signal);
   if (answer.type !== type) throw new TypeError(`the store answered ${type} with ${answer.type}`);
-  return { ...(answer as Extract<AuthAnswer, { type: Type }>), header: responseHeader(store, header.revision) };
+  return { ...(answer as Extract<AuthResult, { type: Type }>), header: responseHeader(store, header.revision) };
 }
 
 /** Hashes the password only after checking that the caller may set it, because hashing is expensive. */
 async function withHashedPassword(
   store: Store,
-  access: LoginService,
+  loginService: LoginService,
   command: Extract<AuthCommand, { password: Uint8Array | null }>,
   password: string,
   signal: AbortSignal,
@@ -163,7 +163,7 @@ async function withHashedPassword(
   // A read barrier, so that the permission check sees the latest users and roles.
   await store.confirm({ signal });
   checkPermission(store, { type: 'auth', command });
-  return { ...command, password: await access.hash(password, signal) };
+  return { ...command, password: await loginService.hashPassword(password, signal) };
 }
 
 /**

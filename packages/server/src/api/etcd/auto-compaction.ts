@@ -28,7 +28,7 @@ const COMPACT_TIMEOUT_MS = 60_000;
 export interface Schedule {
   readonly checkIntervalMs: number;
   /** Returns the revision to compact, or null. Must be called once per `checkIntervalMs`. */
-  next(nowMs: number, revision: number): number | null;
+  nextTargetRevision(nowMs: number, revision: number): number | null;
   onCompacted(nowMs: number, revision: number): void;
 }
 
@@ -58,19 +58,19 @@ export function createSchedule(options: AutoCompactionOptions, nowMs: number, re
 class RevisionSchedule implements Schedule {
   readonly checkIntervalMs = REVISION_CHECK_MS;
   readonly #retention: number;
-  #lastCompacted = 0;
+  #lastCompactedRevision = 0;
 
   constructor(retention: number) {
     this.#retention = retention;
   }
 
-  next(_nowMs: number, revision: number): number | null {
+  nextTargetRevision(_nowMs: number, revision: number): number | null {
     const oldest = revision - this.#retention;
-    return oldest > 0 && oldest !== this.#lastCompacted ? oldest : null;
+    return oldest > 0 && oldest !== this.#lastCompactedRevision ? oldest : null;
   }
 
   onCompacted(_nowMs: number, revision: number): void {
-    this.#lastCompacted = revision;
+    this.#lastCompactedRevision = revision;
   }
 }
 
@@ -79,29 +79,31 @@ class PeriodicSchedule implements Schedule {
   readonly #periodMs: number;
   /** Revisions of the store at the last checks, oldest first. */
   readonly #revisions: number[];
-  #waitMs: number;
-  #lastCompacted = 0;
+  #compactionDelayMs: number;
+  #lastCompactedRevision = 0;
   #lastCompactedMs: number;
 
   constructor(periodMs: number, nowMs: number, revision: number) {
     this.checkIntervalMs = Math.max(1, Math.floor(Math.min(periodMs, HOUR_MS) / CHECKS_PER_PERIOD));
     this.#periodMs = periodMs;
-    this.#waitMs = periodMs;
+    this.#compactionDelayMs = periodMs;
     this.#lastCompactedMs = nowMs;
     this.#revisions = [revision];
   }
 
-  next(nowMs: number, revision: number): number | null {
+  nextTargetRevision(nowMs: number, revision: number): number | null {
     const [oldest = 0] = this.#revisions;
     this.#revisions.push(revision);
     if (this.#revisions.length > Math.floor(this.#periodMs / this.checkIntervalMs) + 1) this.#revisions.shift();
-    return nowMs - this.#lastCompactedMs >= this.#waitMs && oldest !== this.#lastCompacted ? oldest : null;
+    return nowMs - this.#lastCompactedMs >= this.#compactionDelayMs && oldest !== this.#lastCompactedRevision
+      ? oldest
+      : null;
   }
 
   onCompacted(nowMs: number, revision: number): void {
-    this.#waitMs = Math.min(this.#periodMs, HOUR_MS);
+    this.#compactionDelayMs = Math.min(this.#periodMs, HOUR_MS);
     this.#lastCompactedMs = nowMs;
-    this.#lastCompacted = revision;
+    this.#lastCompactedRevision = revision;
   }
 }
 
@@ -124,7 +126,7 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
     // While a damaged store is being repaired, its revision is reset. Recording that revision would delay compaction by
     // a whole period.
     if (isRepairing) return;
-    const targetRevision = schedule.next(performance.now(), revision);
+    const targetRevision = schedule.nextTargetRevision(performance.now(), revision);
     if (targetRevision !== null && role === 'leader')
       void compact(host, store, schedule, targetRevision, closeController.signal);
   }, schedule.checkIntervalMs);

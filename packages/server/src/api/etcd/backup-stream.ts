@@ -4,7 +4,7 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { Backup } from '../../storage/backup/backup.ts';
 import type { Store } from '../../store/store.ts';
 import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';
-import { storeError } from './errors.ts';
+import { toEtcdError } from './errors.ts';
 import { encodeSnapshotResponsePrefix } from './response-bytes.ts';
 
 /**
@@ -19,7 +19,7 @@ export class BackupStream implements DuplexHandler {
   #backup: Backup | null = null;
   #bytesLeft = 0;
   /** Resumes a backup that is waiting for its client. */
-  #onDrained: () => void = () => undefined;
+  #resumeSending: () => void = () => undefined;
 
   constructor(store: Store, client: DuplexClient) {
     this.#store = store;
@@ -31,7 +31,7 @@ export class BackupStream implements DuplexHandler {
     try {
       this.#backup = new Backup(this.#store.snapshot());
     } catch (error) {
-      throw storeError(error, NEVER_ABORTED);
+      throw toEtcdError(error, NEVER_ABORTED);
     }
     this.#bytesLeft = this.#store.status().sizeBytes;
     void this.#send(this.#backup);
@@ -42,13 +42,13 @@ export class BackupStream implements DuplexHandler {
   }
 
   onDrain(): void {
-    this.#onDrained();
+    this.#resumeSending();
   }
 
   onClose(): void {
     this.#backup?.close();
     this.#backup = null;
-    this.#onDrained();
+    this.#resumeSending();
   }
 
   async #send(backup: Backup): Promise<void> {
@@ -62,22 +62,22 @@ export class BackupStream implements DuplexHandler {
         this.#bytesLeft = backup.isComplete ? 0 : Math.max(1, this.#bytesLeft - blob.length);
         drained = this.#client.send(encodeSnapshotResponsePrefix(this.#bytesLeft, blob.length), blob)
           ? null
-          : this.#drain();
+          : this.#waitForDrain();
       }
       await drained;
       this.#client.end();
     } catch (error) {
-      this.#client.fail(storeError(error, NEVER_ABORTED));
+      this.#client.fail(toEtcdError(error, NEVER_ABORTED));
     }
   }
 
   /** Resolves when the stream drains or closes. Fails the stream if the client stalls. */
-  async #drain(): Promise<void> {
-    const stall = setTimeout(() => this.#client.fail(stallError()), STALL_TIMEOUT_MS);
+  async #waitForDrain(): Promise<void> {
+    const stallTimer = setTimeout(() => this.#client.fail(stallError()), STALL_TIMEOUT_MS);
     await new Promise<void>((resolve) => {
-      this.#onDrained = resolve;
+      this.#resumeSending = resolve;
     });
-    clearTimeout(stall);
+    clearTimeout(stallTimer);
   }
 }
 

@@ -22,10 +22,10 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
 import { AUTHENTICATED_PROBE } from '@polder/core/kv';
 import type { StoreMember } from '../../host/membership/cluster-members.ts';
-import type { MembershipRequest, NumberedChange } from '../../host/membership/request.ts';
+import type { MemberChangeById, MembershipRequest } from '../../host/membership/request.ts';
 import type { MembershipOperations, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
-import { checkPermission, storeError } from './errors.ts';
+import { checkPermission, toEtcdError } from './errors.ts';
 import { responseHeader, restrictToRoot, unary } from './method.ts';
 
 /** etcd's error message. Tools that promote a learner retry on exactly this text, and fail on any other. */
@@ -33,15 +33,18 @@ const LEARNER_BEHIND = 'etcdserver: can only promote a learner member which is i
 const NOT_ENOUGH_STARTED = 'etcdserver: re-configuration failed due to not enough started members';
 
 export function clusterMethods(store: Store, membership: MembershipOperations | null): [string, GrpcMethod][] {
-  const list = unary('/etcdserverpb.Cluster/MemberList', MemberListRequest, MemberListResponse, (request, signal) =>
-    memberList(store, request, signal),
+  const listMethod = unary(
+    '/etcdserverpb.Cluster/MemberList',
+    MemberListRequest,
+    MemberListResponse,
+    (request, signal) => memberList(store, request, signal),
   );
-  if (membership === null) return [list];
+  if (membership === null) return [listMethod];
   // etcd omits the revision in responses of this service.
   const membersResponse = () => ({ header: responseHeader(store, 0), members: store.members().map(memberToWire) });
   const perform = (request: MembershipRequest, signal: AbortSignal): Promise<number> =>
     performChange(membership, request, signal);
-  const change = async (type: NumberedChange['type'], id: bigint, signal: AbortSignal) => {
+  const changeMember = async (type: MemberChangeById['type'], id: bigint, signal: AbortSignal) => {
     await perform({ type: 'change', changes: [{ type, member: findMemberNumber(store, id) }], waits: false }, signal);
     return membersResponse();
   };
@@ -51,17 +54,17 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
       return { ...membersResponse(), member: member === undefined ? undefined : memberToWire(member) };
     }),
     unary('/etcdserverpb.Cluster/MemberRemove', MemberRemoveRequest, MemberRemoveResponse, ({ ID }, signal) =>
-      change('remove', ID, signal),
+      changeMember('remove', ID, signal),
     ),
     unary('/etcdserverpb.Cluster/MemberPromote', MemberPromoteRequest, MemberPromoteResponse, ({ ID }, signal) => {
       if (store.members().some(({ id, isLearner }) => id === ID && !isLearner)) {
         throw preconditionError('etcdserver: can only promote a learner member');
       }
-      return change('promote', ID, signal);
+      return changeMember('promote', ID, signal);
     }),
     unary('/etcdserverpb.Cluster/MemberUpdate', MemberUpdateRequest, MemberUpdateResponse, async (request, signal) => {
       const member = findMemberNumber(store, request.ID);
-      checkPeerUrlsFree(store, request.peerURLs, member);
+      checkPeerUrlsUnused(store, request.peerURLs, member);
       await perform({ type: 'readdress', member, ...parsePeerUrl(store, request.peerURLs) }, signal);
       return membersResponse();
     }),
@@ -74,7 +77,7 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
       return { header: responseHeader(store, store.status().revision) };
     }),
   ];
-  return [list, ...mutatingMethods.map((method) => restrictToRoot(store, method))];
+  return [listMethod, ...mutatingMethods.map((method) => restrictToRoot(store, method))];
 }
 
 async function memberList(store: Store, request: MemberListRequest, signal: AbortSignal): Promise<MemberListResponse> {
@@ -94,18 +97,21 @@ async function memberAdd(
   { peerURLs, isLearner }: MemberAddRequest,
   signal: AbortSignal,
 ): Promise<StoreMember | undefined> {
-  checkPeerUrlsFree(store, peerURLs, 0);
+  checkPeerUrlsUnused(store, peerURLs, 0);
   // The role to reserve for the new member if its process has not started yet.
-  const keepsPlaceFor = isLearner ? 'learner' : 'voter';
-  const number = await perform({ type: 'add', ...parsePeerUrl(store, peerURLs), keepsPlaceFor }, signal);
-  const findAdded = (): StoreMember | undefined => store.members().find((member) => member.number === number);
+  const reservedRole = isLearner ? 'learner' : 'voter';
+  const memberNumber = await perform(
+    { type: 'add', ...parsePeerUrl(store, peerURLs), keepsPlaceFor: reservedRole },
+    signal,
+  );
+  const findNewMember = (): StoreMember | undefined => store.members().find((member) => member.number === memberNumber);
   // A follower learns of the new member a moment after the leader.
-  while (findAdded() === undefined && !signal.aborted) await new Promise((wake) => setTimeout(wake, 5));
+  while (findNewMember() === undefined && !signal.aborted) await new Promise((wake) => setTimeout(wake, 5));
   // A member that has not started yet has no name.
-  if (!isLearner && findAdded()?.name !== '') {
-    await perform({ type: 'change', changes: [{ type: 'promote', member: number }], waits: true }, signal);
+  if (!isLearner && findNewMember()?.name !== '') {
+    await perform({ type: 'change', changes: [{ type: 'promote', member: memberNumber }], waits: true }, signal);
   }
-  return findAdded();
+  return findNewMember();
 }
 
 async function performChange(
@@ -116,14 +122,14 @@ async function performChange(
   try {
     return await membership.perform(request, signal);
   } catch (error) {
-    throw membershipError(error, request, signal);
+    throw translateMembershipError(error, request, signal);
   }
 }
 
 /** Uses etcd's message if etcd has the same error (etcd: api/v3rpc/rpctypes/error.go), and Polder's otherwise. */
-function membershipError(error: unknown, request: MembershipRequest, signal: AbortSignal): unknown {
+function translateMembershipError(error: unknown, request: MembershipRequest, signal: AbortSignal): unknown {
   if (!(error instanceof PolderError)) return error;
-  const change = request.type === 'change' ? request.changes[0]?.type : undefined;
+  const changeType = request.type === 'change' ? request.changes[0]?.type : undefined;
   switch (error.code) {
     case 'MemberNotFound':
       return new GrpcError(GrpcCode.notFound, 'etcdserver: member not found', { cause: error });
@@ -131,7 +137,7 @@ function membershipError(error: unknown, request: MembershipRequest, signal: Abo
       return preconditionError(LEARNER_BEHIND, error);
     case 'NotEnoughStarted':
       // etcd has a separate error for a removal that would leave no connected quorum.
-      return change === 'remove'
+      return changeType === 'remove'
         ? new GrpcError(GrpcCode.unavailable, 'etcdserver: unhealthy cluster', { cause: error })
         : preconditionError(NOT_ENOUGH_STARTED, error);
     case 'BadTransferee':
@@ -144,8 +150,8 @@ function membershipError(error: unknown, request: MembershipRequest, signal: Abo
       return preconditionError(`${error.message}. Start the new member with --join before you add it.`, error);
     case 'InvalidChange':
       // The member exists, so it must be the last voter, or a learner whose process has never started.
-      if (change === 'remove') return preconditionError(NOT_ENOUGH_STARTED, error);
-      return preconditionError(change === 'promote' ? LEARNER_BEHIND : error.message, error);
+      if (changeType === 'remove') return preconditionError(NOT_ENOUGH_STARTED, error);
+      return preconditionError(changeType === 'promote' ? LEARNER_BEHIND : error.message, error);
     case 'FixedMembership':
     case 'NotJoining':
     case 'WrongCluster':
@@ -153,11 +159,11 @@ function membershipError(error: unknown, request: MembershipRequest, signal: Abo
     case 'VersionMismatch':
       return preconditionError(error.message, error);
     default:
-      return storeError(error, signal);
+      return toEtcdError(error, signal);
   }
 }
 
-function checkPeerUrlsFree(store: Store, urls: readonly string[], exceptMember: number): void {
+function checkPeerUrlsUnused(store: Store, urls: readonly string[], exceptMember: number): void {
   const others = store.members().filter(({ number }) => number !== exceptMember);
   if (others.some(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)))) {
     throw preconditionError('etcdserver: Peer URLs already exists');

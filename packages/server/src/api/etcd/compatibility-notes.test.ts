@@ -15,12 +15,12 @@ const fields = files.flatMap(({ messageType }) =>
   messageType.flatMap(({ name, field }) => field.map((each) => `${name}.${each.name}`)),
 );
 
-const sameFields = SAME_FIELDS.trim()
+const fieldsSameAsEtcd = SAME_FIELDS.trim()
   .split('\n')
   .map((line) => line.split(': '));
 const listedFields = [
   ...listNames(FIELDS),
-  ...sameFields.flatMap(([message = '', names = '']) => names.split(' ').map((name) => `${message}.${name}`)),
+  ...fieldsSameAsEtcd.flatMap(([message = '', names = '']) => names.split(' ').map((name) => `${message}.${name}`)),
 ];
 
 test.each([

@@ -5,12 +5,12 @@ import { AlarmBoard, type AlarmHost } from './alarm-board.ts';
 
 type OnFrame = (from: number, directory: number, frame: Uint8Array) => void;
 
-const running = new Map<number, { onFrame: OnFrame; close: () => Promise<void> }>();
-let configuration = [1, 2, 3];
+const runningMembers = new Map<number, { onFrame: OnFrame; close: () => Promise<void> }>();
+let memberIds = [1, 2, 3];
 
 afterEach(async () => {
-  for (const id of [...running.keys()]) await stop(id);
-  configuration = [1, 2, 3];
+  for (const id of [...runningMembers.keys()]) await stop(id);
+  memberIds = [1, 2, 3];
 });
 
 function start(id: number, { isDamaged = false, consensus = 'raft' } = {}): AlarmBoard {
@@ -19,24 +19,24 @@ function start(id: number, { isDamaged = false, consensus = 'raft' } = {}): Alar
     options: { cluster: 'test', self: { id }, consensus },
     openChannel: (_: number, onFrame: OnFrame) => {
       member.onFrame = onFrame;
-      return { send: (to: number, frame: Uint8Array) => running.get(to)?.onFrame(id, 0, frame) };
+      return { send: (to: number, frame: Uint8Array) => runningMembers.get(to)?.onFrame(id, 0, frame) };
     },
     onClose: (close: () => Promise<void>) => void (member.close = close),
-    reachable: () => [...running.keys()].filter((other) => other !== id).map((other) => ({ id: other })),
+    reachable: () => [...runningMembers.keys()].filter((other) => other !== id).map((other) => ({ id: other })),
     clusterMembers: {
-      byId: (other: number) => configuration.find((each) => each === other),
+      byId: (other: number) => memberIds.find((each) => each === other),
       get members() {
-        return configuration.map((each) => ({ id: each }));
+        return memberIds.map((each) => ({ id: each }));
       },
     },
   };
-  running.set(id, member);
+  runningMembers.set(id, member);
   return new AlarmBoard(host as unknown as AlarmHost, { lacksRoom: () => false, isDamaged: () => isDamaged });
 }
 
 async function stop(id: number): Promise<void> {
-  await running.get(id)?.close();
-  running.delete(id);
+  await runningMembers.get(id)?.close();
+  runningMembers.delete(id);
 }
 
 test('the corruption alarm of a stopped member does not block writes, and clears after the repair (I7)', async () => {
@@ -56,14 +56,14 @@ test('the alarm of a damaged member ends when the member is replaced (I7)', asyn
   const { corruption } = start(1);
   start(3, { isDamaged: true });
   await expect.poll(() => corruption.list()).toHaveLength(1);
-  configuration = [1, 2, 4];
+  memberIds = [1, 2, 4];
   expect(corruption.list()).toEqual([]);
 });
 
 test('a raised alarm reaches a member that was down, and an older release does not disarm it (I6)', async () => {
   const { corruption } = start(1);
   corruption.raise(0n);
-  running.get(1)?.onFrame(3, 0, utf8(JSON.stringify({ version: Date.now() + 1_000, ids: [] })));
+  runningMembers.get(1)?.onFrame(3, 0, utf8(JSON.stringify({ version: Date.now() + 1_000, ids: [] })));
   const lateMember = start(2);
   await expect.poll(() => lateMember.corruption.stopsWrites).toBe(true);
   expect([lateMember.isNoSpaceRaised, lateMember.corruption.disarm(0n), corruption.stopsWrites]).toEqual([

@@ -15,32 +15,32 @@ import {
 const ITEMS_PER_STEP = 1_000;
 
 /** Encodes parts of a message. Each `yield` ends a step. */
-type Encoding = Generator<undefined, Uint8Array[], undefined>;
+type StepwiseEncoder = Generator<undefined, Uint8Array[], undefined>;
 
 export class EncodedResponse implements LongResponse {
   readonly length: number;
-  readonly hasWholeFields: boolean;
-  #pieces: Uint8Array[];
+  readonly isFieldAligned: boolean;
+  #chunks: Uint8Array[];
 
-  private constructor(pieces: Uint8Array[], hasWholeFields: boolean) {
-    this.length = totalLength(pieces);
-    this.hasWholeFields = hasWholeFields;
-    this.#pieces = pieces;
+  private constructor(chunks: Uint8Array[], hasWholeFields: boolean) {
+    this.length = totalLength(chunks);
+    this.isFieldAligned = hasWholeFields;
+    this.#chunks = chunks;
   }
 
   static async #encodeInSteps(
-    encoding: Encoding,
+    encoder: StepwiseEncoder,
     hasWholeFields: boolean,
     signal: AbortSignal,
   ): Promise<EncodedResponse> {
-    const pieces = await runInSteps(
+    const chunks = await runInSteps(
       () => {
-        const { done, value } = encoding.next();
+        const { done, value } = encoder.next();
         return done === true ? value : null;
       },
       { signal },
     );
-    return new EncodedResponse(pieces, hasWholeFields);
+    return new EncodedResponse(chunks, hasWholeFields);
   }
 
   /** Encodes a message that ends with a list. `encode` encodes one slice of the list. */
@@ -50,7 +50,7 @@ export class EncodedResponse implements LongResponse {
     encode: (items: readonly Item[]) => Uint8Array,
     signal: AbortSignal,
   ): Promise<EncodedResponse> {
-    return EncodedResponse.#encodeInSteps(listParts(prefix, items, encode), true, signal);
+    return EncodedResponse.#encodeInSteps(encodeListParts(prefix, items, encode), true, signal);
   }
 
   static fromDeletion(
@@ -58,11 +58,11 @@ export class EncodedResponse implements LongResponse {
     header: HeaderFields,
     signal: AbortSignal,
   ): Promise<EncodedResponse> {
-    return EncodedResponse.#encodeInSteps(deletionParts(response, header), true, signal);
+    return EncodedResponse.#encodeInSteps(encodeDeletionParts(response, header), true, signal);
   }
 
   static fromTxn(response: TxnResponse, header: HeaderFields, signal: AbortSignal): Promise<EncodedResponse> {
-    return EncodedResponse.#encodeInSteps(txnParts(response, header), false, signal);
+    return EncodedResponse.#encodeInSteps(encodeTxnParts(response, header), false, signal);
   }
 
   get bufferedBytes(): number {
@@ -70,16 +70,16 @@ export class EncodedResponse implements LongResponse {
   }
 
   async next(): Promise<Uint8Array | null> {
-    return this.#pieces.shift() ?? null;
+    return this.#chunks.shift() ?? null;
   }
 
   close(): void {
-    this.#pieces = [];
+    this.#chunks = [];
   }
 }
 
 /** Whether a list has so many items that it should be encoded in steps. */
-export function isLong(items: readonly unknown[]): boolean {
+export function isLongList(items: readonly unknown[]): boolean {
   return items.length > ITEMS_PER_STEP;
 }
 
@@ -101,15 +101,15 @@ function countPairs(response: ResponseOp): number {
   }
 }
 
-function totalLength(pieces: readonly Uint8Array[]): number {
-  return pieces.reduce((sum, { length }) => sum + length, 0);
+function totalLength(chunks: readonly Uint8Array[]): number {
+  return chunks.reduce((sum, { length }) => sum + length, 0);
 }
 
-function* listParts<Item>(
+function* encodeListParts<Item>(
   prefix: Uint8Array,
   items: readonly Item[],
   encode: (items: readonly Item[]) => Uint8Array,
-): Encoding {
+): StepwiseEncoder {
   const parts = [prefix];
   for (let offset = 0; offset < items.length; offset += ITEMS_PER_STEP) {
     parts.push(encode(items.slice(offset, offset + ITEMS_PER_STEP)));
@@ -118,11 +118,11 @@ function* listParts<Item>(
   return parts;
 }
 
-function* txnParts({ succeeded, responses }: TxnResponse, header: HeaderFields): Encoding {
+function* encodeTxnParts({ succeeded, responses }: TxnResponse, header: HeaderFields): StepwiseEncoder {
   const parts = [encodeResponseHeader(header), encodeNumberField(2, succeeded ? 1 : 0)];
   for (const response of responses) {
     // The field `responses` contains a message whose only field is the response.
-    const { field, content } = yield* operationParts(response);
+    const { field, content } = yield* encodeOperationParts(response);
     const inner = [encodeFieldPrefix(field, totalLength(content)), ...content];
     parts.push(encodeFieldPrefix(3, totalLength(inner)));
     for (const part of inner) parts.push(part);
@@ -130,20 +130,20 @@ function* txnParts({ succeeded, responses }: TxnResponse, header: HeaderFields):
   return parts;
 }
 
-function* deletionParts({ deleted, prevKvs }: DeleteRangeResponse, header: HeaderFields): Encoding {
-  const parts = yield* listParts(encodeNumberField(2, deleted), prevKvs, (pairs) => encodeKeyValues(3, pairs));
+function* encodeDeletionParts({ deleted, prevKvs }: DeleteRangeResponse, header: HeaderFields): StepwiseEncoder {
+  const parts = yield* encodeListParts(encodeNumberField(2, deleted), prevKvs, (pairs) => encodeKeyValues(3, pairs));
   return [encodeResponseHeader(header), ...parts];
 }
 
 /** Inside a transaction, a header has only the revision, as in etcd. */
-function* operationParts(
+function* encodeOperationParts(
   response: ResponseOp,
 ): Generator<undefined, { field: number; content: Uint8Array[] }, undefined> {
   const header = { clusterId: 0n, memberId: 0n, revision: response.header.revision, term: 0 };
   const encodedHeader = encodeResponseHeader(header);
   switch (response.type) {
     case 'range': {
-      const content = yield* listParts(encodedHeader, response.kvs, (pairs: readonly KeyValue[]) =>
+      const content = yield* encodeListParts(encodedHeader, response.kvs, (pairs: readonly KeyValue[]) =>
         encodeKeyValues(2, pairs),
       );
       return { field: 1, content: [...content, encodeRangeTrailer(response)] };
@@ -154,8 +154,8 @@ function* operationParts(
         content: [encodedHeader, encodeKeyValues(2, response.prevKv === null ? [] : [response.prevKv])],
       };
     case 'deleteRange':
-      return { field: 3, content: yield* deletionParts(response, header) };
+      return { field: 3, content: yield* encodeDeletionParts(response, header) };
     case 'txn':
-      return { field: 4, content: yield* txnParts(response, header) };
+      return { field: 4, content: yield* encodeTxnParts(response, header) };
   }
 }

@@ -2,7 +2,7 @@
 
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
-import { KV_ERRORS, type KvErrorCode, type OwnRequest } from '@polder/core/kv';
+import { type InternalRequest, KV_ERRORS, type KvErrorCode } from '@polder/core/kv';
 import { KvError } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { DEADLINE_EXCEEDED, STORE_DAMAGED, TIMED_OUT } from '../grpc/final-status.ts';
@@ -19,7 +19,7 @@ export function etcdError(code: KvErrorCode): GrpcError {
  * Translates a store error into etcd's error, and returns any other error unchanged. `signal` is the request's abort
  * signal.
  */
-export function storeError(error: unknown, signal: AbortSignal): unknown {
+export function toEtcdError(error: unknown, signal: AbortSignal): unknown {
   if (error instanceof KvError) return etcdError(error.reason);
   if (!(error instanceof PolderError)) return error;
   const options = { cause: error };
@@ -52,7 +52,7 @@ export function storeError(error: unknown, signal: AbortSignal): unknown {
 }
 
 /** Throws etcd's error if the client may not make this request. `store` is that client's view. */
-export function checkPermission(store: Pick<Store, 'refusal'>, request: OwnRequest): void {
+export function checkPermission(store: Pick<Store, 'refusal'>, request: InternalRequest): void {
   const errorCode = store.refusal(request);
   if (errorCode !== null) throw etcdError(errorCode);
 }

@@ -1,12 +1,12 @@
-import { isReadOnly, type KvResponse, type OwnRequest } from '@polder/core/kv';
+import { type InternalRequest, isReadOnly, type KvResponse } from '@polder/core/kv';
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
-import { storeError } from './errors.ts';
+import { toEtcdError } from './errors.ts';
 
 /** Executes a store request that is one step of a larger operation. Throws etcd's errors. */
-export async function executeRequest<Type extends OwnRequest['type']>(
+export async function executeRequest<Type extends InternalRequest['type']>(
   store: Store,
-  request: Extract<OwnRequest, { type: Type }>,
+  request: Extract<InternalRequest, { type: Type }>,
   type: Type,
   signal: AbortSignal,
 ): Promise<Extract<KvResponse, { type: Type }>> {
@@ -16,6 +16,6 @@ export async function executeRequest<Type extends OwnRequest['type']>(
       : store.propose(request, { signal }));
     return unwrapResponse(result, type);
   } catch (error) {
-    throw storeError(error, signal);
+    throw toEtcdError(error, signal);
   }
 }

@@ -26,16 +26,16 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   // Skip this under PBFT, where a handshake from a member that has no log would let a new member bootstrap a second
   // cluster.
   if (peers.length === 0 || protocolOf(options.consensus).signs) return;
-  const confirmed = new Set<number>();
+  const ackedPeers = new Set<number>();
   const network = host.openChannel(CHANNELS.alarms, (from, _, frame) => {
-    if (parseAlarmReport(decodeStrictUtf8(frame) ?? '')?.listsYou === true) confirmed.add(from);
+    if (parseAlarmReport(decodeStrictUtf8(frame) ?? '')?.listsYou === true) ackedPeers.add(from);
   });
   const report = utf8(JSON.stringify({ ...NO_ALARMS, isDamaged: true }));
   const startMs = performance.now();
-  while (!peers.every(({ id }) => confirmed.has(id))) {
-    const unconfirmed = host.reachable().filter(({ id }) => !confirmed.has(id));
-    if (performance.now() - startMs >= (unconfirmed.length === 0 ? CONNECT_TIMEOUT_MS : ACK_TIMEOUT_MS)) return;
-    for (const { id } of unconfirmed) network.send(id, report);
+  while (!peers.every(({ id }) => ackedPeers.has(id))) {
+    const unackedPeers = host.reachable().filter(({ id }) => !ackedPeers.has(id));
+    if (performance.now() - startMs >= (unackedPeers.length === 0 ? CONNECT_TIMEOUT_MS : ACK_TIMEOUT_MS)) return;
+    for (const { id } of unackedPeers) network.send(id, report);
     await sleep(RETRANSMIT_MS);
   }
 }

@@ -29,13 +29,13 @@ const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
  * Converts a 64-bit integer to a number, clamped to the safe integer range. Revisions and versions never get that
  * large, so clamping does not affect results.
  */
-export function clamp(value: bigint): number {
+export function toSafeInteger(value: bigint): number {
   if (value > MAX_SAFE) return Number.MAX_SAFE_INTEGER;
   if (value < -MAX_SAFE) return -Number.MAX_SAFE_INTEGER;
   return Number(value);
 }
 
-const ORDERS = { [Order.NONE]: 'none', [Order.ASCEND]: 'ascend', [Order.DESCEND]: 'descend' } as const;
+const SORT_ORDERS = { [Order.NONE]: 'none', [Order.ASCEND]: 'ascend', [Order.DESCEND]: 'descend' } as const;
 const SORT_TARGETS = {
   [Sort.KEY]: 'key',
   [Sort.VERSION]: 'version',
@@ -43,7 +43,7 @@ const SORT_TARGETS = {
   [Sort.MOD]: 'mod',
   [Sort.VALUE]: 'value',
 } as const;
-const RESULTS = {
+const COMPARE_RESULTS = {
   [Result.EQUAL]: 'equal',
   [Result.GREATER]: 'greater',
   [Result.LESS]: 'less',
@@ -62,17 +62,17 @@ export function rangeFromWire(wire: WireRange): RangeRequest {
     type: 'range',
     key: wire.key,
     rangeEnd: wire.rangeEnd,
-    limit: clamp(wire.limit),
-    revision: clamp(wire.revision),
-    sortOrder: lookUpEnum(ORDERS, wire.sortOrder, 'etcdserver: invalid sort option'),
+    limit: toSafeInteger(wire.limit),
+    revision: toSafeInteger(wire.revision),
+    sortOrder: lookUpEnum(SORT_ORDERS, wire.sortOrder, 'etcdserver: invalid sort option'),
     sortTarget: lookUpEnum(SORT_TARGETS, wire.sortTarget, 'etcdserver: invalid sort option'),
     serializable: wire.serializable,
     keysOnly: wire.keysOnly,
     countOnly: wire.countOnly,
-    minModRevision: clamp(wire.minModRevision),
-    maxModRevision: clamp(wire.maxModRevision),
-    minCreateRevision: clamp(wire.minCreateRevision),
-    maxCreateRevision: clamp(wire.maxCreateRevision),
+    minModRevision: toSafeInteger(wire.minModRevision),
+    maxModRevision: toSafeInteger(wire.maxModRevision),
+    minCreateRevision: toSafeInteger(wire.minCreateRevision),
+    maxCreateRevision: toSafeInteger(wire.maxCreateRevision),
   };
 }
 
@@ -124,20 +124,20 @@ function compareFromWire(wire: WireCompare): Compare {
   const common = {
     key: wire.key,
     rangeEnd: wire.rangeEnd,
-    result: lookUpEnum(RESULTS, wire.result, 'etcdserver: invalid compare result'),
+    result: lookUpEnum(COMPARE_RESULTS, wire.result, 'etcdserver: invalid compare result'),
   };
   const union = wire.targetUnion;
   switch (wire.target) {
     case Target.VERSION:
-      return { ...common, target: 'version', version: union?.$case === 'version' ? clamp(union.value) : 0 };
+      return { ...common, target: 'version', version: union?.$case === 'version' ? toSafeInteger(union.value) : 0 };
     case Target.CREATE:
       return {
         ...common,
         target: 'create',
-        createRevision: union?.$case === 'createRevision' ? clamp(union.value) : 0,
+        createRevision: union?.$case === 'createRevision' ? toSafeInteger(union.value) : 0,
       };
     case Target.MOD:
-      return { ...common, target: 'mod', modRevision: union?.$case === 'modRevision' ? clamp(union.value) : 0 };
+      return { ...common, target: 'mod', modRevision: union?.$case === 'modRevision' ? toSafeInteger(union.value) : 0 };
     case Target.LEASE:
       return { ...common, target: 'lease', lease: union?.$case === 'lease' ? union.value : NO_LEASE };
     case Target.VALUE:

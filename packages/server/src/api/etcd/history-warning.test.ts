@@ -14,13 +14,13 @@ function setUp(hasRetention = false) {
     { hasRetention, warn: (fields, message) => warnings.push({ ...fields, message }), signal: AbortSignal.any([]) },
   );
   /** Each put adds 100 bytes. */
-  const put = async (count: number, keyOf: (index: number) => number): Promise<void> => {
+  const putAndCheck = async (count: number, keyOf: (index: number) => number): Promise<void> => {
     for (let index = 0; index < count; index++) {
       await store.propose({ type: 'put', key: utf8(String(keyOf(index)).padStart(5, '0')), value: new Uint8Array(95) });
     }
     await warning.check();
   };
-  return { store, warnings, put };
+  return { store, warnings, put: putAndCheck };
 }
 
 test('warns once at each threshold, with the size of the history and the remedy', async () => {

@@ -6,8 +6,8 @@ import type { Store } from '../../store/store.ts';
 const THRESHOLDS = [0.5, 0.7, 0.9];
 /** A threshold is re-armed once usage is this far below it, so that regular compactions cause no repeated scans. */
 const HYSTERESIS = 0.1;
-const STEP_KEYS = 1_000;
-const STEP_BYTES = 256 * 1024;
+const MAX_KEYS_PER_STEP = 1_000;
+const MAX_BYTES_PER_STEP = 256 * 1024;
 export const HISTORY_CHECK_MS = 1_000;
 
 export interface HistoryWarningOptions {
@@ -52,7 +52,7 @@ export class HistoryWarning {
       : 'set --auto-compaction-retention, for example to 1h';
     this.#options.warn(
       { sizeBytes, historyBytes, quotaBytes },
-      `the data takes ${percent(fraction)} of the quota, and ${percent(historyBytes / sizeBytes)} of it is history; ` +
+      `the data takes ${formatPercent(fraction)} of the quota, and ${formatPercent(historyBytes / sizeBytes)} of it is history; ` +
         `writes fail once the quota is full: run "polder compact ${revision}" now, and ${retentionAdvice}`,
     );
   }
@@ -65,21 +65,21 @@ export class HistoryWarning {
     const { current, past } = this.#store.versions();
     let from: Uint8Array | null = new Uint8Array(0);
     let totalBytes = 0;
-    const step = (start: Uint8Array): Uint8Array | null => {
-      const endBytes = totalBytes + STEP_BYTES;
-      let [keys, next]: [number, Uint8Array | null] = [0, null];
+    const scanBatch = (start: Uint8Array): Uint8Array | null => {
+      const endBytes = totalBytes + MAX_BYTES_PER_STEP;
+      let [keyCount, nextKey]: [number, Uint8Array | null] = [0, null];
       current.scan(start, null, (key, { value }) => {
-        if (keys++ >= STEP_KEYS || totalBytes >= endBytes) next = Uint8Array.from(key);
+        if (keyCount++ >= MAX_KEYS_PER_STEP || totalBytes >= endBytes) nextKey = Uint8Array.from(key);
         else totalBytes += key.length + (value?.length ?? 0);
-        return next === null;
+        return nextKey === null;
       });
-      return next;
+      return nextKey;
     };
     try {
       return await runInSteps(
         () => {
           if (from === null || totalBytes >= maxBytes) return totalBytes;
-          from = step(from);
+          from = scanBatch(from);
           return null;
         },
         { signal: this.#options.signal },
@@ -91,6 +91,6 @@ export class HistoryWarning {
   }
 }
 
-function percent(fraction: number): string {
+function formatPercent(fraction: number): string {
   return `${Math.floor(100 * fraction)} %`;
 }

@@ -14,9 +14,9 @@ import {
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { LeaseOperations, Store } from '../../store/store.ts';
 import type { DuplexClient, DuplexHandler, GrpcMethod } from '../grpc/server.ts';
-import { storeError } from './errors.ts';
+import { toEtcdError } from './errors.ts';
 import { executeRequest } from './execute-request.ts';
-import { clamp } from './from-wire.ts';
+import { toSafeInteger } from './from-wire.ts';
 import { decode, responseHeader, unary } from './method.ts';
 
 /**
@@ -28,7 +28,7 @@ const MAX_KEEP_ALIVES = 10_000;
 export function leaseMethods(store: Store, leases: LeaseOperations): [string, GrpcMethod][] {
   return [
     unary('/etcdserverpb.Lease/LeaseGrant', LeaseGrantRequest, LeaseGrantResponse, async ({ ID, TTL }, signal) => {
-      const request = leases.grantRequest(ID, clamp(TTL));
+      const request = leases.grantRequest(ID, toSafeInteger(TTL));
       const { header, lease } = await executeRequest(store, request, 'leaseGrant', signal);
       return { header: responseHeader(store, header.revision), ID: lease.id, TTL: BigInt(lease.ttlSeconds), error: '' };
     }),
@@ -130,7 +130,7 @@ class KeepAliveStream implements DuplexHandler {
       const header = responseHeader(this.#store, this.#store.status().revision);
       this.#client.send(LeaseKeepAliveResponse.encode({ header, ID, TTL }).finish());
     } catch (error) {
-      if (!signal.aborted) this.#client.fail(storeError(error, signal));
+      if (!signal.aborted) this.#client.fail(toEtcdError(error, signal));
     } finally {
       this.#inFlightCount--;
       if (this.#inFlightCount === MAX_KEEP_ALIVES - 1) this.#client.setReading?.(true);

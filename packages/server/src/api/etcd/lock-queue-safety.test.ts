@@ -58,5 +58,5 @@ it('a delayed resignation does not remove a leader that was re-elected with the 
   await queue.leave(first, NEVER_ABORTED);
   const second = await acquire(A);
   await queue.leave(first, NEVER_ABORTED);
-  expect((await queue.readFirst(NAME, NEVER_ABORTED)).kv?.createRevision).toBe(second?.createRevision);
+  expect((await queue.readHolder(NAME, NEVER_ABORTED)).kv?.createRevision).toBe(second?.createRevision);
 });

@@ -17,7 +17,7 @@ import {
 } from '@polder/core/kv';
 import type { LeaseOperations, Store } from '../../store/store.ts';
 import { CompactedError, WatchedEvents } from '../../store/watched-events.ts';
-import { storeError } from './errors.ts';
+import { toEtcdError } from './errors.ts';
 import { executeRequest } from './execute-request.ts';
 
 export interface Waiter {
@@ -34,7 +34,7 @@ interface QueuedWaiter extends Waiter {
 }
 
 /** TTL of the lease that is granted automatically when the client does not supply one. */
-const TTL_SECONDS = 60;
+const DEFAULT_LEASE_TTL_SECONDS = 60;
 const LEAVE_TIMEOUT_MS = 5_000;
 /** A signal for steps that must not be cancelled. */
 const NEVER_ABORTED = new AbortController().signal;
@@ -55,7 +55,7 @@ export class LockQueue {
   async acquire(name: Uint8Array, lease: LeaseId, value: Uint8Array, signal: AbortSignal): Promise<Waiter | null> {
     const waiter = await this.#join(name, lease, value);
     try {
-      await this.#wait(waiter, signal);
+      await this.#waitForPredecessors(waiter, signal);
       const { kvs } = await executeRequest(this.#store, { type: 'range', key: waiter.key }, 'range', signal);
       return kvs[0]?.createRevision === waiter.createRevision ? waiter : null;
     } catch (error) {
@@ -79,7 +79,7 @@ export class LockQueue {
   }
 
   /** Returns the first waiter's key, or null if the queue is empty, and the revision at which this was read. */
-  async readFirst(
+  async readHolder(
     name: Uint8Array,
     signal: AbortSignal,
   ): Promise<{ readonly kv: KeyValue | null; readonly revision: number }> {
@@ -99,7 +99,7 @@ export class LockQueue {
    * orphaned key would block the queue until its lease expires.
    */
   async #join(name: Uint8Array, requestedLease: LeaseId, value: Uint8Array): Promise<QueuedWaiter> {
-    const lease = requestedLease === NO_LEASE ? await this.#grant() : requestedLease;
+    const lease = requestedLease === NO_LEASE ? await this.#grantLease() : requestedLease;
     const key = concatBytes(queueRange(name).key, utf8(BigInt.asUintN(64, lease).toString(16)));
     const put: PutRequest = { type: 'put', key, value, lease, prevKv: true };
     const { header, prevKv } = await executeRequest(this.#store, put, 'put', NEVER_ABORTED);
@@ -118,13 +118,13 @@ export class LockQueue {
     await this.#executeIf(latestRequestGuard, { type: 'deleteRange', key }, AbortSignal.timeout(LEAVE_TIMEOUT_MS));
   }
 
-  async #grant(): Promise<LeaseId> {
-    const request = this.#leases.grantRequest(NO_LEASE, TTL_SECONDS);
+  async #grantLease(): Promise<LeaseId> {
+    const request = this.#leases.grantRequest(NO_LEASE, DEFAULT_LEASE_TTL_SECONDS);
     return (await executeRequest(this.#store, request, 'leaseGrant', NEVER_ABORTED)).lease.id;
   }
 
   /** Each waiter watches only its predecessor, so one deletion wakes one client (no thundering herd). */
-  async #wait({ name, createRevision }: Waiter, signal: AbortSignal): Promise<void> {
+  async #waitForPredecessors({ name, createRevision }: Waiter, signal: AbortSignal): Promise<void> {
     const predecessorQuery = {
       sortTarget: 'create',
       sortOrder: 'descend',
@@ -161,7 +161,7 @@ export class LockQueue {
       await events.next();
     } catch (error) {
       // After a compaction, events may have been missed. Return normally, so that the caller reads the queue again.
-      if (!(error instanceof CompactedError)) throw storeError(error, signal);
+      if (!(error instanceof CompactedError)) throw toEtcdError(error, signal);
     } finally {
       await events?.return();
     }

@@ -162,7 +162,7 @@ describe('etcd’s Election service', () => {
     };
     const first = await campaign(A, 'a');
     expect(await nextValue()).toBe('a');
-    const next = campaign(B, 'b');
+    const secondCampaign = campaign(B, 'b');
     await waitForQueueLength('mayor', 2);
     expect(await readLeader()).toBe('a');
     await proclaim(first, 'a, still');
@@ -170,7 +170,7 @@ describe('etcd’s Election service', () => {
     expect(await nextValue()).toBe('a, still');
     const resignation = ResignRequest.encode({ leader: first }).finish();
     await client.call('/v3electionpb.Election/Resign', resignation, { timeoutMs });
-    const second = await next;
+    const second = await secondCampaign;
     expect(await readLeader()).toBe('b');
     expect(await nextValue()).toBe('b');
     await expect(proclaim(first, 'a')).rejects.toMatchObject({ code: 2, message: 'election: not leader' });

@@ -11,7 +11,7 @@ import { type Member, startMember } from '../../embed/member/member.ts';
 
 const EMPTY = new Uint8Array(0);
 const KEYS = Array.from({ length: 2_100 }, (_, index) => `k${String(index).padStart(4, '0')}`);
-const ALL = { key: utf8('k'), rangeEnd: utf8('l') };
+const ALL_KEYS = { key: utf8('k'), rangeEnd: utf8('l') };
 const LEASE = 7n;
 
 let member: Member;
@@ -39,7 +39,7 @@ afterAll(async () => {
 });
 
 test('a deletion returns all previous values, its count and its revision', async () => {
-  const bytes = await call('KV/DeleteRange', rpc.DeleteRangeRequest, { ...ALL, prevKv: true });
+  const bytes = await call('KV/DeleteRange', rpc.DeleteRangeRequest, { ...ALL_KEYS, prevKv: true });
   const { header, deleted, prevKvs } = rpc.DeleteRangeResponse.decode(bytes);
   expect([header?.revision, deleted]).toEqual([BigInt(member.status().revision), BigInt(KEYS.length)]);
   expect(prevKvs.map(({ value }) => text(value))).toEqual(KEYS);

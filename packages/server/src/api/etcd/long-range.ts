@@ -7,13 +7,13 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { KeyValue, LongRange, PairStream } from '@polder/core/kv';
 import { runExclusively, runInSteps } from '../../store/long-reads.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
-import { etcdError, storeError } from './errors.ts';
+import { etcdError, toEtcdError } from './errors.ts';
 import {
+  encodedPairsSize,
   encodeKeyValues,
   encodeRangeTrailer,
   encodeResponseHeader,
   type HeaderFields,
-  pairsSize,
 } from './response-bytes.ts';
 
 /** Maximum total bytes of encoded key-value pairs that this process buffers, across all clients. */
@@ -34,14 +34,14 @@ export class LongRangeResponse implements LongResponse {
   #range: LongRange | null;
   readonly #signal: AbortSignal;
   readonly #maxBufferedBytes: number;
-  readonly #bufferedPieces: Uint8Array[] = [];
+  readonly #bufferedChunks: Uint8Array[] = [];
   /** The pairs of the second pass, or null if everything is buffered. */
   #secondPass: PairStream | null = null;
   #trailingFields: Uint8Array | null = null;
   #firstPassEndMs = 0;
   #isClosed = false;
   length = 0;
-  readonly hasWholeFields = true;
+  readonly isFieldAligned = true;
 
   private constructor(range: LongRange, signal: AbortSignal, maxBufferedBytes: number) {
     this.#range = range;
@@ -57,9 +57,9 @@ export class LongRangeResponse implements LongResponse {
     maxBufferedBytes = MAX_BUFFERED_BYTES,
   ): Promise<LongRangeResponse> {
     const response = new LongRangeResponse(range, signal, maxBufferedBytes);
-    const measure = () => runInSteps(() => response.#measure(range), { signal });
+    const measure = () => runInSteps(() => response.#measureNextBatch(range), { signal });
     try {
-      response.#buffer(encodeResponseHeader(header));
+      response.#bufferChunk(encodeResponseHeader(header));
       const { problem, ...outcome } = await (range.isSorted ? runExclusively(measure) : measure());
       if (problem !== null || response.length > MAX_LENGTH) throw etcdError(problem ?? 'requestTooLarge');
       response.#trailingFields = encodeRangeTrailer(outcome);
@@ -74,36 +74,36 @@ export class LongRangeResponse implements LongResponse {
   }
 
   /** Reads the next batch of pairs to measure its size. Returns null until the range ends. */
-  #measure(range: LongRange): LongRange['outcome'] | null {
+  #measureNextBatch(range: LongRange): LongRange['outcome'] | null {
     if (this.#secondPass === null && totalBufferedBytes >= this.#maxBufferedBytes) this.#secondPass = range.again();
     const pairs = range.next();
-    if (this.#secondPass === null) this.#buffer(encodeKeyValues(KVS_FIELD, pairs));
-    else this.length += pairsSize(pairs);
+    if (this.#secondPass === null) this.#bufferChunk(encodeKeyValues(KVS_FIELD, pairs));
+    else this.length += encodedPairsSize(pairs);
     return range.isDone ? range.outcome : null;
   }
 
-  #buffer(bytes: Uint8Array): void {
+  #bufferChunk(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    this.#bufferedPieces.push(bytes);
+    this.#bufferedChunks.push(bytes);
     this.length += bytes.length;
     totalBufferedBytes += bytes.length;
   }
 
   get bufferedBytes(): number {
-    return totalLength(this.#bufferedPieces);
+    return totalLength(this.#bufferedChunks);
   }
 
   async next(): Promise<Uint8Array | null> {
-    const piece = this.#bufferedPieces.shift();
-    if (piece !== undefined) {
-      totalBufferedBytes -= piece.length;
-      return piece;
+    const chunk = this.#bufferedChunks.shift();
+    if (chunk !== undefined) {
+      totalBufferedBytes -= chunk.length;
+      return chunk;
     }
     const pairs = await this.#readSecondPass();
     if (pairs.length > 0) return encodeKeyValues(KVS_FIELD, pairs);
-    const end = this.#trailingFields;
+    const trailingFields = this.#trailingFields;
     this.#trailingFields = null;
-    return end;
+    return trailingFields;
   }
 
   /** Reads the next batch of the second pass. Resolves with an empty list at the end. */
@@ -115,15 +115,15 @@ export class LongRangeResponse implements LongResponse {
       const pairs = this.#isClosed ? NO_PAIRS : secondPass.next();
       return pairs.length > 0 || this.#isClosed || secondPass.isDone ? pairs : null;
     }).catch((error: unknown) => {
-      throw storeError(error, this.#signal);
+      throw toEtcdError(error, this.#signal);
     });
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    totalBufferedBytes -= totalLength(this.#bufferedPieces);
-    this.#bufferedPieces.length = 0;
+    totalBufferedBytes -= totalLength(this.#bufferedChunks);
+    this.#bufferedChunks.length = 0;
     this.#closeRange();
   }
 
@@ -134,8 +134,8 @@ export class LongRangeResponse implements LongResponse {
   }
 }
 
-function totalLength(pieces: readonly Uint8Array[]): number {
-  return pieces.reduce((sum, { length }) => sum + length, 0);
+function totalLength(chunks: readonly Uint8Array[]): number {
+  return chunks.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Throws if a slow client has kept a view of the store open for too long. */

@@ -14,8 +14,8 @@ import { encodeRangeResponse } from './response-bytes.ts';
 
 /** More keys than a member reads or encodes in one step. */
 const KEY_COUNT = 5_000;
-const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
-const READ: RangeRequest = { type: 'range', ...ALL };
+const ALL_KEYS = { key: utf8('\0'), rangeEnd: utf8('\0') };
+const READ: RangeRequest = { type: 'range', ...ALL_KEYS };
 const HEADER = { clusterId: 1n, memberId: 2n, revision: KEY_COUNT / 100 + 1, term: 3 };
 const NEVER_ABORTED = new AbortController().signal;
 
@@ -24,7 +24,7 @@ let listener: ClientListener;
 let client: GrpcClient;
 /** Number of open views of the store. */
 let openViews: number;
-let onOpen: () => void;
+let onViewOpened: () => void;
 
 beforeEach(async () => {
   store = new MemoryStore();
@@ -42,13 +42,13 @@ beforeEach(async () => {
     });
   }
   openViews = 0;
-  onOpen = () => undefined;
+  onViewOpened = () => undefined;
   const { versions } = store.machine;
   const view = versions.view.bind(versions);
   vi.spyOn(versions, 'view').mockImplementation(() => {
     const newView = view();
     openViews++;
-    onOpen();
+    onViewOpened();
     vi.spyOn(newView.current, 'close').mockImplementation(() => void openViews--);
     return newView;
   });
@@ -98,7 +98,7 @@ describe('a long range', () => {
     async (_, maxBufferedBytes, overrides) => {
       const request = { ...READ, ...overrides };
       const response = await LongRangeResponse.create(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
-      await store.propose({ type: 'deleteRange', ...ALL });
+      await store.propose({ type: 'deleteRange', ...ALL_KEYS });
       const bytes = await readAll(response);
       expect(bytes).toHaveLength(response.length);
       expect(openViews).toBe(0);
@@ -110,7 +110,7 @@ describe('a long range', () => {
 
   test('does not block other requests while it is read', async () => {
     const order: string[] = [];
-    const read = call('Range', rpc.RangeRequest, ALL).then(() => order.push('range'));
+    const read = call('Range', rpc.RangeRequest, ALL_KEYS).then(() => order.push('range'));
     const put = call('Put', rpc.PutRequest, { key: utf8('other') }).then(() => order.push('put'));
     await Promise.all([read, put]);
     expect(order).toEqual(['put', 'range']);
@@ -123,8 +123,8 @@ describe('a long range', () => {
     await expect(response).rejects.toThrow();
     expect(openViews).toBe(0);
     const disconnect = new AbortController();
-    onOpen = () => disconnect.abort();
-    await expect(call('Range', rpc.RangeRequest, ALL, disconnect.signal)).rejects.toThrow();
+    onViewOpened = () => disconnect.abort();
+    await expect(call('Range', rpc.RangeRequest, ALL_KEYS, disconnect.signal)).rejects.toThrow();
     await expect.poll(() => openViews).toBe(0);
   });
 
@@ -133,7 +133,7 @@ describe('a long range', () => {
     const session = connect(`http://127.0.0.1:${listener.port}`);
     const headers = { ':method': 'POST', ':path': '/etcdserverpb.KV/Range', 'content-type': 'application/grpc' };
     const stream = session.request(headers);
-    const message = rpc.RangeRequest.encode({ ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL }).finish();
+    const message = rpc.RangeRequest.encode({ ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL_KEYS }).finish();
     stream.end(frameMessage(message));
     await once(stream, 'response');
     // The response is larger than the HTTP/2 flow-control window.
@@ -157,19 +157,22 @@ describe('a long range', () => {
     expect([header, more, count]).toEqual([expect.objectContaining({ raft_term: '7' }), true, `${KEY_COUNT}`]);
     const values = kvs.map(({ value }) => Buffer.from(value, 'base64').toString());
     const expected = rpc.RangeResponse.decode(
-      await call('Range', rpc.RangeRequest, { ...ALL, limit: BigInt(KEY_COUNT - 1) }),
+      await call('Range', rpc.RangeRequest, { ...ALL_KEYS, limit: BigInt(KEY_COUNT - 1) }),
     );
     expect(values).toEqual(expected.kvs.map(({ value }) => text(value)));
   });
 });
 
 test('a large response to a transaction or a deletion is complete', async () => {
-  const rangeOp = { $case: 'requestRange', value: { ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL } } as const;
-  const deleteRequest = { ...rpc.DeleteRangeRequest.decode(new Uint8Array(0)), ...ALL, prevKv: true };
-  const inner = { ...rpc.TxnRequest.decode(new Uint8Array(0)), success: [{ request: rangeOp }] };
+  const rangeOp = {
+    $case: 'requestRange',
+    value: { ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL_KEYS },
+  } as const;
+  const deleteRequest = { ...rpc.DeleteRangeRequest.decode(new Uint8Array(0)), ...ALL_KEYS, prevKv: true };
+  const nestedTxn = { ...rpc.TxnRequest.decode(new Uint8Array(0)), success: [{ request: rangeOp }] };
   const success = [
     { request: rangeOp },
-    { request: { $case: 'requestTxn', value: inner } as const },
+    { request: { $case: 'requestTxn', value: nestedTxn } as const },
     { request: { $case: 'requestDeleteRange', value: deleteRequest } as const },
   ];
   const { responses } = rpc.TxnResponse.decode(await call('Txn', rpc.TxnRequest, { success }));

@@ -36,33 +36,33 @@ async function hashKv(store: MemoryStore, revision = 0n): Promise<HashKVResponse
 
 describe('hashes', () => {
   it('are equal for the same data at a common revision, and differ for different data', async () => {
-    const [base, ahead, other] = await Promise.all([
+    const [base, storeAhead, divergedStore] = await Promise.all([
       createStoreWith(put('a', LARGE), put('b', '1')),
       createStoreWith(put('a', LARGE), put('b', '1'), put('a', '2')),
       createStoreWith(put('a', LARGE), put('b', '2')),
     ]);
     const { hash, compactRevision, header } = await hashKv(base);
     expect([compactRevision, header?.revision]).toEqual([-1n, 3n]);
-    expect(await hashKv(ahead, 3n)).toMatchObject({ hash, hashRevision: 3n, header: { revision: 4n } });
-    expect((await hashKv(ahead)).hash).not.toBe(hash);
-    expect((await hashKv(other)).hash).not.toBe(hash);
+    expect(await hashKv(storeAhead, 3n)).toMatchObject({ hash, hashRevision: 3n, header: { revision: 4n } });
+    expect((await hashKv(storeAhead)).hash).not.toBe(hash);
+    expect((await hashKv(divergedStore)).hash).not.toBe(hash);
     const hashAll = async (store: MemoryStore) => HashResponse.decode(await call(store, 'Hash')).hash;
     expect(await hashAll(base)).toBe(await hashAll(await createStoreWith(put('a', LARGE), put('b', '1'))));
-    expect(await hashAll(base)).not.toBe(await hashAll(other));
-    expect(base.snapshotsOpen).toBe(0);
+    expect(await hashAll(base)).not.toBe(await hashAll(divergedStore));
+    expect(base.openSnapshotCount).toBe(0);
   });
 
   it('are equal at the compacted revision, and rejected for earlier and future revisions', async () => {
     const compact: KvRequest = { type: 'compact', revision: 3 };
     const store = await createStoreWith(put('a', '1'), put('a', '2'), compact);
-    const ahead = await createStoreWith(put('a', '1'), put('a', '2'), put('a', '3'), compact, put('b', '1'));
+    const storeAhead = await createStoreWith(put('a', '1'), put('a', '2'), put('a', '3'), compact, put('b', '1'));
     const { hash, compactRevision } = await hashKv(store, 3n);
     expect(compactRevision).toBe(3n);
-    expect(await hashKv(ahead, 3n)).toMatchObject({ hash, compactRevision });
-    const compacted = { code: 11, message: 'etcdserver: mvcc: required revision has been compacted' };
-    await expect(hashKv(store, 2n)).rejects.toMatchObject(compacted);
-    const future = { code: 11, message: 'etcdserver: mvcc: required revision is a future revision' };
-    await expect(hashKv(store, 4n)).rejects.toMatchObject(future);
+    expect(await hashKv(storeAhead, 3n)).toMatchObject({ hash, compactRevision });
+    const compactedError = { code: 11, message: 'etcdserver: mvcc: required revision has been compacted' };
+    await expect(hashKv(store, 2n)).rejects.toMatchObject(compactedError);
+    const futureRevisionError = { code: 11, message: 'etcdserver: mvcc: required revision is a future revision' };
+    await expect(hashKv(store, 4n)).rejects.toMatchObject(futureRevisionError);
   });
 
   it('are computed one at a time, in small steps that yield to the event loop', async () => {
@@ -74,24 +74,24 @@ describe('hashes', () => {
     const [first, second] = [controller.signal, new AbortController().signal].map((signal) =>
       Promise.resolve(method.handle(new Uint8Array(0), signal, null)),
     );
-    const rejected = expect(first).rejects.toMatchObject({ code: 1 });
+    const rejectionCheck = expect(first).rejects.toMatchObject({ code: 1 });
     await new Promise((resolve) => setImmediate(resolve));
-    expect(store.snapshotsOpen).toBe(1);
+    expect(store.openSnapshotCount).toBe(1);
     controller.abort();
-    await rejected;
+    await rejectionCheck;
     await second;
-    expect(store.snapshotsOpen).toBe(0);
+    expect(store.openSnapshotCount).toBe(0);
   });
 });
 
 it('a downgrade is rejected with the errors of etcd 3.5', async () => {
   const downgrade = (action: 0 | 1 | 2, version: string) =>
     call(new MemoryStore(), 'Downgrade', DowngradeRequest.encode({ action, version }).finish());
-  const invalid = { code: 3, message: 'etcdserver: invalid downgrade target version' };
-  await expect(downgrade(0, '3.3')).rejects.toMatchObject(invalid);
-  await expect(downgrade(1, '3.3.0')).rejects.toMatchObject(invalid);
-  const malformed = { code: 3, message: 'etcdserver: wrong downgrade target version format' };
-  await expect(downgrade(1, 'older')).rejects.toMatchObject(malformed);
+  const invalidVersionError = { code: 3, message: 'etcdserver: invalid downgrade target version' };
+  await expect(downgrade(0, '3.3')).rejects.toMatchObject(invalidVersionError);
+  await expect(downgrade(1, '3.3.0')).rejects.toMatchObject(invalidVersionError);
+  const malformedVersionError = { code: 3, message: 'etcdserver: wrong downgrade target version format' };
+  await expect(downgrade(1, 'older')).rejects.toMatchObject(malformedVersionError);
   await expect(downgrade(2, '')).rejects.toMatchObject({ code: 9, message: 'etcdserver: no inflight downgrade job' });
 });
 
@@ -99,12 +99,12 @@ describe('a backup over gRPC', () => {
   let store: MemoryStore;
   let received: SnapshotResponse[];
   let endReasons: unknown[];
-  let isSlow: boolean;
+  let isClientSlow: boolean;
   let stream: DuplexHandler;
 
   beforeEach(async () => {
     store = await createStoreWith(put('a', LARGE));
-    [received, endReasons, isSlow] = [[], [], false];
+    [received, endReasons, isClientSlow] = [[], [], false];
     const method = new Map(maintenanceMethods(store)).get('/etcdserverpb.Maintenance/Snapshot');
     if (method?.type !== 'duplex') throw new Error('expected a streaming method');
     const finish = (reason: unknown): void => {
@@ -113,7 +113,8 @@ describe('a backup over gRPC', () => {
     };
     const client: DuplexClient = {
       metadata: {},
-      send: (...parts) => received.push(SnapshotResponse.decode(Buffer.concat(parts as Uint8Array[]))) > 0 && !isSlow,
+      send: (...parts) =>
+        received.push(SnapshotResponse.decode(Buffer.concat(parts as Uint8Array[]))) > 0 && !isClientSlow,
       fail: finish,
       end: () => finish('ok'),
     };
@@ -131,15 +132,15 @@ describe('a backup over gRPC', () => {
     expect(hasRemainingBytes).toEqual([...hasRemainingBytes.slice(1).map(() => true), false]);
     expect(received.length).toBeGreaterThan(4);
     expect(received.reduce((sum, { blob }) => sum + blob.length, 0) % 512).toBe(32);
-    expect(store.snapshotsOpen).toBe(0);
+    expect(store.openSnapshotCount).toBe(0);
   });
 
   it('contains the state at the time of the request, however slow the client is', async () => {
     stream.onMessage(new Uint8Array(0));
     await expect.poll(() => endReasons.length).toBe(1);
-    const bytes = (responses: readonly SnapshotResponse[]) => Buffer.concat(responses.map(({ blob }) => blob));
-    const firstBackup = bytes(received.splice(0));
-    isSlow = true;
+    const concatBlobs = (responses: readonly SnapshotResponse[]) => Buffer.concat(responses.map(({ blob }) => blob));
+    const firstBackup = concatBlobs(received.splice(0));
+    isClientSlow = true;
     stream.onMessage(new Uint8Array(0));
     for (let round = 0; endReasons.length < 2; round++) {
       await store.propose(put('a', `${round}`));
@@ -147,22 +148,22 @@ describe('a backup over gRPC', () => {
       stream.onDrain?.();
       await yieldToEventLoop();
     }
-    expect(bytes(received).equals(firstBackup)).toBe(true);
+    expect(concatBlobs(received).equals(firstBackup)).toBe(true);
   });
 
   it('releases the store if its client reads nothing for a minute', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-    isSlow = true;
+    isClientSlow = true;
     stream.onMessage(new Uint8Array(0));
     await expect.poll(() => received.length).toBe(1);
     vi.advanceTimersByTime(59_000);
     stream.onDrain?.();
     await expect.poll(() => received.length).toBe(2);
     vi.advanceTimersByTime(59_000);
-    expect([store.snapshotsOpen, received.length]).toEqual([1, 2]);
+    expect([store.openSnapshotCount, received.length]).toEqual([1, 2]);
     vi.advanceTimersByTime(1_000);
     expect(endReasons).toMatchObject([{ code: 4 }]);
-    expect(store.snapshotsOpen).toBe(0);
+    expect(store.openSnapshotCount).toBe(0);
     expect(vi.getTimerCount()).toBe(0);
   });
 });

@@ -17,24 +17,24 @@ import type { Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { BackupStream } from './backup-stream.ts';
 import { etcdError } from './errors.ts';
-import { clamp } from './from-wire.ts';
+import { toSafeInteger } from './from-wire.ts';
 import { responseHeader, unary } from './method.ts';
 
 /** Bytes hashed per step. This takes about a millisecond if the keys are small. */
 const STEP_BYTES = 32 * 1024;
 
 export function maintenanceMethods(store: Store): [string, GrpcMethod][] {
-  const serialReads = new SerialReads();
+  const fullScans = new FullScanQueue();
   return [
     unary('/etcdserverpb.Maintenance/Defragment', DefragmentRequest, DefragmentResponse, async (_, signal) => {
       await store.defragment(signal);
       return { header: undefined };
     }),
     unary('/etcdserverpb.Maintenance/Hash', HashRequest, HashResponse, (_, signal) =>
-      serialReads.run(() => hash(store, signal), signal),
+      fullScans.run(() => hashSnapshot(store, signal), signal),
     ),
     unary('/etcdserverpb.Maintenance/HashKV', HashKVRequest, HashKVResponse, (request, signal) =>
-      serialReads.run(() => hashKv(store, request, signal), signal),
+      fullScans.run(() => hashKv(store, request, signal), signal),
     ),
     unary('/etcdserverpb.Maintenance/Downgrade', DowngradeRequest, DowngradeResponse, async (request) => {
       throw downgradeError(request);
@@ -44,21 +44,21 @@ export function maintenanceMethods(store: Store): [string, GrpcMethod][] {
 }
 
 /** Runs full scans one at a time. Running several concurrently would starve the member's other work. */
-class SerialReads {
-  #last: Promise<unknown> = Promise.resolve();
+class FullScanQueue {
+  #tail: Promise<unknown> = Promise.resolve();
 
   run<Result>(read: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
-    const result = this.#last.then(async () => {
+    const result = this.#tail.then(async () => {
       throwIfCancelled(signal);
       return read();
     });
-    this.#last = result.catch(() => undefined);
+    this.#tail = result.catch(() => undefined);
     return result;
   }
 }
 
 /** Hashes a snapshot, because members with equal states have equal snapshots. */
-async function hash(store: Store, signal: AbortSignal): Promise<HashResponse> {
+async function hashSnapshot(store: Store, signal: AbortSignal): Promise<HashResponse> {
   const { revision } = store.status();
   const snapshot = store.snapshot();
   try {
@@ -73,7 +73,7 @@ async function hashKv(store: Store, request: HashKVRequest, signal: AbortSignal)
   const versions = store.versions();
   try {
     const { revision, compacted } = versions;
-    const hashRevision = request.revision > 0n ? clamp(request.revision) : revision;
+    const hashRevision = request.revision > 0n ? toSafeInteger(request.revision) : revision;
     if (hashRevision > revision) throw etcdError('futureRevision');
     // After a compaction, operators compare the members at the compacted revision, as etcd allows since 3.5.
     if (request.revision > 0n && hashRevision < compacted) throw etcdError('compacted');

@@ -7,8 +7,8 @@ import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Store } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
-import { EncodedResponse, isLong } from './encoded-response.ts';
-import { checkPermission, storeError } from './errors.ts';
+import { EncodedResponse, isLongList } from './encoded-response.ts';
+import { checkPermission, toEtcdError } from './errors.ts';
 import type { HeaderFields } from './response-bytes.ts';
 
 /**
@@ -31,7 +31,7 @@ export function unary<Request, Response>(
           ? responseCodec.encode(response).finish()
           : await encodeListResponse(responseCodec, response, listField, signal);
       } catch (error) {
-        throw storeError(error, signal);
+        throw toEtcdError(error, signal);
       }
     },
   };
@@ -46,7 +46,7 @@ function encodeListResponse<Response>(
   signal: AbortSignal,
 ): Uint8Array | Promise<LongResponse> {
   const items = response[listField] as readonly unknown[];
-  if (!isLong(items)) return codec.encode(response).finish();
+  if (!isLongList(items)) return codec.encode(response).finish();
   const empty = codec.decode(new Uint8Array(0));
   const leadingFields = codec.encode({ ...response, [listField]: [] }).finish();
   const encode = (slice: readonly unknown[]) => codec.encode({ ...empty, [listField]: slice }).finish();
@@ -55,16 +55,16 @@ function encodeListResponse<Response>(
 
 /** Restricts a method to root. Other users get the same error whether or not their request is valid. */
 export function restrictToRoot(store: Store, [path, method]: [string, GrpcMethod]): [string, GrpcMethod] {
-  const check = (): void => checkPermission(store, ROOT_PROBE);
+  const requireRoot = (): void => checkPermission(store, ROOT_PROBE);
   if (method.type === 'unary') {
     const handle: typeof method.handle = (...args) => {
-      check();
+      requireRoot();
       return method.handle(...args);
     };
     return [path, { type: 'unary', handle }];
   }
   const open: typeof method.open = (client) => {
-    check();
+    requireRoot();
     return method.open(client);
   };
   return [path, { type: 'duplex', open }];
@@ -98,6 +98,6 @@ export function responseHeader(store: Store, revision: number): ResponseHeader {
 }
 
 /** Returns 0 if there is no such member. */
-export function findMemberId(store: Store, number: number): bigint {
-  return store.members().find((member) => member.number === number)?.id ?? 0n;
+export function findMemberId(store: Store, memberNumber: number): bigint {
+  return store.members().find((member) => member.number === memberNumber)?.id ?? 0n;
 }

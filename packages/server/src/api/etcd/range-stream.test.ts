@@ -9,9 +9,9 @@ import { type ClientListener, startClientListener } from '../http/listener.ts';
 import { rangeStreamMethod } from './range-stream.ts';
 
 const KEY_COUNT = 4_000;
-const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
+const ALL_KEYS = { key: utf8('\0'), rangeEnd: utf8('\0') };
 const keyAt = (index: number): Uint8Array => utf8(`k${String(index).padStart(5, '0')}`);
-const encode = (fields: Partial<rpc.RangeRequest>): Uint8Array =>
+const encodeRequest = (fields: Partial<rpc.RangeRequest>): Uint8Array =>
   rpc.RangeRequest.encode({ ...rpc.RangeRequest.decode(new Uint8Array(0)), ...fields }).finish();
 
 let store: MemoryStore;
@@ -19,10 +19,10 @@ let listener: ClientListener;
 let client: GrpcClient;
 
 async function createFilledStore(): Promise<MemoryStore> {
-  const filled = new MemoryStore();
+  const newStore = new MemoryStore();
   for (let index = 0; index < KEY_COUNT; index++)
-    await filled.propose({ type: 'put', key: keyAt(index), value: utf8(`v${index}`) });
-  return filled;
+    await newStore.propose({ type: 'put', key: keyAt(index), value: utf8(`v${index}`) });
+  return newStore;
 }
 
 beforeAll(async () => {
@@ -56,7 +56,7 @@ async function readStream(request: Uint8Array): Promise<rpc.RangeResponse[]> {
 }
 
 /** Merges the chunks, and checks that all but the last contain only key-value pairs. */
-function merge(chunks: readonly rpc.RangeResponse[]): rpc.RangeResponse {
+function mergeChunks(chunks: readonly rpc.RangeResponse[]): rpc.RangeResponse {
   const last = chunks.at(-1);
   assert(last !== undefined, 'a stream has a last chunk');
   for (const { kvs: _, ...rest } of chunks.slice(0, -1)) expect(rest).toEqual({ more: false, count: 0n });
@@ -69,26 +69,26 @@ function openSlowStream(sourceStore: MemoryStore, stallMs?: number) {
   assert(method.type === 'duplex', 'RangeStream is a stream');
   const view = sourceStore.machine.versions.view();
   vi.spyOn(sourceStore.machine.versions, 'view').mockReturnValueOnce(view);
-  const seen = {
+  const recorded = {
     chunks: [] as rpc.RangeResponse[],
     endReason: null as unknown,
     closeView: vi.spyOn(view.current, 'close'),
   };
-  const finish = (end: unknown): void => {
-    seen.endReason ??= end;
+  const finish = (reason: unknown): void => {
+    recorded.endReason ??= reason;
     handler.onClose?.();
   };
-  const send = (start: Uint8Array, rest = new Uint8Array(0) as Uint8Array): boolean => {
-    seen.chunks.push(decodeChunk(Buffer.concat([start, rest])));
+  const send = (prefix: Uint8Array, rest = new Uint8Array(0) as Uint8Array): boolean => {
+    recorded.chunks.push(decodeChunk(Buffer.concat([prefix, rest])));
     return false;
   };
   const handler = method.open({ metadata: {}, send, fail: finish, end: () => finish('ok') });
-  handler.onMessage(encode(ALL));
-  return { handler, seen };
+  handler.onMessage(encodeRequest(ALL_KEYS));
+  return { handler, seen: recorded };
 }
 
 test('the merged chunks equal the response of Range, and errors match too', async () => {
-  const key = fc.oneof(fc.nat(KEY_COUNT + 10).map(keyAt), fc.constantFrom(ALL.key, utf8('')));
+  const key = fc.oneof(fc.nat(KEY_COUNT + 10).map(keyAt), fc.constantFrom(ALL_KEYS.key, utf8('')));
   const numberUpTo = (max: number) => fc.oneof(fc.constant(0), fc.integer({ min: -1, max })).map(BigInt);
   const requests = fc.record({
     key,
@@ -102,22 +102,25 @@ test('the merged chunks equal the response of Range, and errors match too', asyn
   });
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
   const expectSameAsRange = async (fields: Partial<rpc.RangeRequest>): Promise<void> => {
-    const request = encode(fields);
+    const request = encodeRequest(fields);
     const expected = await client.call('/etcdserverpb.KV/Range', request, { timeoutMs: 60_000 }).then(hex, String);
-    const merged = await readStream(request).then((all) => hex(rpc.RangeResponse.encode(merge(all)).finish()), String);
+    const merged = await readStream(request).then(
+      (chunks) => hex(rpc.RangeResponse.encode(mergeChunks(chunks)).finish()),
+      String,
+    );
     expect(merged).toBe(expected);
   };
-  await expectSameAsRange(ALL);
-  await expectSameAsRange({ ...ALL, limit: 3_200n, revision: BigInt(KEY_COUNT) });
+  await expectSameAsRange(ALL_KEYS);
+  await expectSameAsRange({ ...ALL_KEYS, limit: 3_200n, revision: BigInt(KEY_COUNT) });
   await fc.assert(fc.asyncProperty(requests, expectSameAsRange), { numRuns: 200 });
 });
 
 test('a chunk of large values stays below the message limit of gRPC clients', async () => {
   const value = new Uint8Array(1_500_000);
   for (let index = 0; index < 5; index++) await store.propose({ type: 'put', key: utf8(`large${index}`), value });
-  const chunks = await readStream(encode({ key: utf8('large'), rangeEnd: utf8('largf') }));
+  const chunks = await readStream(encodeRequest({ key: utf8('large'), rangeEnd: utf8('largf') }));
   expect(chunks.map(({ kvs }) => kvs.length).filter((pairs) => pairs > 0)).toEqual([1, 1, 1, 1, 1]);
-  expect(merge(chunks).count).toBe(5n);
+  expect(mergeChunks(chunks).count).toBe(5n);
 });
 
 test.each([
@@ -126,19 +129,21 @@ test.each([
   { minModRevision: 1n },
   { maxCreateRevision: 1n },
 ])('%o is UNIMPLEMENTED, so that clients fall back to Range', async (fields) => {
-  await expect(readStream(encode({ ...ALL, ...fields }))).rejects.toMatchObject({ code: GrpcCode.unimplemented });
+  await expect(readStream(encodeRequest({ ...ALL_KEYS, ...fields }))).rejects.toMatchObject({
+    code: GrpcCode.unimplemented,
+  });
 });
 
 test('waits for a slow client, and reads one revision despite deletions and a compaction', async () => {
   const changingStore = await createFilledStore();
   const { handler, seen } = openSlowStream(changingStore);
   await expect.poll(() => seen.chunks.length).toBe(1);
-  await changingStore.propose({ type: 'deleteRange', ...ALL });
+  await changingStore.propose({ type: 'deleteRange', ...ALL_KEYS });
   await changingStore.propose({ type: 'compact', revision: KEY_COUNT + 2 });
-  await changingStore.read({ type: 'range', ...ALL });
+  await changingStore.read({ type: 'range', ...ALL_KEYS });
   expect(seen.chunks).toHaveLength(1);
   await expect.poll(() => handler.onDrain?.() ?? seen.endReason).toBe('ok');
-  const { header, kvs, count } = merge(seen.chunks);
+  const { header, kvs, count } = mergeChunks(seen.chunks);
   expect([header?.revision, kvs.length, count]).toEqual([BigInt(KEY_COUNT + 1), KEY_COUNT, BigInt(KEY_COUNT)]);
   expect(seen.closeView).toHaveBeenCalledOnce();
 });

@@ -11,7 +11,7 @@ import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';
 import { type GrpcMethod, STALL_TIMEOUT_MS } from '../grpc/server.ts';
 import { type ResponseStream, serverStream } from '../grpc/server-stream.ts';
-import { etcdError, storeError } from './errors.ts';
+import { etcdError, toEtcdError } from './errors.ts';
 import { rangeFromWire } from './from-wire.ts';
 import { checkSendingTime } from './long-range.ts';
 import { decode, headerFields } from './method.ts';
@@ -24,14 +24,14 @@ const CHUNK_BYTES = 1024 * 1024;
 /** Field numbers of `RangeStreamResponse.range_response` and `RangeResponse.kvs`. */
 const [RANGE_RESPONSE_FIELD, KVS_FIELD] = [1, 2];
 
-export function rangeStreamMethod(store: Store, stallMs = STALL_TIMEOUT_MS): [string, GrpcMethod] {
+export function rangeStreamMethod(store: Store, stallTimeoutMs = STALL_TIMEOUT_MS): [string, GrpcMethod] {
   const method = serverStream(async (message, responses) => {
     try {
       await streamRange(store, rangeFromWire(decode(WireRange, message)), responses);
     } catch (error) {
-      throw storeError(error, responses.signal);
+      throw toEtcdError(error, responses.signal);
     }
-  }, stallMs);
+  }, stallTimeoutMs);
   return ['/etcdserverpb.KV/RangeStream', method];
 }
 
@@ -42,7 +42,7 @@ async function streamRange(store: Store, request: RangeRequest, responses: Respo
     signal: responses.signal,
   });
   const finalResponse =
-    result.type === 'long' ? await sendAllButLast(result, responses) : unwrapResponse(result, 'range');
+    result.type === 'long' ? await sendAllButLastBatch(result, responses) : unwrapResponse(result, 'range');
   const chunks = splitIntoChunks(finalResponse.kvs);
   const kvs = chunks.pop() ?? [];
   await sendChunks(chunks, responses);
@@ -65,7 +65,7 @@ function checkStreamable(request: RangeRequest): void {
 }
 
 /** Reads and sends the range in batches, and closes it. Returns the last batch unsent, as a complete response. */
-async function sendAllButLast(range: LongRange, responses: ResponseStream): Promise<RangeResponse> {
+async function sendAllButLastBatch(range: LongRange, responses: ResponseStream): Promise<RangeResponse> {
   const startedMs = performance.now();
   try {
     for (;;) {

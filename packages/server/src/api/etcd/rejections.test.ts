@@ -5,23 +5,23 @@ import { freePort } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
 import { Client, enableAuth } from '../../testing/client.ts';
-import { collectOperationFacts } from '../../testing/operation-facts.ts';
+import { recordOperationsTranscript } from '../../testing/operations-transcript.ts';
 
 /** The responses of etcd 3.4.23. */
 const ETCD_RESPONSES = `
-a lease without a time: done
-a lease with a negative time: done
-a lease with the longest time: done
-a lease with a longer time: 11 etcdserver: too large lease TTL
+a lease without a TTL: done
+a lease with a negative TTL: done
+a lease with the maximum TTL: done
+a lease with too large a TTL: 11 etcdserver: too large lease TTL
 a lease with a negative id: done
 a lease: done
 the same lease again: 9 etcdserver: lease already exists
 revoke an unknown lease: 5 etcdserver: requested lease not found
-time of an unknown lease: -1
+TTL of an unknown lease: -1
 renew an unknown lease: 0
 put with an unknown lease: 5 etcdserver: requested lease not found
 revoke lease 0: 5 etcdserver: requested lease not found
-time of lease 0: -1
+TTL of lease 0: -1
 renew lease 0: 0
 put with lease 0: done
 put: done
@@ -39,11 +39,11 @@ hash at 4: 11 etcdserver: mvcc: required revision has been compacted
 hash at 5: at 6, compacted 4
 hash at 99: 11 etcdserver: mvcc: required revision is a future revision
 alarms: 0 alarms
-end an alarm that nobody raised: 0 alarms
+disarm an alarm that nobody raised: 0 alarms
 raise an alarm: 1 alarms
 put without space: 8 etcdserver: mvcc: database space exceeded
 a lease without space: 8 etcdserver: mvcc: database space exceeded
-end the alarm: 1 alarms
+disarm the alarm: 1 alarms
 members: done
 make the leader the leader: done
 make an unknown member the leader: 9 etcdserver: bad leader transferee
@@ -76,26 +76,29 @@ const DIFFERENCES: readonly (readonly [etcd: string, polder: string])[] = [
   [': 2 etcdserver: re-configuration failed', ': 9 etcdserver: re-configuration failed'],
 ];
 
-const joinLines = (facts: readonly string[]): string => `\n${facts.join('\n')}\n`;
+const joinLines = (responses: readonly string[]): string => `\n${responses.join('\n')}\n`;
 
 test('lease, member and maintenance requests get the same responses as in etcd', async () => {
   const addresses = { peerHost: '127.0.0.1', peerPort: await freePort(), clientHost: '127.0.0.1', clientPort: 0 };
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, ...addresses }] });
   try {
     const { hostname, port } = new URL(member.clientUrl ?? '');
-    const expected = DIFFERENCES.reduce((facts, [etcd, polder]) => facts.replaceAll(etcd, polder), ETCD_RESPONSES);
-    expect(joinLines(await collectOperationFacts(hostname, Number(port)))).toBe(expected);
+    const expected = DIFFERENCES.reduce(
+      (responses, [etcd, polder]) => responses.replaceAll(etcd, polder),
+      ETCD_RESPONSES,
+    );
+    expect(joinLines(await recordOperationsTranscript(hostname, Number(port)))).toBe(expected);
   } finally {
     await member.close();
   }
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  const facts = await withEtcd((address) => {
+  const responses = await withEtcd((address) => {
     const { hostname, port } = new URL(`http://${address}`);
-    return collectOperationFacts(hostname, Number(port));
+    return recordOperationsTranscript(hostname, Number(port));
   });
-  expect(joinLines(facts)).toBe(ETCD_RESPONSES);
+  expect(joinLines(responses)).toBe(ETCD_RESPONSES);
 });
 
 test('with authentication on, status and alarms need a login, but health probes do not', async () => {
@@ -113,13 +116,13 @@ test('with authentication on, status and alarms need a login, but health probes 
       expect((await ann.call<object>(path, codec)).length, path).toBeGreaterThan(0);
     }
     const responses = ['/health', '/livez', '/readyz', '/metrics', '/version', '/polder/status'].map((path) =>
-      anonymous.http(path),
+      anonymous.requestHttp(path),
     );
     expect((await Promise.all(responses)).map(([status]) => status)).toEqual(responses.map(() => 200));
     const { hostname, port } = new URL(member.clientUrl ?? '');
     const prober = await GrpcClient.connect(hostname, Number(port), 30_000);
-    const serving = await prober.call('/grpc.health.v1.Health/Check', new Uint8Array(0), { timeoutMs: 30_000 });
-    expect([...serving]).toEqual([8, 1]);
+    const healthResponse = await prober.call('/grpc.health.v1.Health/Check', new Uint8Array(0), { timeoutMs: 30_000 });
+    expect([...healthResponse]).toEqual([8, 1]);
     await prober.close();
   } finally {
     await anonymous.close();

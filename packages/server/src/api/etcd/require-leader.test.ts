@@ -50,9 +50,9 @@ test.each(['isCutOff', 'isDiskStalled'] as const)(
   'a stream that requires a leader may begin during an election, and ends when %s',
   (fault) => {
     const failures: unknown[] = [];
-    const closed: string[] = [];
+    const closedStreams: string[] = [];
     const open = (name: string, metadata: DuplexClient['metadata']) => {
-      const handler = { onMessage: () => {}, onClose: () => closed.push(name) };
+      const handler = { onMessage: () => {}, onClose: () => closedStreams.push(name) };
       const [, method] = leaderGuard.guard(['/a', { type: 'duplex', open: () => handler }] satisfies [
         string,
         GrpcMethod,
@@ -69,7 +69,7 @@ test.each(['isCutOff', 'isDiskStalled'] as const)(
     expect(failures).toMatchObject([NO_LEADER]);
     expect(() => open('opened after the fault', REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
     stream.onClose?.();
-    expect(closed).toEqual(['requires a leader']);
+    expect(closedStreams).toEqual(['requires a leader']);
     expect(vi.getTimerCount()).toBe(0);
   },
 );
@@ -79,12 +79,14 @@ test('a watch without hasleader ends only when the disk stalls and a peer is rea
   const [, method] = leaderGuard.guard([WATCH_PATH, { type: 'duplex', open: () => ({ onMessage: () => {} }) }]);
   if (method.type !== 'duplex') throw new Error('expected a duplex method');
   method.open({ metadata: {}, send: () => true, fail: (error) => failures.push(error), end: () => {} });
-  const observe = (change: Partial<typeof status>): unknown[] => {
+  const pollWithStatus = (change: Partial<typeof status>): unknown[] => {
     status = { ...status, ...change };
     vi.advanceTimersByTime(POLL_INTERVAL_MS);
     return failures;
   };
-  expect(observe({ isCutOff: true, peersReachable: ['b'] })).toEqual([]);
-  expect(observe({ isDiskStalled: true, peersReachable: [] })).toEqual([]);
-  expect(observe({ peersReachable: ['b'] })).toMatchObject([{ code: 14, message: expect.stringMatching(/stalled/) }]);
+  expect(pollWithStatus({ isCutOff: true, peersReachable: ['b'] })).toEqual([]);
+  expect(pollWithStatus({ isDiskStalled: true, peersReachable: [] })).toEqual([]);
+  expect(pollWithStatus({ peersReachable: ['b'] })).toMatchObject([
+    { code: 14, message: expect.stringMatching(/stalled/) },
+  ]);
 });

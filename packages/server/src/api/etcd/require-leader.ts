@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { DISK_STALLED } from '../../host/not-serving.ts';
+import { DISK_STALLED_MESSAGE } from '../../host/not-serving.ts';
 import type { StoreStatus } from '../../store/store.ts';
 import type { DuplexClient, GrpcMethod } from '../grpc/server.ts';
 import { WATCH_PATH } from './watch-service.ts';
@@ -20,14 +20,14 @@ type LeaderStatus = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStal
  * waiting for a lock would never learn that it holds the lock, and would block all waiters behind it.
  */
 export class RequireLeaderGuard {
-  readonly #status: () => LeaderStatus;
+  readonly #getStatus: () => LeaderStatus;
   readonly #intervalMs: number;
   /** The open streams, and whether each requires a leader. */
-  readonly #clients = new Map<DuplexClient, boolean>();
+  readonly #requiresLeaderByClient = new Map<DuplexClient, boolean>();
   #timer: NodeJS.Timeout | null = null;
 
-  constructor(status: () => LeaderStatus, intervalMs = POLL_INTERVAL_MS) {
-    this.#status = status;
+  constructor(getStatus: () => LeaderStatus, intervalMs = POLL_INTERVAL_MS) {
+    this.#getStatus = getStatus;
     this.#intervalMs = intervalMs;
   }
 
@@ -49,12 +49,12 @@ export class RequireLeaderGuard {
       if (!requiresLeader && path !== WATCH_PATH) return method.open(client);
       // Watches that do not require a leader are not rejected here. The next poll ends them, and that delay throttles
       // clients that reconnect without backoff.
-      if (requiresLeader && this.#isStalled) throw noLeaderError();
+      if (requiresLeader && this.#isDiskHung) throw noLeaderError();
       const handler = method.open(client);
-      this.#add(client, requiresLeader);
+      this.#trackClient(client, requiresLeader);
       const onClose = handler.onClose?.bind(handler);
       handler.onClose = () => {
-        this.#remove(client);
+        this.#untrackClient(client);
         onClose?.();
       };
       return handler;
@@ -71,7 +71,7 @@ export class RequireLeaderGuard {
 
   /** False if the member is partitioned, or has not seen a leader since it started. */
   get #hasOrIsElectingLeader(): boolean {
-    const { isCutOff, leaderChanges } = this.#status();
+    const { isCutOff, leaderChanges } = this.#getStatus();
     return !isCutOff && leaderChanges > 0;
   }
 
@@ -79,30 +79,30 @@ export class RequireLeaderGuard {
    * Whether the disk hangs. If so, the member applies no entries, so its watches would stay silent. A full disk does not
    * count, because the member still serves its current state.
    */
-  get #isStalled(): boolean {
-    const { isDiskStalled, isDiskFull } = this.#status();
+  get #isDiskHung(): boolean {
+    const { isDiskStalled, isDiskFull } = this.#getStatus();
     return isDiskStalled && !isDiskFull;
   }
 
-  #add(client: DuplexClient, requiresLeader: boolean): void {
-    this.#clients.set(client, requiresLeader);
+  #trackClient(client: DuplexClient, requiresLeader: boolean): void {
+    this.#requiresLeaderByClient.set(client, requiresLeader);
     this.#timer ??= setInterval(() => this.#poll(), this.#intervalMs);
   }
 
-  #remove(client: DuplexClient): void {
-    this.#clients.delete(client);
-    if (this.#clients.size > 0 || this.#timer === null) return;
+  #untrackClient(client: DuplexClient): void {
+    this.#requiresLeaderByClient.delete(client);
+    if (this.#requiresLeaderByClient.size > 0 || this.#timer === null) return;
     clearInterval(this.#timer);
     this.#timer = null;
   }
 
   #poll(): void {
-    if (this.#hasOrIsElectingLeader && !this.#isStalled) return;
-    const shouldEndWatches = this.#isStalled && this.#status().peersReachable.length > 0;
-    for (const [client, requiresLeader] of this.#clients) {
+    if (this.#hasOrIsElectingLeader && !this.#isDiskHung) return;
+    const shouldEndWatches = this.#isDiskHung && this.#getStatus().peersReachable.length > 0;
+    for (const [client, requiresLeader] of this.#requiresLeaderByClient) {
       if (requiresLeader) client.fail(noLeaderError());
       // etcd's Go client resumes a watch after UNAVAILABLE, unless the message is "etcdserver: no leader".
-      else if (shouldEndWatches) client.fail(new GrpcError(GrpcCode.unavailable, DISK_STALLED));
+      else if (shouldEndWatches) client.fail(new GrpcError(GrpcCode.unavailable, DISK_STALLED_MESSAGE));
     }
   }
 }

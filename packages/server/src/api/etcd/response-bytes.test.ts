@@ -59,10 +59,10 @@ const emptyPair: KeyValue = {
   value: new Uint8Array(0),
   lease: 0n,
 };
-const change = { key: bytes, revision: number, previous: fc.option(keyValue) };
+const commonEventFields = { key: bytes, revision: number, previous: fc.option(keyValue) };
 const event: fc.Arbitrary<WatchEvent> = fc.oneof(
-  fc.record({ type: fc.constant('put' as const), kv: keyValue, ...change }),
-  fc.record({ type: fc.constant('delete' as const), ...change }),
+  fc.record({ type: fc.constant('put' as const), kv: keyValue, ...commonEventFields }),
+  fc.record({ type: fc.constant('delete' as const), ...commonEventFields }),
 );
 
 it('watch events match the generated encoder’s output byte for byte', () => {
@@ -80,8 +80,8 @@ it('watch events match the generated encoder’s output byte for byte', () => {
         })),
       };
       const expected = WatchResponse.encode(response).finish();
-      const start = encodeWatchResponsePrefix(fields, response.watchId, fragment);
-      expect([...start, ...encodeWatchEvents(events)]).toEqual([...expected]);
+      const prefix = encodeWatchResponsePrefix(fields, response.watchId, fragment);
+      expect([...prefix, ...encodeWatchEvents(events)]).toEqual([...expected]);
     }),
   );
 });

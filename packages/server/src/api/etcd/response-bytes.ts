@@ -43,7 +43,7 @@ export function encodeWatchEvents(events: readonly WatchEvent[]): Uint8Array {
     const { key, revision: modRevision, previous } = event;
     const isPut = event.type === 'put';
     const kv = isPut ? event.kv : { ...DELETE_EVENT_FIELDS, key, modRevision };
-    writeTag(11, (isPut ? 0 : 2) + fieldSize(kv) + (previous === null ? 0 : fieldSize(previous)));
+    writeTagAndLength(11, (isPut ? 0 : 2) + fieldSize(kv) + (previous === null ? 0 : fieldSize(previous)));
     writeNumber(1, isPut ? 0 : 1);
     writeKeyValue(2, kv);
     if (previous !== null) writeKeyValue(3, previous);
@@ -66,7 +66,7 @@ export function encodeSnapshotResponsePrefix(remainingBytes: number, blobBytes: 
   writeNumber(2, remainingBytes);
   // The version that can restore the file. Fields may come in any order.
   writeBytes(4, utf8(ETCD_VERSION));
-  writeTag(3, blobBytes);
+  writeTagAndLength(3, blobBytes);
   return writer.finish();
 }
 
@@ -85,7 +85,7 @@ export function encodeKeyValues(field: number, pairs: readonly KeyValue[]): Uint
 }
 
 /** Returns the encoded size of the key-value pairs, without encoding them. */
-export function pairsSize(pairs: readonly KeyValue[]): number {
+export function encodedPairsSize(pairs: readonly KeyValue[]): number {
   return pairs.reduce((size, pair) => size + fieldSize(pair), 0);
 }
 
@@ -98,7 +98,7 @@ export function encodeRangeTrailer(response: Pick<RangeResponse, 'more' | 'count
 /** Returns the tag and length prefix of a length-delimited field. */
 export function encodeFieldPrefix(field: number, length: number): Uint8Array {
   writer.clear();
-  writeTag(field, length);
+  writeTagAndLength(field, length);
   return writer.finish();
 }
 
@@ -115,7 +115,7 @@ function writeRangeTrailer({ more, count }: Pick<RangeResponse, 'more' | 'count'
 
 function writeHeader({ clusterId, memberId, revision, term }: HeaderFields): void {
   const ids = encodeIds(clusterId, memberId);
-  writeTag(1, ids.length + numberSize(revision) + numberSize(term));
+  writeTagAndLength(1, ids.length + numberSize(revision) + numberSize(term));
   writer.raw(ids);
   writeNumber(3, revision);
   writeNumber(4, term);
@@ -125,7 +125,7 @@ function writeKeyValue(field: number, pair: KeyValue): void {
   const { key, createRevision, modRevision, version, value, lease } = pair;
   // Most keys have no lease.
   const leaseField = lease === NO_LEASE ? EMPTY : encodeBigIntField(6, BigInt.asUintN(64, lease));
-  writeTag(field, keyValueSize(pair) + leaseField.length);
+  writeTagAndLength(field, sizeWithoutLease(pair) + leaseField.length);
   writeBytes(1, key);
   writeNumber(2, createRevision);
   writeNumber(3, modRevision);
@@ -137,14 +137,14 @@ function writeKeyValue(field: number, pair: KeyValue): void {
 /** Returns the encoded size of a `KeyValue` field, including its tag and length prefix. */
 function fieldSize(pair: KeyValue): number {
   const { length } = pair.lease === NO_LEASE ? EMPTY : encodeBigIntField(6, BigInt.asUintN(64, pair.lease));
-  const content = keyValueSize(pair) + length;
-  return 1 + varintSize(content) + content;
+  const contentSize = sizeWithoutLease(pair) + length;
+  return 1 + varintSize(contentSize) + contentSize;
 }
 
 /** Returns the length of all fields but the lease. */
-function keyValueSize({ key, createRevision, modRevision, version, value }: KeyValue): number {
-  const numbers = numberSize(createRevision) + numberSize(modRevision) + numberSize(version);
-  return bytesSize(key) + numbers + bytesSize(value);
+function sizeWithoutLease({ key, createRevision, modRevision, version, value }: KeyValue): number {
+  const numbersSize = numberSize(createRevision) + numberSize(modRevision) + numberSize(version);
+  return bytesSize(key) + numbersSize + bytesSize(value);
 }
 
 /** The ids rarely change, so their latest encoding is cached. */
@@ -167,14 +167,14 @@ function encodeBigIntField(field: number, value: bigint): Uint8Array {
 
 // ── fields; default values are omitted ────────────────────────────────────────────────────────────────────────
 
-function writeTag(field: number, length: number): void {
+function writeTagAndLength(field: number, length: number): void {
   writer.u8((field << 3) | LENGTH_DELIMITED);
   writer.varint(length);
 }
 
 function writeBytes(field: number, bytes: Uint8Array): void {
   if (bytes.length === 0) return;
-  writeTag(field, bytes.length);
+  writeTagAndLength(field, bytes.length);
   writer.raw(bytes);
 }
 

@@ -31,8 +31,8 @@ import type { GrpcMethod, UnaryHandler } from '../grpc/server.ts';
 import { alarmMethod, listStatusErrors } from './alarms.ts';
 import { clusterMethods } from './cluster.ts';
 import { EncodedResponse, hasManyPairs } from './encoded-response.ts';
-import { checkPermission, ETCD_VERSION, etcdError, storeError } from './errors.ts';
-import { clamp, deleteRangeFromWire, putFromWire, rangeFromWire, txnFromWire } from './from-wire.ts';
+import { checkPermission, ETCD_VERSION, etcdError, toEtcdError } from './errors.ts';
+import { deleteRangeFromWire, putFromWire, rangeFromWire, toSafeInteger, txnFromWire } from './from-wire.ts';
 import { leaseMethods } from './leases.ts';
 import { lockMethods } from './locks.ts';
 import { LongRangeResponse } from './long-range.ts';
@@ -84,7 +84,7 @@ export function etcdMethods(
     ),
     ...(leases === null ? [] : [...leaseMethods(store, leases), ...lockMethods(store, leases)]),
     ...clusterMethods(store, membership),
-    unary('/etcdserverpb.Maintenance/Status', StatusRequest, StatusResponse, async () => status(store)),
+    unary('/etcdserverpb.Maintenance/Status', StatusRequest, StatusResponse, async () => buildStatusResponse(store)),
     alarmMethod(store),
     ...maintenanceMethods(store).map((method) => restrictToRoot(store, method)),
     unary('/grpc.health.v1.Health/Check', HealthCheckRequest, HealthCheckResponse, async ({ service }) => {
@@ -107,13 +107,13 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
   type: Type,
   encode: (response: Extract<KvResponse, { type: Type }>, signal: AbortSignal) => ResponseBytes,
 ): [string, GrpcMethod] {
-  const respond = ({ result }: StartedRead, signal: AbortSignal): ResponseBytes =>
+  const encodeResult = ({ result }: StartedRead, signal: AbortSignal): ResponseBytes =>
     result.type === 'long'
       ? LongRangeResponse.create(result, headerFields(store, result.revision), signal)
       : encode(unwrapResponse(result, type), signal);
   const handle: UnaryHandler = (message, signal) => {
     const fail = (error: unknown): never => {
-      throw storeError(error, signal);
+      throw toEtcdError(error, signal);
     };
     try {
       const request = fromWire(decode(requestCodec, message));
@@ -123,8 +123,8 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
         ? store.begin(request, { serializable: isSerializable(request), signal })
         : store.propose(request, { signal });
       if (outcome instanceof Promise)
-        return outcome.then((each): ReturnType<UnaryHandler> => respond(each, signal)).catch(fail);
-      const bytes = respond(outcome, signal);
+        return outcome.then((each): ReturnType<UnaryHandler> => encodeResult(each, signal)).catch(fail);
+      const bytes = encodeResult(outcome, signal);
       return bytes instanceof Promise ? bytes.catch(fail) : bytes;
     } catch (error) {
       return fail(error);
@@ -134,25 +134,25 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
 }
 
 function compactFromWire(wire: CompactionRequest): KvRequest {
-  return { type: 'compact', revision: clamp(wire.revision), physical: wire.physical };
+  return { type: 'compact', revision: toSafeInteger(wire.revision), physical: wire.physical };
 }
 
-function status(store: Store): StatusResponse {
+function buildStatusResponse(store: Store): StatusResponse {
   checkPermission(store, AUTHENTICATED_PROBE);
-  const current = store.status();
+  const storeStatus = store.status();
   return {
-    header: responseHeader(store, current.revision),
+    header: responseHeader(store, storeStatus.revision),
     version: ETCD_VERSION,
-    dbSize: BigInt(current.sizeBytes),
-    leader: findMemberId(store, current.leader),
-    raftIndex: BigInt(current.lastIndex),
-    raftTerm: BigInt(current.term),
-    raftAppliedIndex: BigInt(current.appliedIndex),
+    dbSize: BigInt(storeStatus.sizeBytes),
+    leader: findMemberId(store, storeStatus.leader),
+    raftIndex: BigInt(storeStatus.lastIndex),
+    raftTerm: BigInt(storeStatus.term),
+    raftAppliedIndex: BigInt(storeStatus.appliedIndex),
     errors: listStatusErrors(store),
-    dbSizeInUse: BigInt(current.sizeBytes),
-    isLearner: store.members().find(({ number }) => number === current.member)?.isLearner ?? true,
+    dbSizeInUse: BigInt(storeStatus.sizeBytes),
+    isLearner: store.members().find(({ number }) => number === storeStatus.member)?.isLearner ?? true,
     storageVersion: ETCD_VERSION.replace(/\d+$/, '0'),
-    dbSizeQuota: BigInt(current.quotaBytes),
+    dbSizeQuota: BigInt(storeStatus.quotaBytes),
     // The cluster negotiates its state-machine version automatically (docs/OPERATIONS.md, "Rolling upgrade").
     downgradeInfo: { enabled: false, targetVersion: '' },
   };

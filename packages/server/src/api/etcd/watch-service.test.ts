@@ -9,23 +9,23 @@ const PROGRESS_MS = 600_000;
 
 let store: MemoryStore;
 let received: WatchResponse[];
-let isSlow: boolean;
+let isClientSlow: boolean;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   store = new MemoryStore();
-  [received, isSlow] = [[], false];
+  [received, isClientSlow] = [[], false];
   return () => vi.useRealTimers();
 });
 
-function open(progressMs?: number): DuplexHandler {
+function openStream(progressMs?: number): DuplexHandler {
   const [[, method] = []] = new WatchService(progressMs).methods(store);
   if (method?.type !== 'duplex') throw new Error('expected a duplex method');
-  const send = (message: Uint8Array): boolean => received.push(WatchResponse.decode(message)) > 0 && !isSlow;
+  const send = (message: Uint8Array): boolean => received.push(WatchResponse.decode(message)) > 0 && !isClientSlow;
   return method.open({ metadata: {}, send, fail: () => {}, end: () => {} });
 }
 
-function create(stream: DuplexHandler, progressNotify: boolean, startRevision = 0n): void {
+function createWatch(stream: DuplexHandler, progressNotify: boolean, startRevision = 0n): void {
   const value = {
     key: utf8('key'),
     rangeEnd: new Uint8Array(0),
@@ -46,9 +46,9 @@ async function put(key: string, ticks = 3): Promise<void> {
 }
 
 test('a client that requests progress gets a notification after ten minutes without events', async () => {
-  const stream = open();
-  create(stream, true);
-  create(stream, false);
+  const stream = openStream();
+  createWatch(stream, true);
+  createWatch(stream, false);
   await put('other');
   received.length = 0;
   vi.advanceTimersByTime(PROGRESS_MS);
@@ -64,7 +64,7 @@ test('a client that requests progress gets a notification after ten minutes with
 });
 
 test('the progress notification interval is configurable', async () => {
-  create(open(1_000), true);
+  createWatch(openStream(1_000), true);
   await put('other');
   received.length = 0;
   vi.advanceTimersByTime(3_000);
@@ -72,15 +72,15 @@ test('the progress notification interval is configurable', async () => {
 });
 
 test('progress notifications for many watches are sent in batches, and skipped for a slow client', async () => {
-  const stream = open();
-  for (let i = 0; i < 600; i++) create(stream, true);
+  const stream = openStream();
+  for (let i = 0; i < 600; i++) createWatch(stream, true);
   await put('other', 700);
   received.length = 0;
   vi.advanceTimersByTime(PROGRESS_MS);
   expect(received.length).toBe(250);
   await put('other');
   expect(new Set(received.map(({ watchId }) => watchId)).size).toBe(600);
-  isSlow = true;
+  isClientSlow = true;
   await put('key');
   await put('key');
   received.length = 0;
@@ -100,10 +100,10 @@ test('a stream reports progress once all its watches are up to date, even under 
       read();
     });
   });
-  const stream = open();
+  const stream = openStream();
   for (let i = 0; i < 300; i++) await put('key', 0);
   // One watch has to catch up, and the others get each change immediately.
-  for (const startRevision of [2n, 0n, 0n, 0n]) create(stream, false, startRevision);
+  for (const startRevision of [2n, 0n, 0n, 0n]) createWatch(stream, false, startRevision);
   const progressRequest = { $case: 'progressRequest', value: {} } as const;
   for (let round = 0; round < 20; round++) {
     stream.onMessage(WatchRequest.encode({ requestUnion: progressRequest }).finish());

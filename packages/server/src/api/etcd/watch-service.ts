@@ -14,11 +14,11 @@ export class WatchService {
   readonly #streams = new Set<WatchStream>();
   #progressTimer: NodeJS.Timeout | null = null;
   #eventsSent = 0;
-  readonly #progressMs: number;
+  readonly #progressIntervalMs: number;
 
   /** `progressMs` is the interval of progress notifications, for clients that request them. Default: 10 minutes. */
   constructor(progressMs = PROGRESS_INTERVAL_MS) {
-    this.#progressMs = progressMs;
+    this.#progressIntervalMs = progressMs;
   }
 
   /** `store` is the client's view of the store. */
@@ -26,13 +26,13 @@ export class WatchService {
     return [[WATCH_PATH, { type: 'duplex', open: (client) => this.#open(store, client) }]];
   }
 
-  write(out: Exposition): void {
+  writeMetrics(out: Exposition): void {
     const streams = [...this.#streams];
-    const watches = streams.reduce((sum, { size }) => sum + size, 0);
-    const lagging = streams.reduce((sum, stream) => sum + stream.laggingCount, 0);
+    const watches = streams.reduce((sum, { watchCount }) => sum + watchCount, 0);
+    const laggingCount = streams.reduce((sum, stream) => sum + stream.laggingCount, 0);
     out.gauge('etcd_debugging_mvcc_watch_stream_total', 'Open watch streams.', streams.length);
     out.gauge('etcd_debugging_mvcc_watcher_total', 'Open watches.', watches);
-    out.gauge('etcd_debugging_mvcc_slow_watcher_total', 'Watches with unsent events.', lagging);
+    out.gauge('etcd_debugging_mvcc_slow_watcher_total', 'Watches with unsent events.', laggingCount);
     out.counter('etcd_debugging_mvcc_events_total', 'Events sent to watches.', this.#eventsSent);
   }
 
@@ -41,7 +41,7 @@ export class WatchService {
       this.#eventsSent += events;
     });
     this.#streams.add(stream);
-    this.#progressTimer ??= setInterval(() => this.#sendProgress(), this.#progressMs);
+    this.#progressTimer ??= setInterval(() => this.#sendProgress(), this.#progressIntervalMs);
     return {
       onMessage: (message) => stream.onMessage(message),
       onDrain: () => stream.onDrain(),

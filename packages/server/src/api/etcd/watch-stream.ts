@@ -9,10 +9,10 @@ import {
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { compareBytes, PolderError } from '@polder/core';
 import {
+  type InternalRequest,
   isCorruptStore,
   KV_ERRORS,
   type KvErrorCode,
-  type OwnRequest,
   sizeOfEvent,
   upperBound,
   type Watch,
@@ -23,7 +23,7 @@ import {
 import type { Store } from '../../store/store.ts';
 import { UniqueQueue } from '../../store/unique-queue.ts';
 import type { DuplexClient } from '../grpc/server.ts';
-import { clamp } from './from-wire.ts';
+import { toSafeInteger } from './from-wire.ts';
 import { decode, headerFields, responseHeader } from './method.ts';
 import { encodeWatchEvents, encodeWatchResponsePrefix } from './response-bytes.ts';
 
@@ -43,7 +43,7 @@ interface StreamWatch {
   readonly id: bigint;
   readonly watch: Watch;
   /** A read of the watched range, which is used to check the client's permission. */
-  readonly authorizationRequest: OwnRequest;
+  readonly authorizationRequest: InternalRequest;
   /** The start revision that the client requested, or 0 to start at the next revision. */
   readonly startRevision: number;
   readonly wantsFragments: boolean;
@@ -51,35 +51,35 @@ interface StreamWatch {
   /** Whether the start revision is negative, which is treated as compacted. */
   readonly hasNegativeStart: boolean;
   /** True if no events were sent since the last progress report. */
-  isQuiet: boolean;
+  isIdle: boolean;
 }
 
 export class WatchStream {
   readonly #store: Store;
   readonly #client: DuplexClient;
-  readonly #onEvents: (count: number) => void;
+  readonly #onEventsSent: (count: number) => void;
   readonly #watches = new Map<bigint, StreamWatch>();
   /** Watches with unread events, in the order in which they are served. */
-  readonly #readable = new UniqueQueue<StreamWatch>();
+  readonly #readyQueue = new UniqueQueue<StreamWatch>();
   /** A second queue, with lower priority, for watches that are catching up on old events. */
-  readonly #catchingUp = new UniqueQueue<StreamWatch>();
+  readonly #catchUpQueue = new UniqueQueue<StreamWatch>();
   #nextId = 0n;
   #isClientSlow = false;
   /** Whether the client has requested a progress notification. It is sent once no watch has unsent events. */
   #isProgressPending = false;
 
-  constructor(store: Store, client: DuplexClient, onEvents: (count: number) => void) {
+  constructor(store: Store, client: DuplexClient, onEventsSent: (count: number) => void) {
     this.#store = store;
     this.#client = client;
-    this.#onEvents = onEvents;
+    this.#onEventsSent = onEventsSent;
   }
 
-  get size(): number {
+  get watchCount(): number {
     return this.#watches.size;
   }
 
   get laggingCount(): number {
-    return [...this.#watches.values()].filter(({ watch }) => !watch.waits).length;
+    return [...this.#watches.values()].filter(({ watch }) => !watch.isWaiting).length;
   }
 
   onMessage(message: Uint8Array): void {
@@ -90,7 +90,7 @@ export class WatchStream {
       return this.#client.fail(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
     switch (request?.$case) {
       case 'createRequest':
-        return this.#create(request.value);
+        return this.#handleCreate(request.value);
       case 'cancelRequest':
         return this.#cancel(request.value.watchId);
       case 'progressRequest':
@@ -110,10 +110,12 @@ export class WatchStream {
   /** Sends progress notifications for idle watches, in batches. A slow client gets none. */
   sendProgress(entries = [...this.#watches.values()]): void {
     for (const entry of entries.splice(0, BATCH_SIZE)) {
-      const isIdle = entry.wantsProgress && entry.isQuiet && entry.watch.waits && this.#watches.get(entry.id) === entry;
-      const { told } = entry.watch;
-      if (isIdle && !this.#isClientSlow && !startsInFuture(entry, told)) this.#respond({ watchId: entry.id }, told);
-      entry.isQuiet = true;
+      const needsProgress =
+        entry.wantsProgress && entry.isIdle && entry.watch.isWaiting && this.#watches.get(entry.id) === entry;
+      const { deliveredRevision } = entry.watch;
+      if (needsProgress && !this.#isClientSlow && !startsInFuture(entry, deliveredRevision))
+        this.#respond({ watchId: entry.id }, deliveredRevision);
+      entry.isIdle = true;
     }
     if (entries.length > 0) this.#store.watches.scheduleRead(() => this.sendProgress(entries), true);
   }
@@ -126,10 +128,10 @@ export class WatchStream {
     }
   }
 
-  #create(request: WatchCreateRequest): void {
+  #handleCreate(request: WatchCreateRequest): void {
     const { revision } = this.#store.status();
     try {
-      const entry = this.#open(request);
+      const entry = this.#openWatch(request);
       this.#watches.set(entry.id, entry);
       this.#respond({ watchId: entry.id, created: true }, revision);
       this.#onReadable(entry);
@@ -142,19 +144,19 @@ export class WatchStream {
     }
   }
 
-  #open({ key, rangeEnd, watchId, ...request }: WatchCreateRequest): StreamWatch {
+  #openWatch({ key, rangeEnd, watchId, ...request }: WatchCreateRequest): StreamWatch {
     if (watchId !== 0n && this.#watches.has(watchId)) {
       throw new PolderError('DuplicateWatch', 'mvcc: duplicate watch ID provided on the WatchStream');
     }
     const from = key.length === 0 ? FIRST_KEY : key;
-    const authorizationRequest: OwnRequest = { type: 'range', key: from, rangeEnd };
+    const authorizationRequest: InternalRequest = { type: 'range', key: from, rangeEnd };
     const authErrorCode = this.#store.refusal(authorizationRequest);
     if (authErrorCode !== null) throw new PolderError('Refused', formatCancelReason(authErrorCode));
     const to = upperBound(from, rangeEnd);
     if (to !== null && compareBytes(from, to) >= 0) throw new PolderError('EmptyRange', 'mvcc: watcher range is empty');
     const options: WatchOptions = {
       keys: { from, to },
-      fromRevision: clamp(request.startRevision),
+      fromRevision: toSafeInteger(request.startRevision),
       withPrevious: request.prevKv,
       without: request.filters.map((filter) => (filter === Filter.NOPUT ? 'put' : 'delete')),
     };
@@ -162,11 +164,11 @@ export class WatchStream {
       id: watchId === 0n ? this.#allocateId() : watchId,
       watch: this.#store.watches.open(options, () => this.#onReadable(entry)),
       authorizationRequest,
-      startRevision: clamp(request.startRevision),
+      startRevision: toSafeInteger(request.startRevision),
       wantsFragments: request.fragment,
       wantsProgress: request.progressNotify,
       hasNegativeStart: request.startRevision < 0n,
-      isQuiet: true,
+      isIdle: true,
     };
     return entry;
   }
@@ -188,24 +190,24 @@ export class WatchStream {
 
   #remove(entry: StreamWatch): void {
     this.#watches.delete(entry.id);
-    this.#readable.delete(entry);
-    this.#catchingUp.delete(entry);
+    this.#readyQueue.delete(entry);
+    this.#catchUpQueue.delete(entry);
   }
 
   #onReadable(entry: StreamWatch): void {
     const { isBehind } = entry.watch;
-    if (!this.#catchingUp.has(entry)) (isBehind ? this.#catchingUp : this.#readable).add(entry);
+    if (!this.#catchUpQueue.has(entry)) (isBehind ? this.#catchUpQueue : this.#readyQueue).add(entry);
     this.#scheduleSends();
   }
 
   #scheduleSends(): void {
     if (this.#isClientSlow) return;
-    if (this.#readable.size > 0) this.#store.watches.scheduleRead(this.#sendNext);
-    if (this.#catchingUp.size > 0) this.#store.watches.scheduleRead(this.#sendNextCatchingUp, true);
+    if (this.#readyQueue.size > 0) this.#store.watches.scheduleRead(this.#sendNext);
+    if (this.#catchUpQueue.size > 0) this.#store.watches.scheduleRead(this.#sendNextCatchUp, true);
     if (
       !this.#isProgressPending ||
-      this.#readable.size > 0 ||
-      this.#catchingUp.size > 0 ||
+      this.#readyQueue.size > 0 ||
+      this.#catchUpQueue.size > 0 ||
       this.#store.status().isRepairing
     )
       return;
@@ -217,14 +219,14 @@ export class WatchStream {
     this.#respond({ watchId: NO_WATCH }, revision);
   }
 
-  readonly #sendNext = (): void => this.#sendFirst(this.#readable);
-  readonly #sendNextCatchingUp = (): void => this.#sendFirst(this.#catchingUp);
+  readonly #sendNext = (): void => this.#serveQueue(this.#readyQueue);
+  readonly #sendNextCatchUp = (): void => this.#serveQueue(this.#catchUpQueue);
 
-  #sendFirst(queue: UniqueQueue<StreamWatch>): void {
+  #serveQueue(queue: UniqueQueue<StreamWatch>): void {
     try {
       // If a progress request is pending, read many watches at once. Otherwise, under constant writes, they would never
       // all be up to date together.
-      let remaining = this.#isProgressPending && queue === this.#readable ? BATCH_SIZE : 1;
+      let remaining = this.#isProgressPending && queue === this.#readyQueue ? BATCH_SIZE : 1;
       for (; remaining > 0 && !this.#isClientSlow; remaining--) {
         const entry = queue.dequeue();
         if (entry === undefined) break;
@@ -241,12 +243,12 @@ export class WatchStream {
     // Recheck the permission before each batch, because it may have been revoked.
     const authErrorCode = this.#store.refusal(entry.authorizationRequest);
     if (authErrorCode !== null) {
-      const { told } = entry.watch;
+      const { deliveredRevision } = entry.watch;
       entry.watch.close();
       this.#remove(entry);
       return this.#respond(
         { watchId: entry.id, canceled: true, cancelReason: formatCancelReason(authErrorCode) },
-        told,
+        deliveredRevision,
       );
     }
     if (entry.hasNegativeStart) {
@@ -256,7 +258,7 @@ export class WatchStream {
     const batch = entry.watch.read();
     if (batch.type === 'compacted') return this.#cancelCompacted(entry, batch.from);
     if (batch.events.length > 0) this.#sendEvents(entry, batch);
-    if (batch.more) this.#catchingUp.add(entry);
+    if (batch.more) this.#catchUpQueue.add(entry);
   }
 
   #cancelCompacted(entry: StreamWatch, compactRevision: number): void {
@@ -266,8 +268,8 @@ export class WatchStream {
   }
 
   #sendEvents(entry: StreamWatch, { events, through }: Extract<WatchBatch, { type: 'events' }>): void {
-    entry.isQuiet = false;
-    this.#onEvents(events.length);
+    entry.isIdle = false;
+    this.#onEventsSent(events.length);
     const parts = entry.wantsFragments ? splitIntoFragments(events) : [events];
     parts.forEach((part, index) => {
       const header = headerFields(this.#store, through);
@@ -276,7 +278,7 @@ export class WatchStream {
   }
 
   #respond(fields: Partial<WatchResponse>, revision: number): void {
-    const response: WatchResponse = { ...EMPTY, ...fields, header: responseHeader(this.#store, revision) };
+    const response: WatchResponse = { ...EMPTY_RESPONSE, ...fields, header: responseHeader(this.#store, revision) };
     this.#send(WatchResponse.encode(response).finish());
   }
 
@@ -308,7 +310,7 @@ function formatCancelReason(code: KvErrorCode): string {
   return `rpc error: code = ${names[grpc] ?? 'Unknown'} desc = ${text}`;
 }
 
-const EMPTY: WatchResponse = {
+const EMPTY_RESPONSE: WatchResponse = {
   header: undefined,
   watchId: 0n,
   created: false,

@@ -7,15 +7,15 @@ const ESTIMATE_BYTES = 256 * 1024;
 const MAX_BYTES = 2 * ESTIMATE_BYTES;
 
 let backlog: Backlog;
-let started: string[];
+let startedCalls: string[];
 
 beforeEach(() => {
   backlog = new Backlog(MAX_BYTES);
-  started = [];
+  startedCalls = [];
 });
 
 function enter(name: string, path = RANGE): BacklogEntry {
-  const entry = { path, begin: () => void started.push(name), bytes: 0 };
+  const entry = { path, begin: () => void startedCalls.push(name), bytes: 0 };
   backlog.enter(entry);
   return entry;
 }
@@ -23,12 +23,12 @@ function enter(name: string, path = RANGE): BacklogEntry {
 test('reads start only while there is capacity for their estimated response size', () => {
   const [a, b] = [enter('a'), enter('b')];
   for (const name of ['c', 'd', 'e', 'f']) enter(name);
-  expect(started).toEqual(['a', 'b']);
+  expect(startedCalls).toEqual(['a', 'b']);
   backlog.onResponse(a, MAX_BYTES);
   backlog.leave(b);
-  expect(started, 'the response is still unread').toEqual(['a', 'b']);
+  expect(startedCalls, 'the response is still unread').toEqual(['a', 'b']);
   backlog.leave(a);
-  expect(started, 'the next response may be just as large').toEqual(['a', 'b', 'c']);
+  expect(startedCalls, 'the next response may be just as large').toEqual(['a', 'b', 'c']);
 });
 
 test('small responses do not delay other calls', () => {
@@ -37,13 +37,13 @@ test('small responses do not delay other calls', () => {
   enter('c');
   backlog.onResponse(first, 100);
   for (let i = 0; i < 1_000; i++) enter('more');
-  expect(started).toHaveLength(1_003);
+  expect(startedCalls).toHaveLength(1_003);
 });
 
 test('blocking calls, such as lock requests, do not delay other calls', () => {
   for (let i = 0; i < 10_000; i++) enter('lock', LOCK);
   enter('read');
-  expect(started).toHaveLength(10_001);
+  expect(startedCalls).toHaveLength(10_001);
 });
 
 test('a call that ends before it starts is removed', () => {
@@ -53,5 +53,5 @@ test('a call that ends before it starts is removed', () => {
   enter('c');
   backlog.leave(second);
   backlog.leave(first);
-  expect(started).toEqual(['a', 'c']);
+  expect(startedCalls).toEqual(['a', 'c']);
 });

@@ -23,17 +23,17 @@ export interface BacklogEntry {
 export class Backlog {
   static readonly #byConnection = new WeakMap<object, Backlog>();
   readonly #maxBytes: number;
-  readonly #waiting = new Set<BacklogEntry>();
+  readonly #queuedCalls = new Set<BacklogEntry>();
   /** Recent response sizes by path. */
   readonly #recentResponseBytes = new Map<string, number>();
   #unreadBytes = 0;
-  #isStarting = false;
+  #isDispatching = false;
 
   constructor(maxBytes = MAX_UNREAD_BYTES) {
     this.#maxBytes = maxBytes;
   }
 
-  static of(connection: object): Backlog {
+  static forConnection(connection: object): Backlog {
     const existing = Backlog.#byConnection.get(connection);
     if (existing !== undefined) return existing;
     const backlog = new Backlog();
@@ -44,9 +44,9 @@ export class Backlog {
   /** Starts the call as soon as there is capacity for its response. */
   enter(entry: BacklogEntry): void {
     // Fast path. It bypasses the set, which would delay garbage collection of entries (see base/pending-map.ts).
-    if (this.#waiting.size === 0 && this.#unreadBytes < this.#maxBytes) return this.#start(entry);
-    this.#waiting.add(entry);
-    this.#startWaiting();
+    if (this.#queuedCalls.size === 0 && this.#unreadBytes < this.#maxBytes) return this.#start(entry);
+    this.#queuedCalls.add(entry);
+    this.#dispatchQueued();
   }
 
   /** Called when the response is complete and waits to be read. */
@@ -54,26 +54,26 @@ export class Backlog {
     this.#setBytes(entry, bytes);
     // Decay the old value, so that one large response among many small ones is remembered for a while.
     this.#recentResponseBytes.set(entry.path, Math.max(bytes, (this.#recentResponseBytes.get(entry.path) ?? 0) / 2));
-    this.#startWaiting();
+    this.#dispatchQueued();
   }
 
   /** Called when the call is over, with or without a response. */
   leave(entry: BacklogEntry): void {
-    this.#waiting.delete(entry);
+    this.#queuedCalls.delete(entry);
     this.#setBytes(entry, 0);
-    this.#startWaiting();
+    this.#dispatchQueued();
   }
 
-  #startWaiting(): void {
+  #dispatchQueued(): void {
     // A call that completes synchronously re-enters this method.
-    if (this.#isStarting) return;
-    this.#isStarting = true;
-    for (const entry of this.#waiting) {
+    if (this.#isDispatching) return;
+    this.#isDispatching = true;
+    for (const entry of this.#queuedCalls) {
       if (this.#unreadBytes >= this.#maxBytes) break;
-      this.#waiting.delete(entry);
+      this.#queuedCalls.delete(entry);
       this.#start(entry);
     }
-    this.#isStarting = false;
+    this.#isDispatching = false;
   }
 
   #start(entry: BacklogEntry): void {

@@ -10,11 +10,11 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { LeaseOperations, MembershipOperations } from '../../store/store.ts';
 import { MEMBER_ID, MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';
-import { finalStatus, STORE_DAMAGED, serverTimeoutMs, TIMED_OUT } from './final-status.ts';
+import { STORE_DAMAGED, serverTimeoutMs, TIMED_OUT, toFinalStatus } from './final-status.ts';
 import { STALL_TIMEOUT_MS } from './server.ts';
 
 const key = utf8('k');
-const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
+const ALL_KEYS = { key: utf8('\0'), rangeEnd: utf8('\0') };
 const encode = <Request>(type: rpc.MessageFns<Request>, fields: object): Uint8Array =>
   type.encode({ ...type.decode(new Uint8Array(0)), ...fields }).finish();
 const put = { request: { $case: 'requestPut', value: rpc.PutRequest.decode(encode(rpc.PutRequest, { key })) } };
@@ -86,9 +86,9 @@ async function post(path: string, body: object, headers: Record<string, string> 
   return (await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) })).json();
 }
 
-async function fill(keys: number, valueBytes: number): Promise<void> {
+async function fillStore(keyCount: number, valueBytes: number): Promise<void> {
   const value = new Uint8Array(valueBytes);
-  for (let index = 0; index < keys; index++) await store.propose({ type: 'put', key: utf8(`k${index}`), value });
+  for (let index = 0; index < keyCount; index++) await store.propose({ type: 'put', key: utf8(`k${index}`), value });
 }
 
 function throwCorruptStore(): never {
@@ -113,9 +113,9 @@ describe('a write that may still take effect', () => {
     for (const code of [GrpcCode.cancelled, GrpcCode.deadlineExceeded]) {
       const error = new GrpcError(code, 'late');
       for (const method of ['Auth/UserChangePassword', 'Auth/RoleAdd', 'Cluster/MemberAdd', 'Maintenance/Alarm']) {
-        expect(finalStatus(`/etcdserverpb.${method}`, error)).toBe(TIMED_OUT);
+        expect(toFinalStatus(`/etcdserverpb.${method}`, error)).toBe(TIMED_OUT);
       }
-      expect(finalStatus('/polder.registers.v1.Registers/Write', error)).toBe(error);
+      expect(toFinalStatus('/polder.registers.v1.Registers/Write', error)).toBe(error);
     }
   });
 
@@ -124,9 +124,9 @@ describe('a write that may still take effect', () => {
   });
 
   test('is not reset with CANCEL when its client stops reading the response', async () => {
-    await fill(2_000, 1_000);
+    await fillStore(2_000, 1_000);
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-    const stream = send('/etcdserverpb.KV/DeleteRange', encode(rpc.DeleteRangeRequest, { ...ALL, prevKv: true }));
+    const stream = send('/etcdserverpb.KV/DeleteRange', encode(rpc.DeleteRangeRequest, { ...ALL_KEYS, prevKv: true }));
     await new Promise((resolve) => stream.once('response', resolve));
     vi.advanceTimersByTime(STALL_TIMEOUT_MS);
     vi.useRealTimers();
@@ -137,8 +137,8 @@ describe('a write that may still take effect', () => {
 
 describe('a damaged store is reported as UNAVAILABLE', () => {
   const DAMAGED = [GrpcCode.unavailable, STORE_DAMAGED.message];
-  const create = { ...rpc.WatchCreateRequest.decode(new Uint8Array(0)), key };
-  const watch = encode(rpc.WatchRequest, { requestUnion: { $case: 'createRequest', value: create } });
+  const createRequest = { ...rpc.WatchCreateRequest.decode(new Uint8Array(0)), key };
+  const watchRequest = encode(rpc.WatchRequest, { requestUnion: { $case: 'createRequest', value: createRequest } });
 
   test.each([
     ['/etcdserverpb.KV/Range', encode(rpc.RangeRequest, { key })],
@@ -147,7 +147,7 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
     ['/etcdserverpb.Lease/LeaseTimeToLive', encode(rpc.LeaseTimeToLiveRequest, { ID: 1n })],
     ['/etcdserverpb.Lease/LeaseKeepAlive', encode(rpc.LeaseKeepAliveRequest, { ID: 1n })],
     ['/etcdserverpb.Maintenance/Status', encode(rpc.StatusRequest, {})],
-    ['/etcdserverpb.Watch/Watch', watch],
+    ['/etcdserverpb.Watch/Watch', watchRequest],
     ['/v3electionpb.Election/Observe', encode(LeaderRequest, { name: key })],
   ])('for %s', async (path, message) => {
     vi.spyOn(store, 'begin').mockImplementation(throwCorruptStore);
@@ -156,12 +156,12 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
   });
 
   test.each(['Range', 'RangeStream'])('in the middle of a long %s', async (method) => {
-    await fill(5_000, 1);
+    await fillStore(5_000, 1);
     const { versions } = store.machine;
     const view = versions.view();
     vi.spyOn(view.current, 'scan').mockImplementation(throwCorruptStore);
     vi.spyOn(versions, 'view').mockReturnValue(view);
-    expect(await callForStatus(`/etcdserverpb.KV/${method}`, encode(rpc.RangeRequest, ALL))).toEqual(DAMAGED);
+    expect(await callForStatus(`/etcdserverpb.KV/${method}`, encode(rpc.RangeRequest, ALL_KEYS))).toEqual(DAMAGED);
   });
 
   test('for a watch that reads its events', async () => {
@@ -169,7 +169,7 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
     vi.spyOn(store.watches, 'open').mockImplementation((...args) =>
       Object.assign(open(...args), { read: throwCorruptStore }),
     );
-    expect(await callForStatus('/etcdserverpb.Watch/Watch', watch)).toEqual(DAMAGED);
+    expect(await callForStatus('/etcdserverpb.Watch/Watch', watchRequest)).toEqual(DAMAGED);
   });
 
   test('in the gateway', async () => {

@@ -55,7 +55,7 @@ export function serverTimeoutMs(path: string, timeoutMs: number): number {
 }
 
 /** Maps an error to the status that ends the call. Returns null if the error is a server bug. */
-export function finalStatus(path: string, error: unknown): GrpcError | null {
+export function toFinalStatus(path: string, error: unknown): GrpcError | null {
   if (!(error instanceof GrpcError)) return isCorruptStore(error) ? STORE_DAMAGED : null;
   const isContextError = error.code === GrpcCode.deadlineExceeded || error.code === GrpcCode.cancelled;
   return isContextError && isEtcdWrite(path) ? TIMED_OUT : error;

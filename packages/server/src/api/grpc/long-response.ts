@@ -3,7 +3,7 @@ export interface LongResponse {
   /** Length of the message, which gRPC sends first. */
   readonly length: number;
   /** Whether each chunk consists of whole fields, and so is a valid message on its own. */
-  readonly hasWholeFields: boolean;
+  readonly isFieldAligned: boolean;
   /** Bytes that are buffered until the client reads them. */
   readonly bufferedBytes: number;
   /** Resolves with the next chunk, or null at the end. */

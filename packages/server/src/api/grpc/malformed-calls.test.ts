@@ -34,10 +34,11 @@ afterEach(async () => {
 async function call(body: Uint8Array, headers: OutgoingHttpHeaders = {}): Promise<IncomingHttpHeaders> {
   const defaults = { ':method': 'POST', ':path': '/etcdserverpb.KV/Put', 'content-type': 'application/grpc' };
   const stream = session.request({ ...defaults, te: 'trailers', ...headers });
-  const received: IncomingHttpHeaders = {};
-  for (const event of ['response', 'trailers']) stream.on(event, (fields: object) => Object.assign(received, fields));
+  const responseFields: IncomingHttpHeaders = {};
+  for (const event of ['response', 'trailers'])
+    stream.on(event, (fields: object) => Object.assign(responseFields, fields));
   await once(stream.end(body).resume(), 'close');
-  return received;
+  return responseFields;
 }
 
 test.each<[string, Uint8Array, OutgoingHttpHeaders, number]>([
@@ -70,12 +71,12 @@ test.each([
   ['NotApplied', GrpcCode.unavailable, 'etcdserver: leader changed'],
   ['TooManyRequests', GrpcCode.resourceExhausted, 'etcdserver: too many requests'],
 ])('the store error %s gets the code and message that make clients retry', async (failure, code, message) => {
-  store.failure = failure;
+  store.failureCode = failure;
   expect(await call(PUT)).toMatchObject({ 'grpc-status': String(code), 'grpc-message': message });
 });
 
 test('an unexpected error is logged, and hidden from gRPC and JSON clients', async () => {
-  store.failure = 'Unexpected';
+  store.failureCode = 'Unexpected';
   expect(await call(PUT)).toMatchObject({ 'grpc-status': '13', 'grpc-message': 'internal error' });
   const response = await fetch(`http://127.0.0.1:${listener.port}/v3/kv/put`, {
     method: 'POST',

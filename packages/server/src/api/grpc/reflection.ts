@@ -10,7 +10,7 @@ import type { GrpcMethod } from './server.ts';
 export function reflectionMethods(): [string, GrpcMethod][] {
   const method: GrpcMethod = {
     type: 'duplex',
-    open: (client) => ({ onMessage: (message) => void client.send(reflect(message)) }),
+    open: (client) => ({ onMessage: (message) => void client.send(handleReflectionRequest(message)) }),
   };
   return ['v1', 'v1alpha'].map((version) => [
     `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
@@ -18,7 +18,7 @@ export function reflectionMethods(): [string, GrpcMethod][] {
   ]);
 }
 
-function reflect(message: Uint8Array): Uint8Array {
+function handleReflectionRequest(message: Uint8Array): Uint8Array {
   let request: ServerReflectionRequest;
   try {
     request = ServerReflectionRequest.decode(message);
@@ -44,10 +44,10 @@ function buildResponse(request: ServerReflectionRequest): ServerReflectionRespon
     case 'fileContainingSymbol':
       return fileResponse(descriptors.find((file) => file.symbols.includes(query.value))?.name, query.value);
     case 'fileContainingExtension':
-      return notFound(query.value.containingType);
+      return notFoundResponse(query.value.containingType);
     case 'allExtensionNumbersOfType': {
       const isKnown = descriptors.some((file) => file.symbols.includes(query.value));
-      if (!isKnown) return notFound(query.value);
+      if (!isKnown) return notFoundResponse(query.value);
       return { $case: 'allExtensionNumbersResponse', value: { baseTypeName: query.value, extensionNumber: [] } };
     }
     case undefined:
@@ -56,7 +56,7 @@ function buildResponse(request: ServerReflectionRequest): ServerReflectionRespon
 }
 
 function fileResponse(name: string | undefined, query: string): ServerReflectionResponse['messageResponse'] {
-  if (name === undefined) return notFound(query);
+  if (name === undefined) return notFoundResponse(query);
   const names = new Set([name]);
   // The loop also visits names that are added meanwhile, so it finds indirect dependencies.
   for (const each of names) {
@@ -68,6 +68,6 @@ function fileResponse(name: string | undefined, query: string): ServerReflection
   return { $case: 'fileDescriptorResponse', value: { fileDescriptorProto } };
 }
 
-function notFound(name: string): ServerReflectionResponse['messageResponse'] {
+function notFoundResponse(name: string): ServerReflectionResponse['messageResponse'] {
   return { $case: 'errorResponse', value: { errorCode: GrpcCode.notFound, errorMessage: `not found: ${name}` } };
 }

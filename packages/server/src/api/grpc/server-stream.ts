@@ -23,15 +23,15 @@ export function serverStream(handle: ServerStreamHandler, stallMs?: number): Grp
 class ServerStreamCall implements DuplexHandler, ResponseStream {
   readonly #client: DuplexClient;
   readonly #handle: ServerStreamHandler;
-  readonly #stallMs: number | undefined;
+  readonly #stallTimeoutMs: number | undefined;
   readonly #closeController = new AbortController();
   #hasRequest = false;
-  #resume: () => void = () => undefined;
+  #resumeSender: () => void = () => undefined;
 
   constructor(client: DuplexClient, handle: ServerStreamHandler, stallMs: number | undefined) {
     this.#client = client;
     this.#handle = handle;
-    this.#stallMs = stallMs;
+    this.#stallTimeoutMs = stallMs;
   }
 
   get signal(): AbortSignal {
@@ -40,10 +40,10 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
 
   async send(message: Uint8Array, rest?: Uint8Array): Promise<void> {
     if (this.signal.aborted || this.#client.send(message, rest) || this.signal.aborted) return;
-    const stallMs = this.#stallMs;
+    const stallMs = this.#stallTimeoutMs;
     const timer = stallMs === undefined ? undefined : setTimeout(() => this.#client.fail(stallError(stallMs)), stallMs);
     await new Promise<void>((resolve) => {
-      this.#resume = resolve;
+      this.#resumeSender = resolve;
     });
     clearTimeout(timer);
   }
@@ -62,12 +62,12 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   }
 
   onDrain(): void {
-    this.#resume();
+    this.#resumeSender();
   }
 
   onClose(): void {
     this.#closeController.abort();
-    this.#resume();
+    this.#resumeSender();
   }
 }
 

@@ -32,7 +32,8 @@ test('many calls expiring together on one connection do not starve another clien
         handle: (_, signal) => {
           signal.addEventListener('abort', () => {
             // The first abort handler blocks until all deadlines have passed. The second sends the other client's call.
-            if (abortedCount === 1) other.send(call(1, '/test/Answer'), data(1, frameMessage(EMPTY)));
+            if (abortedCount === 1)
+              otherClient.send(encodeCallHeaders(1, '/test/Answer'), data(1, frameMessage(EMPTY)));
             const workMs = abortedCount++ === 0 ? DEADLINE_MS : 2 * TIME_SLICE_MS;
             for (const endMs = performance.now() + workMs; performance.now() < endMs; );
           });
@@ -59,24 +60,24 @@ test('many calls expiring together on one connection do not starve another clien
   );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const [client, other] = [new RawClient(port), new RawClient(port)];
-  for (const each of [client, other]) {
+  const [client, otherClient] = [new RawClient(port), new RawClient(port)];
+  for (const each of [client, otherClient]) {
     each.send(PREFACE, settings());
-    await each.next(FrameType.settings, 0);
+    await each.nextFrame(FrameType.settings, 0);
   }
   for (let i = 0; i < COUNT; i++) {
     client.send(
-      call(2 * i + 1, '/test/Wait', { 'grpc-timeout': `${DEADLINE_MS}m` }),
+      encodeCallHeaders(2 * i + 1, '/test/Wait', { 'grpc-timeout': `${DEADLINE_MS}m` }),
       data(2 * i + 1, frameMessage(EMPTY)),
     );
   }
-  await other.next(FrameType.headers, 1);
+  await otherClient.nextFrame(FrameType.headers, 1);
   expect(abortedBeforeOtherClient).toBeLessThan(COUNT / 2);
-  for (const { socket } of [client, other]) socket.destroy();
+  for (const { socket } of [client, otherClient]) socket.destroy();
   server.close();
 });
 
-function call(stream: number, path: string, extraHeaders: Record<string, string> = {}): Uint8Array {
+function encodeCallHeaders(stream: number, path: string, extraHeaders: Record<string, string> = {}): Uint8Array {
   const fields = {
     ':method': 'POST',
     ':scheme': 'http',

@@ -9,7 +9,7 @@ import { FrameReader, frameMessage, MAX_MESSAGE_BYTES } from '@polder/client/grp
 import { encodeGrpcMessage, GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../metrics/tracing.ts';
 import { Backlog, type BacklogEntry } from './backlog.ts';
-import { DEADLINE_EXCEEDED, finalStatus, serverTimeoutMs } from './final-status.ts';
+import { DEADLINE_EXCEEDED, serverTimeoutMs, toFinalStatus } from './final-status.ts';
 import { ErrorCode } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
 import type { ServerStream, StreamReader } from './http2/stream.ts';
@@ -120,10 +120,10 @@ class Call implements StreamReader {
   readonly #stream: ServerStream;
   readonly #meter: CallMeter;
   readonly #onBug: (error: unknown) => void;
-  readonly #abort = new AbortController();
-  readonly #frames: FrameReader;
+  readonly #abortController = new AbortController();
+  readonly #frameReader: FrameReader;
   readonly #startedMs = performance.now();
-  #timer: NodeJS.Timeout | null = null;
+  #deadlineTimer: NodeJS.Timeout | null = null;
   #timeoutMs: number | null = null;
   #isSettled = false;
   #onSettled: () => void = () => undefined;
@@ -135,7 +135,7 @@ class Call implements StreamReader {
   constructor(stream: ServerStream, meter: CallMeter, onBug: (error: unknown) => void, maxMessageBytes: number) {
     this.#stream = stream;
     const isGzipped = stream.headers['grpc-encoding'] === 'gzip';
-    this.#frames = new FrameReader(
+    this.#frameReader = new FrameReader(
       maxMessageBytes,
       isGzipped ? (message) => unzip(message, maxMessageBytes) : undefined,
     );
@@ -152,13 +152,13 @@ class Call implements StreamReader {
     this.#onStreamClosed();
     if (this.#isSettled) return;
     this.#settle(GrpcCode.cancelled);
-    this.#abort.abort(CANCELLED);
+    this.#abortController.abort(CANCELLED);
   }
 
   onData(chunk: Uint8Array): void {
     if (this.#isSettled) return;
     try {
-      for (const message of this.#frames.push(chunk)) {
+      for (const message of this.#frameReader.push(chunk)) {
         this.#meter.onReceived(message.length);
         this.#onMessage(message);
       }
@@ -170,7 +170,7 @@ class Call implements StreamReader {
   onEnd(): void {
     if (this.#isSettled) return;
     try {
-      this.#frames.end();
+      this.#frameReader.end();
       this.#onHalfClose();
     } catch (error) {
       this.fail(error);
@@ -191,24 +191,24 @@ class Call implements StreamReader {
       expiredCalls.add(this);
       if (expiredCalls.size === 1) setImmediate(endExpiredCalls);
     };
-    this.#timer = setTimeout(onDeadline, serverTimeoutMs(this.#path, timeoutMs));
+    this.#deadlineTimer = setTimeout(onDeadline, serverTimeoutMs(this.#path, timeoutMs));
   }
 
   /** Ends the call because its deadline has passed. */
   expire(): void {
     if (this.#isSettled) return;
     this.fail(DEADLINE_EXCEEDED);
-    this.#abort.abort(DEADLINE_EXCEEDED);
+    this.#abortController.abort(DEADLINE_EXCEEDED);
   }
 
   runUnary(handle: UnaryHandler): void {
     const { headers } = this.#stream;
     let request: Uint8Array | null = null;
-    const backlog = Backlog.of(this.#stream.connection);
+    const backlog = Backlog.forConnection(this.#stream.connection);
     const begin = (): void => {
       if (this.#isSettled || request === null) return;
       try {
-        const response = handle(request, this.#abort.signal, this.#timeoutMs, headers);
+        const response = handle(request, this.#abortController.signal, this.#timeoutMs, headers);
         if (!(response instanceof Promise)) return this.#respond(response, backlog, entry);
         response.then(
           (resolved) => {
@@ -282,7 +282,7 @@ class Call implements StreamReader {
   /** Ends the call with the error's status. Does nothing if the call has already ended. */
   fail(error: unknown): void {
     if (this.#isSettled) return;
-    const knownStatus = finalStatus(this.#path, error);
+    const knownStatus = toFinalStatus(this.#path, error);
     const status = knownStatus ?? new GrpcError(GrpcCode.internal, 'internal error', { cause: error });
     this.#settle(status.code);
     const trailers = {
@@ -293,7 +293,7 @@ class Call implements StreamReader {
       ...(status.details.length === 0 ? {} : { [DETAILS_TRAILER]: encodeDetails(status) }),
     };
     const { hasResponded } = this.#stream;
-    this.#stream.end(encodeHeaders(hasResponded ? trailers : { ...RESPONSE, ...trailers }));
+    this.#stream.end(encodeHeaders(hasResponded ? trailers : { ...RESPONSE_FIELDS, ...trailers }));
     if (knownStatus === null) this.#onBug(error);
   }
 
@@ -316,8 +316,8 @@ class Call implements StreamReader {
       this.#stream.respond(RESPONSE_HEADERS);
       this.#stream.write(encodeMessagePrefix(response));
       backlog.onResponse(entry, response.bufferedBytes);
-      for (let piece = await response.next(); piece !== null && !this.#isSettled; piece = await response.next()) {
-        if (this.#stream.write(piece) || (await this.#waitForDrain())) continue;
+      for (let chunk = await response.next(); chunk !== null && !this.#isSettled; chunk = await response.next()) {
+        if (this.#stream.write(chunk) || (await this.#waitForDrain())) continue;
         // Do not reset with CANCEL: clients map it to the status CANCELLED, after which etcd's Go client retries a
         // write.
         return this.#stream.reset(ErrorCode.internal);
@@ -353,7 +353,7 @@ class Call implements StreamReader {
     if (this.#isSettled) return;
     this.#isSettled = true;
     this.#meter.onEnded(code, (performance.now() - this.#startedMs) / 1_000);
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    if (this.#deadlineTimer !== null) clearTimeout(this.#deadlineTimer);
     this.#onSettled();
   }
 }
@@ -404,6 +404,6 @@ function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {
 /** A long response pins pages of the store, so it is aborted if its client reads nothing for this long. */
 export const STALL_TIMEOUT_MS = 60_000;
 
-const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' } as const;
-const RESPONSE_HEADERS = encodeHeaders(RESPONSE);
+const RESPONSE_FIELDS = { ':status': 200, 'content-type': 'application/grpc' } as const;
+const RESPONSE_HEADERS = encodeHeaders(RESPONSE_FIELDS);
 const OK_TRAILERS = encodeHeaders({ 'grpc-status': GrpcCode.ok });

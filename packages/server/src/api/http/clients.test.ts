@@ -64,7 +64,7 @@ describe('the etcd3 npm client', () => {
     const record = (eventType: string, key: Buffer, previousValue: Buffer | undefined): void =>
       void received.push(`${eventType} ${key} ${previousValue ?? ''}`);
     watcher.on('put', ({ key }, previous) => record('put', key, previous?.value));
-    const deleted = new Promise<void>((resolve) => {
+    const deleteReceived = new Promise<void>((resolve) => {
       watcher.on('delete', ({ key }, previous) => {
         record('delete', key, previous?.value);
         resolve();
@@ -74,7 +74,7 @@ describe('the etcd3 npm client', () => {
     await client.put('other').value('');
     await client.put('job/1').value('running');
     await client.delete().key('job/1');
-    await deleted;
+    await deleteReceived;
     expect(received).toEqual(['put job/1 ', 'put job/1 waiting', 'delete job/1 running']);
     await watcher.cancel();
     const historicalWatcher = await client.watch().key('job/1').startRevision('4').create();
@@ -122,7 +122,7 @@ describe('the etcd3 npm client', () => {
 
   test('gets etcd’s message if there is no leader, while serializable reads still work', async () => {
     await client.put('k').value('v');
-    store.failure = 'NoLeader';
+    store.failureCode = 'NoLeader';
     await expect(client.put('k').value('w').exec()).rejects.toThrow('etcdserver: no leader');
     // Use a second client, because the first one's circuit breaker is open.
     const reader = new Etcd3({ hosts: `127.0.0.1:${listener.port}` });
@@ -172,12 +172,12 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
             if (received.includes(text)) resolve();
           });
         });
-      while (!(await metrics()).includes('etcd_debugging_mvcc_watcher_total 1'));
-      const deleted = waitForOutput('DELETE\njob/1\n\n');
+      while (!(await fetchMetrics()).includes('etcd_debugging_mvcc_watcher_total 1'));
+      const deletePrinted = waitForOutput('DELETE\njob/1\n\n');
       await etcdctl(['put', 'job/1', 'waiting']);
       await etcdctl(['put', 'other', '']);
       await etcdctl(['del', 'job/1']);
-      await deleted;
+      await deletePrinted;
       expect(received).toBe('PUT\njob/1\nwaiting\nDELETE\njob/1\n\n');
     } finally {
       watchProcess.kill();
@@ -314,7 +314,7 @@ test.skipIf(!hasGrpcJava)(
   },
 );
 
-async function metrics(): Promise<string> {
+async function fetchMetrics(): Promise<string> {
   return (await fetch(`http://127.0.0.1:${listener.port}/metrics`)).text();
 }
 

@@ -1,8 +1,8 @@
 /** Authenticates each client, and provides it with services restricted to its user's permissions. */
 
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { type Caller, isCorruptStore, NOBODY } from '@polder/core/kv';
-import type { Access, Requester } from '../auth/access.ts';
+import { ANONYMOUS, type Caller, isCorruptStore } from '@polder/core/kv';
+import type { AccessControl, Requester } from '../auth/access.ts';
 import type { Services } from '../auth/services.ts';
 import { authMethods } from '../etcd/auth.ts';
 import { STORE_DAMAGED } from '../grpc/final-status.ts';
@@ -15,25 +15,25 @@ export interface Client extends Services {
 }
 
 /** Maximum cached clients. They are cheap to recreate, so the cache is simply cleared when it is full. */
-const MAX_CACHED = 1_000;
-const LOGIN = '/etcdserverpb.Auth/Authenticate';
+const MAX_CACHED_CLIENTS = 1_000;
+const LOGIN_PATH = '/etcdserverpb.Auth/Authenticate';
 
 export class Clients {
   /** The anonymous client, which is used for all requests while authentication is off. */
   readonly anonymous: Client;
-  readonly #access: Access | null;
+  readonly #access: AccessControl | null;
   readonly #createClient: (services: Services) => Client;
   readonly #cache = new Map<string, { readonly caller: Caller; readonly client: Client }>();
 
   /** If `access` is null, clients are not authenticated. */
-  constructor(access: Access | null, services: Services, createMethods: (services: Services) => GrpcMethods) {
+  constructor(access: AccessControl | null, services: Services, createMethods: (services: Services) => GrpcMethods) {
     this.#access = access;
     this.#createClient = (clientServices) => ({
       ...clientServices,
       methods: createMethods(clientServices),
       rejection: null,
     });
-    this.anonymous = this.#createClient(access?.servicesFor(NOBODY) ?? services);
+    this.anonymous = this.#createClient(access?.servicesFor(ANONYMOUS) ?? services);
   }
 
   /**
@@ -43,25 +43,25 @@ export class Clients {
   authenticate(requester: Requester, serve: (client: Client) => void): void {
     if (this.#access === null) return serve(this.anonymous);
     // A client that is logging in has no identity yet, so logins are queued by address.
-    if (requester.path === LOGIN) return serve(this.#loginClient(this.#access, requester));
+    if (requester.path === LOGIN_PATH) return serve(this.#createLoginClient(this.#access, requester));
     const caller = identify(this.#access, requester);
     if (!(caller instanceof Promise)) return serve(this.#getClient(caller));
     void caller.then(
       (identity) => serve(this.#getClient(identity)),
-      (error: unknown) => serve(this.#rejectedClient(error)),
+      (error: unknown) => serve(this.#createRejectingClient(error)),
     );
   }
 
-  #loginClient(access: Access, { address }: Requester): Client {
-    const login = authMethods(this.anonymous.store, access.loginServiceFor(address));
-    return { ...this.anonymous, methods: new Map([...this.anonymous.methods, ...login]) };
+  #createLoginClient(access: AccessControl, { address }: Requester): Client {
+    const loginMethods = authMethods(this.anonymous.store, access.loginServiceFor(address));
+    return { ...this.anonymous, methods: new Map([...this.anonymous.methods, ...loginMethods]) };
   }
 
   /**
    * Returns a client that rejects all calls, for when authentication could not be completed (as opposed to a wrong
    * password).
    */
-  #rejectedClient(error: unknown): Client {
+  #createRejectingClient(error: unknown): Client {
     const mappedError = isCorruptStore(error) ? STORE_DAMAGED : error;
     const rejection =
       mappedError instanceof GrpcError ? mappedError : new GrpcError(GrpcCode.internal, 'internal error');
@@ -82,18 +82,18 @@ export class Clients {
   }
 
   #getClient(caller: Caller): Client {
-    if (caller === NOBODY || this.#access === null) return this.anonymous;
+    if (caller === ANONYMOUS || this.#access === null) return this.anonymous;
     const cached = this.#cache.get(caller.user);
     if (cached?.caller.since === caller.since) return cached.client;
     const client = this.#createClient(this.#access.servicesFor(caller));
-    if (this.#cache.size >= MAX_CACHED) this.#cache.clear();
+    if (this.#cache.size >= MAX_CACHED_CLIENTS) this.#cache.clear();
     this.#cache.set(caller.user, { caller, client });
     return client;
   }
 }
 
 /** Identifies the caller. It never throws synchronously, because it runs in a socket's event handler. */
-function identify(access: Access, requester: Requester): Caller | Promise<Caller> {
+function identify(access: AccessControl, requester: Requester): Caller | Promise<Caller> {
   try {
     return access.identifyCaller(requester);
   } catch (error) {

@@ -5,7 +5,7 @@ import { openFilesLimit } from '../../metrics/process-metrics.ts';
 import { connectionKey } from '../../transport/tls/server.ts';
 import { send } from './bodies.ts';
 import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
-import { OPEN_PATHS } from './routes.ts';
+import { UNAUTHENTICATED_PATHS } from './routes.ts';
 
 /** Default limit of client connections. Each costs about 40 KB of memory, and a file descriptor. */
 export const MAX_CONNECTIONS = 32_768;
@@ -19,8 +19,8 @@ const FILE_DESCRIPTOR_FRACTION = 0.75;
  * connections serve health checks, and return an error for other requests. Without them, a supervisor would get no
  * response and kill the member needlessly.
  */
-const SPARE_CONNECTIONS = { min: 64, max: 1_024, share: 0.1 };
-const SERVED_BEYOND_LIMIT = [...OPEN_PATHS, '/polder/status'];
+const SPARE_CONNECTIONS = { min: 64, max: 1_024, fraction: 0.1 };
+const SERVED_BEYOND_LIMIT = [...UNAUTHENTICATED_PATHS, '/polder/status'];
 /** The warning is logged again only after this fraction of the connections has become free. */
 const REARM_FREE_FRACTION = 0.1;
 
@@ -35,11 +35,11 @@ export class ConnectionLimit {
   #isFull = false;
   #rejectedCount = 0;
 
-  constructor(onFull: (message: string) => void, max = defaultMax()) {
+  constructor(onFull: (message: string) => void, max = defaultMaxConnections()) {
     this.#onFull = onFull;
     this.#maxConnections = max;
-    const { share, ...bounds } = SPARE_CONNECTIONS;
-    this.#maxSpareConnections = Math.max(bounds.min, Math.min(bounds.max, Math.floor(max * share)));
+    const { fraction, ...bounds } = SPARE_CONNECTIONS;
+    this.#maxSpareConnections = Math.max(bounds.min, Math.min(bounds.max, Math.floor(max * fraction)));
   }
 
   /** The error for a gRPC client beyond the limit. UNAVAILABLE makes clients try another member. */
@@ -75,7 +75,7 @@ export class ConnectionLimit {
    * Rechecks whether the connection is within the limit, because others may have closed. Called once the client's
    * protocol is known.
    */
-  admit(socket: Socket): void {
+  recheckLimit(socket: Socket): void {
     if (this.#spareConnections.size === 0) return;
     const key = connectionKey(socket);
     if (this.sockets.size - this.#spareConnections.size < this.#maxConnections) this.#spareConnections.delete(key);
@@ -97,7 +97,7 @@ export class ConnectionLimit {
     return true;
   }
 
-  write(out: Exposition): void {
+  writeMetrics(out: Exposition): void {
     out.gauge('polder_client_connections', 'Client connections.', this.sockets.size);
     out.gauge('polder_client_connections_max', 'Maximum number of client connections.', this.#maxConnections);
     out.counter(
@@ -108,7 +108,7 @@ export class ConnectionLimit {
   }
 }
 
-function defaultMax(): number {
-  const files = openFilesLimit() ?? Number.POSITIVE_INFINITY;
-  return Math.min(MAX_CONNECTIONS, Math.floor(files * FILE_DESCRIPTOR_FRACTION));
+function defaultMaxConnections(): number {
+  const maxOpenFiles = openFilesLimit() ?? Number.POSITIVE_INFINITY;
+  return Math.min(MAX_CONNECTIONS, Math.floor(maxOpenFiles * FILE_DESCRIPTOR_FRACTION));
 }

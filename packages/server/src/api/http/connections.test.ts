@@ -32,8 +32,8 @@ beforeEach(async () => {
     store,
     faults: null,
     maxConnections: MAX_CONNECTIONS,
-    stallMs: STALL_MS,
-    onFull: (message) => warnings.push(message),
+    stallTimeoutMs: STALL_MS,
+    onLimitReached: (message) => warnings.push(message),
     onBug: (error) => console.error('a bug in the server', error),
   });
 });
@@ -76,8 +76,8 @@ describe('one connection', () => {
   test('carries more than a thousand watches, alongside other calls', async () => {
     const client = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
     const watches = Array.from({ length: 1_100 }, () => client.stream('/etcdserverpb.Watch/Watch', WATCH_ALL));
-    const created = await Promise.all(watches.map((watch) => watch.next()));
-    expect(created.every(({ done }) => done === false)).toBe(true);
+    const creationResponses = await Promise.all(watches.map((watch) => watch.next()));
+    expect(creationResponses.every(({ done }) => done === false)).toBe(true);
     await client.call(STATUS, EMPTY, CALL_OPTIONS);
     await client.close();
   });
@@ -121,29 +121,29 @@ describe('one connection', () => {
     });
     // The other calls may be held back until these responses are read.
     await Promise.all(calls.slice(0, 50).map((call) => once(call, 'response')));
-    const late = request(session, STATUS, EMPTY);
-    late.end();
-    const responded = once(late, 'response');
+    const lateCall = request(session, STATUS, EMPTY);
+    lateCall.end();
+    const lateResponse = once(lateCall, 'response');
     const sizes = calls.map(async (call) => {
       let size = 0;
       for await (const chunk of call as AsyncIterable<Uint8Array>) size += chunk.length;
       return size;
     });
     for (const size of await Promise.all(sizes)) expect(size).toBeGreaterThan(value.length);
-    await responded;
+    await lateResponse;
   });
 
   test('survives a call with too much metadata, and allows many small headers', async () => {
     const session = await openSession();
     const watch = request(session, '/etcdserverpb.Watch/Watch', WATCH_ALL);
     await once(watch, 'data');
-    const large = request(session, STATUS, EMPTY, { large: 'x'.repeat(66_000) });
-    await new Promise((resolve) => large.once('close', resolve));
-    expect(large.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    const oversizedCall = request(session, STATUS, EMPTY, { large: 'x'.repeat(66_000) });
+    await new Promise((resolve) => oversizedCall.once('close', resolve));
+    expect(oversizedCall.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     const headers = Object.fromEntries(Array.from({ length: 1_000 }, (_, i) => [`name-${i}`, 'value']));
-    const small = request(session, STATUS, EMPTY, headers);
-    small.end();
-    await once(small, 'response');
+    const manyHeadersCall = request(session, STATUS, EMPTY, headers);
+    manyHeadersCall.end();
+    await once(manyHeadersCall, 'response');
     // gRPC clients respect this advertised limit.
     expect([session.remoteSettings.maxHeaderListSize, watch.closed]).toEqual([64 * 1024, false]);
   });
@@ -167,12 +167,12 @@ test('a watch over HTTP/1.1 may be idle, but ends if its client stops reading ev
     await once(socket, 'data');
     socket.pause();
   }
-  const streams = 'etcd_debugging_mvcc_watch_stream_total';
-  expect(await fetchMetrics()).toContain(`${streams} 2\n`);
+  const streamsMetric = 'etcd_debugging_mvcc_watch_stream_total';
+  expect(await fetchMetrics()).toContain(`${streamsMetric} 2\n`);
   // Write more data than the OS buffers for a client that does not read.
   const value = new Uint8Array(1024 * 1024);
   for (let i = 0; i < 20; i++) await store.propose({ type: 'put', key: utf8('busy'), value });
-  while (!(await fetchMetrics()).includes(`${streams} 1\n`));
+  while (!(await fetchMetrics()).includes(`${streamsMetric} 1\n`));
 });
 
 test('a port at its connection limit logs a warning, serves health checks, and rejects other clients', async () => {
@@ -181,12 +181,12 @@ test('a port at its connection limit logs a warning, serves health checks, and r
   await once(watch, 'data');
   expect(warnings).toEqual([]);
   for (let i = 0; i < 3; i++) {
-    const rejected = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
-    await expect(rejected.call(STATUS, EMPTY, CALL_OPTIONS)).rejects.toMatchObject({
+    const rejectedClient = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
+    await expect(rejectedClient.call(STATUS, EMPTY, CALL_OPTIONS)).rejects.toMatchObject({
       code: 14,
       message: `This member has reached its maximum of ${MAX_CONNECTIONS} client connections. Use another member, or close some connections.`,
     });
-    await rejected.close();
+    await rejectedClient.close();
     const probe = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
     await probe.call('/grpc.health.v1.Health/Check', EMPTY, CALL_OPTIONS);
     await probe.close();
@@ -194,8 +194,8 @@ test('a port at its connection limit logs a warning, serves health checks, and r
   expect(warnings).toEqual([expect.stringContaining(`${MAX_CONNECTIONS} client connections`)]);
   const livez = await fetch(`http://127.0.0.1:${listener.port}/livez?verbose`);
   expect([livez.status, livez.headers.get('connection')]).toEqual([200, 'close']);
-  const other = await fetch(`http://127.0.0.1:${listener.port}/polder/snapshot`);
-  expect([other.status, await other.text()]).toEqual([503, expect.stringContaining('has reached its maximum')]);
+  const snapshot = await fetch(`http://127.0.0.1:${listener.port}/polder/snapshot`);
+  expect([snapshot.status, await snapshot.text()]).toEqual([503, expect.stringContaining('has reached its maximum')]);
   expect(await fetchMetrics()).toMatch(/polder_client_connections_refused_total [1-9]/);
   expect(watch.closed).toBe(false);
   admittedSessions[1]?.destroy();
@@ -213,8 +213,8 @@ test('beyond the limit, idle connections do not block health checks', async () =
   expect((await fetch(`http://127.0.0.1:${listener.port}/livez`)).status).toBe(200);
   // The first connections are within the limit, and stay open.
   expect(sockets.slice(0, MAX_CONNECTIONS).every((socket) => !socket.closed)).toBe(true);
-  const [, open] = /^polder_client_connections (\d+)$/m.exec(await fetchMetrics()) ?? [];
-  expect(Number(open)).toBeLessThanOrEqual(MAX_CONNECTIONS + 64);
+  const [, openCount] = /^polder_client_connections (\d+)$/m.exec(await fetchMetrics()) ?? [];
+  expect(Number(openCount)).toBeLessThanOrEqual(MAX_CONNECTIONS + 64);
 });
 
 /** Fetches the metrics. Retries, because the server aborts the response if this process gets no CPU for STALL_MS. */

@@ -56,7 +56,7 @@ test('the host whitelist applies to the client port, but not to the metrics port
   const listenMetricsUrls = [`http://127.0.0.1:${port}`];
   const members = [{ name: 'a', id: 1, clientPort: 0 }];
   member = await startMember({ name: 'a', members, listenMetricsUrls, hostWhitelist: ['db.example'] });
-  const status = (url: string | null, host: string): Promise<number | undefined> =>
+  const getVersionStatus = (url: string | null, host: string): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
       const request = get(`${url}/version`, { headers: { host } }, (response) => {
         response.resume();
@@ -64,9 +64,9 @@ test('the host whitelist applies to the client port, but not to the metrics port
       });
       request.on('error', reject);
     });
-  expect(await status(member.clientUrl, 'db.example:2379')).toBe(200);
-  expect(await status(member.clientUrl, 'evil.example')).toBe(421);
-  expect(await status(listenMetricsUrls[0] ?? null, 'evil.example')).toBe(200);
+  expect(await getVersionStatus(member.clientUrl, 'db.example:2379')).toBe(200);
+  expect(await getVersionStatus(member.clientUrl, 'evil.example')).toBe(421);
+  expect(await getVersionStatus(listenMetricsUrls[0] ?? null, 'evil.example')).toBe(200);
 });
 
 function fetchStatus(path: string, host: string): Promise<number | undefined> {

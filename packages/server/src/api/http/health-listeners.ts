@@ -8,7 +8,7 @@ import { send } from './bodies.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 import { createHttp1Server } from './http1-server.ts';
 import { listen } from './listen.ts';
-import { OPEN_PATHS } from './routes.ts';
+import { UNAUTHENTICATED_PATHS } from './routes.ts';
 
 export class HealthListeners {
   readonly #serve: (request: HttpRequest, response: HttpResponse) => void;
@@ -24,10 +24,10 @@ export class HealthListeners {
    * Listens on these URLs, then runs `startOtherListeners`. If either step fails, closes the listeners that were opened.
    * Throws `PortInUse` or `CannotListen`.
    */
-  async listen(urls: readonly string[], listenOthers: () => Promise<void>): Promise<void> {
+  async listen(urls: readonly string[], startOtherListeners: () => Promise<void>): Promise<void> {
     try {
       for (const url of urls) await this.#listen(url);
-      await listenOthers();
+      await startOtherListeners();
     } catch (error) {
       await this.close();
       throw error;
@@ -35,9 +35,9 @@ export class HealthListeners {
   }
 
   async close(): Promise<void> {
-    const closing = this.#servers.map((server) => new Promise((resolve) => server.close(resolve)));
+    const closePromises = this.#servers.map((server) => new Promise((resolve) => server.close(resolve)));
     for (const server of this.#servers) server.closeAllConnections();
-    await Promise.all(closing);
+    await Promise.all(closePromises);
   }
 
   async #listen(url: string): Promise<void> {
@@ -45,9 +45,9 @@ export class HealthListeners {
     if (address === null) return;
     const server = createHttp1Server((request, response) => {
       const [path = ''] = (request.url ?? '').split('?', 1);
-      if (OPEN_PATHS.includes(path)) return this.#serve(request, response);
+      if (UNAUTHENTICATED_PATHS.includes(path)) return this.#serve(request, response);
       request.resume();
-      send(response, 404, 'text/plain', `${OPEN_PATHS.join('\n')}\n`);
+      send(response, 404, 'text/plain', `${UNAUTHENTICATED_PATHS.join('\n')}\n`);
     }, this.#stallMs);
     await listen(server, address.host, address.port);
     this.#servers.push(server);

@@ -1,7 +1,7 @@
 /** Serves the liveness, readiness, health and status endpoints. */
 import { PolderError } from '@polder/core';
 import { AUTHENTICATED_PROBE } from '@polder/core/kv';
-import { DISK_STALLED, REPAIRING } from '../../host/not-serving.ts';
+import { DISK_STALLED_MESSAGE, REPAIRING_MESSAGE } from '../../host/not-serving.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { RegistersClient } from '../../registers/registers-client.ts';
 import { KvError } from '../../store/kv-errors.ts';
@@ -10,7 +10,7 @@ import type { Faults } from '../../transport/link-faults.ts';
 import { send, sendJson } from './bodies.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 
-const CONFIRM_TIMEOUT_MS = 2000;
+const READ_BARRIER_TIMEOUT_MS = 2000;
 
 const CATCHING_UP = 'this member has just started and is still applying committed entries';
 const FIRST_START_HINT =
@@ -20,7 +20,7 @@ const FIRST_START_HINT =
 export interface HealthContext {
   readonly store: Store;
   /** Counts of `/health` responses since the start. */
-  readonly health: { successes: number; failures: number };
+  readonly healthCounters: { successes: number; failures: number };
   /** Fault injection, or null if it is off. */
   readonly faults: Faults | null;
   /** The registers, or null if this member has none. */
@@ -41,13 +41,13 @@ export async function serveHealth(
   const alarm = corruptionReason ?? (query.getAll('exclude').includes('NOSPACE') ? null : checkNoSpaceAlarm(context));
   const check = query.get('serializable') === 'true' ? checkSerializableRead : checkLinearizableRead;
   const reason = checkRepair(context) ?? (await checkDiskStall(context)) ?? (await check(context)) ?? alarm;
-  if (reason === null) context.health.successes++;
-  else context.health.failures++;
+  if (reason === null) context.healthCounters.successes++;
+  else context.healthCounters.failures++;
   if (reason === null) sendJson(response, 200, { health: 'true', reason: describeMinorProblems(context) });
   else sendJson(response, 503, { health: 'false', reason });
 }
 
-export function writeHealth({ successes, failures }: HealthContext['health'], out: Exposition): void {
+export function writeHealthMetrics({ successes, failures }: HealthContext['healthCounters'], out: Exposition): void {
   out.counter('etcd_server_health_success', 'Number of /health responses that said "healthy".', successes);
   out.counter('etcd_server_health_failures', 'Number of /health responses that said "unhealthy".', failures);
 }
@@ -83,8 +83,8 @@ export async function serveProbe(
   const [, name = '', singleCheck] = path.split('/');
   const query = new URLSearchParams(url.split('?')[1]);
   const excluded = query.getAll('exclude');
-  const checks = Object.entries(PROBES[name] ?? {}).filter(([each]) =>
-    singleCheck === undefined ? !excluded.includes(each) : each === singleCheck,
+  const checks = Object.entries(PROBES[name] ?? {}).filter(([checkName]) =>
+    singleCheck === undefined ? !excluded.includes(checkName) : checkName === singleCheck,
   );
   const results = await Promise.all(checks.map(async ([each, check]) => ({ each, reason: await check(context) })));
   const passed = results.every(({ reason }) => reason === null);
@@ -101,8 +101,8 @@ export async function serveProbe(
  */
 function describeMinorProblems(context: HealthContext): string {
   const failure = context.registers?.failure() ?? null;
-  const registers = failure === null ? [] : [`its registers have failed: ${failure}`];
-  return [...registers, checkNoSpaceAlarm(context) ?? []].flat().join('; ');
+  const registerProblems = failure === null ? [] : [`its registers have failed: ${failure}`];
+  return [...registerProblems, checkNoSpaceAlarm(context) ?? []].flat().join('; ');
 }
 
 async function checkCorruption({ store }: HealthContext): Promise<string | null> {
@@ -118,11 +118,11 @@ function checkNoSpaceAlarm({ store }: HealthContext): string | null {
 /** A write that waits for free space does not count as a stall here, because a restart would fail on the full disk. */
 async function checkDiskStall({ store }: HealthContext): Promise<string | null> {
   const { isDiskStalled, isDiskFull } = store.status();
-  return isDiskStalled && !isDiskFull ? DISK_STALLED : null;
+  return isDiskStalled && !isDiskFull ? DISK_STALLED_MESSAGE : null;
 }
 
 function checkRepair({ store }: HealthContext): string | null {
-  return store.status().isRepairing ? REPAIRING : null;
+  return store.status().isRepairing ? REPAIRING_MESSAGE : null;
 }
 
 async function checkLiveness(context: HealthContext): Promise<string | null> {
@@ -152,17 +152,17 @@ async function checkServing(context: HealthContext): Promise<string | null> {
 
 async function checkLinearizableRead({ store }: HealthContext): Promise<string | null> {
   const { leader, commitIndex, isRepairing } = store.status();
-  if (isRepairing) return REPAIRING;
+  if (isRepairing) return REPAIRING_MESSAGE;
   if (leader === 0) {
     const disconnected = describeDisconnected(store);
     return commitIndex === 0 ? `no leader yet${disconnected}; ${FIRST_START_HINT}` : `no leader${disconnected}`;
   }
-  const signal = AbortSignal.timeout(CONFIRM_TIMEOUT_MS);
+  const signal = AbortSignal.timeout(READ_BARRIER_TIMEOUT_MS);
   try {
     await store.confirm({ signal });
     return null;
   } catch (error) {
-    if (signal.aborted) return `no majority answered within ${CONFIRM_TIMEOUT_MS} ms`;
+    if (signal.aborted) return `no majority answered within ${READ_BARRIER_TIMEOUT_MS} ms`;
     if (error instanceof PolderError) return error.message;
     throw error;
   }

@@ -90,8 +90,8 @@ describe('request validation and errors', () => {
 
   test('unknown fields are ignored', async () => {
     // Field 1000 is a varint, and field 1001 has bytes.
-    const unknown = [0xc0, 0x3e, 0x05, 0xca, 0x3e, 0x02, 0x68, 0x69];
-    const message = new Uint8Array([...encodePut(bytes('k'), bytes('v')), ...unknown]);
+    const unknownFields = [0xc0, 0x3e, 0x05, 0xca, 0x3e, 0x02, 0x68, 0x69];
+    const message = new Uint8Array([...encodePut(bytes('k'), bytes('v')), ...unknownFields]);
     expect(PutResponse.decode(await client.call(PUT, message, CALL_OPTIONS)).header?.revision).toBe(2n);
   });
 
@@ -121,7 +121,7 @@ describe('request validation and errors', () => {
   });
 
   test('an unknown outcome gets "request timed out", never a claim that nothing happened (R23)', async () => {
-    store.failure = 'Unknown';
+    store.failureCode = 'Unknown';
     expect(await callForError(PUT, encodePut(bytes('k'), bytes('v')))).toEqual([14, 'etcdserver: request timed out']);
   });
 });
@@ -233,8 +233,8 @@ test('a client that disconnects in the middle of a request body is not reported 
 
 test('a client that cannot connect knows that its request was not sent', async () => {
   await listener.close();
-  const failed = GrpcClient.connect('127.0.0.1', listener.port, 1000);
-  await expect(failed).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: true });
+  const connectAttempt = GrpcClient.connect('127.0.0.1', listener.port, 1000);
+  await expect(connectAttempt).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: true });
 });
 
 test('a call refused by a closing server is reported as never sent', async () => {
@@ -243,21 +243,21 @@ test('a call refused by a closing server is reported as never sent', async () =>
     stream.close(constants.NGHTTP2_REFUSED_STREAM);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const refused = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 5000);
-  const call = refused.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS);
+  const refusedClient = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 5000);
+  const call = refusedClient.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS);
   await expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: true });
-  await refused.close();
+  await refusedClient.close();
   server.close();
 });
 
 test('a call interrupted by a closing server has an unknown outcome', async () => {
   store.isStuck = true;
   const call = client.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS);
-  const outcome = expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
+  const rejectionCheck = expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
   // A response on the same connection proves that the first call has arrived.
   await client.call('/etcdserverpb.Maintenance/Status', new Uint8Array(0), CALL_OPTIONS);
   await listener.close();
-  await outcome;
+  await rejectionCheck;
 });
 
 test('values are returned unchanged, whatever their bytes', async () => {
@@ -288,12 +288,12 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
 
   test('gets the responses in order, and others are served in between', async () => {
     const COUNT = 50;
-    let handled = 0;
+    let handledCount = 0;
     let handledBeforeOtherClient = COUNT;
     await listener.close();
     const busyWait = (): void => {
       // Send the other client's request before the first pipelined response.
-      if (handled++ === 0) otherClient.write(buildRequest('/version'));
+      if (handledCount++ === 0) otherClient.write(buildRequest('/version'));
       for (const endMs = performance.now() + 5; performance.now() < endMs; );
     };
     const onBug = (error: unknown): void => void bugs.push(error);
@@ -308,7 +308,7 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
     const [pipeliningClient, otherClient] = [connect(listener.port, '127.0.0.1'), connect(listener.port, '127.0.0.1')];
     await once(otherClient, 'connect');
     otherClient.once('data', () => {
-      handledBeforeOtherClient = handled;
+      handledBeforeOtherClient = handledCount;
     });
     let responses = '';
     pipeliningClient.on('data', (chunk: Buffer) => {
@@ -316,7 +316,7 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
     });
     pipeliningClient.write(buildRequest('/metrics').repeat(COUNT) + buildRequest('/version'));
     await expect.poll(() => responses).toContain('"etcdserver"');
-    expect(handled).toBe(COUNT);
+    expect(handledCount).toBe(COUNT);
     expect(responses.match(/HTTP\/1.1 200 OK/g)).toHaveLength(COUNT + 1);
     expect(handledBeforeOtherClient).toBeLessThan(COUNT / 2);
     for (const socket of [pipeliningClient, otherClient]) socket.destroy();

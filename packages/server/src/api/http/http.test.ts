@@ -27,7 +27,7 @@ afterEach(() => listener.close());
 
 const url = (path: string): string => `http://127.0.0.1:${listener.port}${path}`;
 
-function post(body: string, type = 'application/json'): Promise<Response> {
+function postLinkRules(body: string, type = 'application/json'): Promise<Response> {
   return fetch(url('/polder/links'), { method: 'POST', headers: { 'content-type': type }, body });
 }
 
@@ -39,7 +39,7 @@ test('a healthy member is alive, ready, and healthy in etcd’s format', async (
 
 test('a member without a majority is unhealthy and not ready, but alive', async () => {
   for (const failure of ['NoLeader', 'Timeout']) {
-    store.failure = failure;
+    store.failureCode = failure;
     const health = await fetch(url('/health'));
     expect(health.status).toBe(503);
     expect(await health.json()).toMatchObject({ health: 'false' });
@@ -60,7 +60,7 @@ test('probes list their checks, and leave out those that are excluded, as etcd d
     200,
     '[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\n[+]disk ok\nok\n',
   ]);
-  store.failure = 'NoLeader';
+  store.failureCode = 'NoLeader';
   expect(await get('/readyz')).toEqual([
     503,
     expect.stringMatching(
@@ -95,7 +95,7 @@ test('a member that is still catching up after its start is alive, but not ready
 });
 
 test('a new member explains that the first start needs more members', async () => {
-  store.failure = 'NoLeader';
+  store.failureCode = 'NoLeader';
   expect(await (await fetch(url('/readyz'))).text()).toMatch(/no leader yet; the first start of a cluster needs/);
 });
 
@@ -105,19 +105,19 @@ test('a member without a leader names the voters that it is not connected to', a
   if (self === undefined) throw new Error('expected one member');
   const others = ['b', 'c', 'd'].map((name, index) => ({ ...self, name, number: index + 2, isLearner: name === 'd' }));
   vi.spyOn(store, 'members').mockReturnValue([self, ...others]);
-  store.failure = 'NoLeader';
+  store.failureCode = 'NoLeader';
   const health = await fetch(url('/health'));
   expect(await health.json()).toEqual({ health: 'false', reason: 'no leader (not connected: b, c)' });
 });
 
 test('metrics have etcd’s names and measured values', async () => {
-  store.failure = 'NoLeader';
+  store.failureCode = 'NoLeader';
   const text = await (await fetch(url('/metrics'))).text();
   expect(text).toContain('\netcd_server_has_leader 0\n');
   expect(text).toContain('\netcd_server_leader_changes_seen_total 1\n');
   expect(text).toContain('# TYPE etcd_mvcc_db_total_size_in_bytes gauge');
   expect(text).toContain('\npolder_no_space 0\n');
-  store.failure = 'NoSpace';
+  store.failureCode = 'NoSpace';
   expect(await (await fetch(url('/metrics'))).text()).toContain('\npolder_no_space 1\n');
 });
 
@@ -152,15 +152,15 @@ test('/polder/status reports the member’s state and the cluster’s members', 
 
 test('link rules are applied completely or not at all', async () => {
   const rule = { peer: '*', direction: 'both', mode: 'block' };
-  expect((await post(JSON.stringify([rule]))).status).toBe(200);
+  expect((await postLinkRules(JSON.stringify([rule]))).status).toBe(200);
   expect(appliedRules).toEqual([[rule]]);
-  for (const bad of ['{', '{}', '[1]', JSON.stringify([rule, { ...rule, peer: 'zoo' }]), '[{"peer":"*"}]']) {
-    const response = await post(bad);
+  for (const invalidBody of ['{', '{}', '[1]', JSON.stringify([rule, { ...rule, peer: 'zoo' }]), '[{"peer":"*"}]']) {
+    const response = await postLinkRules(invalidBody);
     expect(response.status).toBe(400);
     expect(await response.json()).toHaveProperty('error');
   }
-  expect((await post(JSON.stringify([rule]), 'text/plain')).status).toBe(415);
-  expect((await post(`[${' '.repeat(70_000)}]`)).status).toBe(413);
+  expect((await postLinkRules(JSON.stringify([rule]), 'text/plain')).status).toBe(415);
+  expect((await postLinkRules(`[${' '.repeat(70_000)}]`)).status).toBe(413);
   expect(appliedRules.length).toBe(1);
 });
 
@@ -180,14 +180,20 @@ test('unknown paths get 404, and wrong methods 405', async () => {
 });
 
 test('a port in use causes an error that says what to do', async () => {
-  const second = startClientListener({ host: '127.0.0.1', port: listener.port, store, faults: null, onBug: fail });
-  await expect(second).rejects.toMatchObject({
+  const secondListener = startClientListener({
+    host: '127.0.0.1',
+    port: listener.port,
+    store,
+    faults: null,
+    onBug: fail,
+  });
+  await expect(secondListener).rejects.toMatchObject({
     code: 'PortInUse',
     message: `127.0.0.1:${listener.port} is in use. Stop the process that uses it, or choose another port.`,
   });
 });
 
-async function fill(): Promise<void> {
+async function fillStore(): Promise<void> {
   for (let i = 0; i < 16; i++) {
     const put = { type: 'put', key: utf8(`key ${i}`), value: new Uint8Array(1024 * 1024) } as const;
     await store.propose(put, { timeoutMs: 5_000 });
@@ -195,7 +201,7 @@ async function fill(): Promise<void> {
 }
 
 test('a backup sent in many chunks is complete, and releases the store', async () => {
-  await fill();
+  await fillStore();
   const warnings: string[] = [];
   const onWarning = ({ message }: Error): void => void warnings.push(message);
   process.on('warning', onWarning);
@@ -203,7 +209,7 @@ test('a backup sent in many chunks is complete, and releases the store', async (
   process.off('warning', onWarning);
   expect(bytes.length).toBeGreaterThan(16 * 1024 * 1024);
   expect(warnings).toEqual([]);
-  expect(store.snapshotsOpen).toBe(0);
+  expect(store.openSnapshotCount).toBe(0);
 });
 
 /** Starts a backup, and returns its socket without reading from it. */
@@ -216,24 +222,24 @@ async function startBackup(port: number): Promise<Socket> {
 }
 
 test('a backup releases the store when its client disconnects', async () => {
-  await fill();
+  await fillStore();
   const socket = await startBackup(listener.port);
-  expect(store.snapshotsOpen).toBe(1);
+  expect(store.openSnapshotCount).toBe(1);
   socket.destroy();
-  await expect.poll(() => store.snapshotsOpen).toBe(0);
+  await expect.poll(() => store.openSnapshotCount).toBe(0);
 });
 
 test('a backup ends and releases the store if its client stops reading', async () => {
-  await fill();
+  await fillStore();
   const shortTimeoutListener = await startClientListener({
     ...LOOPBACK,
     store,
     faults: null,
     onBug: fail,
-    stallMs: 100,
+    stallTimeoutMs: 100,
   });
   const socket = await startBackup(shortTimeoutListener.port);
-  await expect.poll(() => store.snapshotsOpen).toBe(0);
+  await expect.poll(() => store.openSnapshotCount).toBe(0);
   let bytes = 0;
   socket.on('data', (chunk: Buffer) => {
     bytes += chunk.length;
@@ -244,8 +250,8 @@ test('a backup ends and releases the store if its client stops reading', async (
 });
 
 test('a member that cannot create a backup says why, and reports no bug', async () => {
-  store.failure = 'Stopped';
+  store.failureCode = 'Stopped';
   const response = await fetch(url('/polder/snapshot'));
   expect(response.status).toBe(503);
-  expect(await response.text()).toBe('as the test asked\n');
+  expect(await response.text()).toBe('injected failure\n');
 });

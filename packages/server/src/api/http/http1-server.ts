@@ -14,7 +14,7 @@ const { createServer } = process.getBuiltinModule('node:http');
 const KEEP_ALIVE_MS = 24 * 3_600_000;
 /** Maximum number of pipelined requests on one connection. */
 const MAX_PIPELINED_REQUESTS = 1_000;
-const TOO_MANY_MESSAGE = 'Too many pipelined requests on one connection. Wait for some responses first.\n';
+const PIPELINE_LIMIT_MESSAGE = 'Too many pipelined requests on one connection. Wait for some responses first.\n';
 
 /** Returns a server that does not listen on a port. Pass sockets to it by emitting `connection`. */
 export function createHttp1Server(
@@ -40,7 +40,7 @@ export function createHttp1Server(
       serve(request, response);
     };
     const queue = queues.get(socket) ?? [];
-    if (queue.length >= MAX_PIPELINED_REQUESTS) return send(response, 429, 'text/plain', TOO_MANY_MESSAGE);
+    if (queue.length >= MAX_PIPELINED_REQUESTS) return send(response, 429, 'text/plain', PIPELINE_LIMIT_MESSAGE);
     response.once('close', () => runNext(socket, queue));
     if (queues.has(socket)) return void queue.push(begin);
     queues.set(socket, queue);

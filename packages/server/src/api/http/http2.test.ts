@@ -61,7 +61,7 @@ interface TestResponse {
   readonly body: string;
 }
 
-async function open(): Promise<ClientHttp2Session> {
+async function openSession(): Promise<ClientHttp2Session> {
   const session = connect(`http://127.0.0.1:${listener.port}`);
   sessions.push(session);
   session.on('error', () => undefined);
@@ -69,14 +69,14 @@ async function open(): Promise<ClientHttp2Session> {
   return session;
 }
 
-function begin(session: ClientHttp2Session, { method, path, headers = {} }: TestRequest): ClientHttp2Stream {
+function startRequest(session: ClientHttp2Session, { method, path, headers = {} }: TestRequest): ClientHttp2Stream {
   const stream = session.request({ ':method': method, ':path': path, ...headers }, { endStream: false });
   stream.on('error', () => undefined);
   return stream;
 }
 
 async function sendOverHttp2(session: ClientHttp2Session, testRequest: TestRequest): Promise<TestResponse> {
-  const stream = begin(session, testRequest);
+  const stream = startRequest(session, testRequest);
   stream.end(testRequest.body);
   const [headers] = (await once(stream, 'response')) as [IncomingHttpHeaders];
   return { status: headers[':status'], headers, body: await readText(stream) };
@@ -140,7 +140,7 @@ test('every path behaves the same over HTTP/2 and HTTP/1.1, including limits and
   for (let i = 0; i < 300; i++) {
     await store.propose({ type: 'put', key: utf8(`many ${i}`), value: new Uint8Array(10_000) });
   }
-  const session = await open();
+  const session = await openSession();
   const normalize = ({ status, headers, body }: TestResponse): object => {
     const { date, connection: _, 'keep-alive': __, 'transfer-encoding': ___, ':status': ____, ...rest } = headers;
     expect(Date.parse(String(date))).toBeGreaterThan(0);
@@ -167,7 +167,7 @@ describe('over HTTP/2', () => {
   };
 
   test('a JSON watch streams its events, and ends when its client disconnects', async () => {
-    const stream = begin(await open(), post('/v3/watch', ''));
+    const stream = startRequest(await openSession(), post('/v3/watch', ''));
     const responses = stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
     stream.write(JSON.stringify(WATCH));
     expect(String((await responses.next()).value)).toContain('"created":true');
@@ -183,16 +183,16 @@ describe('over HTTP/2', () => {
 
   test('a client that stops reading one response loses only that stream', async () => {
     await stop();
-    await start({ stallMs: 100 });
+    await start({ stallTimeoutMs: 100 });
     for (let i = 0; i < 16; i++) {
       await store.propose({ type: 'put', key: utf8(`${i}`), value: new Uint8Array(1024 * 1024) });
     }
-    const session = await open();
-    const backup = begin(session, get('/polder/snapshot'));
+    const session = await openSession();
+    const backup = startRequest(session, get('/polder/snapshot'));
     backup.end();
     const closed = once(backup, 'close');
     await once(backup, 'response');
-    await expect.poll(() => store.snapshotsOpen).toBe(0);
+    await expect.poll(() => store.openSnapshotCount).toBe(0);
     backup.resume();
     await closed;
     expect(backup.rstCode, 'the client knows that the backup is not complete').not.toBe(0);
@@ -203,14 +203,14 @@ describe('over HTTP/2', () => {
     for (let i = 0; i < 8; i++) {
       await store.propose({ type: 'put', key: utf8(`${i}`), value: new Uint8Array(1024 * 1024) });
     }
-    const { body } = await sendOverHttp2(await open(), get('/polder/snapshot'));
+    const { body } = await sendOverHttp2(await openSession(), get('/polder/snapshot'));
     expect(body).toHaveLength((await sendOverHttp1(get('/polder/snapshot'))).body.length);
-    expect(store.snapshotsOpen).toBe(0);
+    expect(store.openSnapshotCount).toBe(0);
   });
 
   test('a client that sends Expect: 100-continue gets 100 Continue', async () => {
-    const session = await open();
-    const stream = begin(session, post('/v3/kv/range', '', { expect: '100-continue' }));
+    const session = await openSession();
+    const stream = startRequest(session, post('/v3/kv/range', '', { expect: '100-continue' }));
     await once(stream, 'continue');
     stream.end(JSON.stringify({ key: base64('key') }));
     const [headers] = await once(stream, 'response');
@@ -221,10 +221,10 @@ describe('over HTTP/2', () => {
   test('a client beyond the connection limit is told why, and health checks are still served', async () => {
     await stop();
     await start({ maxConnections: MAX_CONNECTIONS });
-    for (let i = 0; i < MAX_CONNECTIONS; i++) await open();
-    const rejected = await sendOverHttp2(await open(), get('/polder/snapshot'));
+    for (let i = 0; i < MAX_CONNECTIONS; i++) await openSession();
+    const rejected = await sendOverHttp2(await openSession(), get('/polder/snapshot'));
     expect([rejected.status, rejected.body]).toEqual([503, expect.stringContaining('has reached its maximum')]);
-    const session = await open();
+    const session = await openSession();
     expect((await sendOverHttp2(session, get('/livez'))).status).toBe(200);
     // A connection beyond the limit closes after one request.
     if (!session.closed) await once(session, 'close');

@@ -9,7 +9,7 @@ import type { MetricSource } from '../../metrics/exposition.ts';
 import { GrpcMetrics } from '../../metrics/grpc-metrics.ts';
 import type { StorageUsage } from '../../storage/lmdb-storage.ts';
 import type { Certificates } from '../../transport/tls/certificates.ts';
-import type { Access } from '../auth/access.ts';
+import type { AccessControl } from '../auth/access.ts';
 import type { Services } from '../auth/services.ts';
 import { authMethods } from '../etcd/auth.ts';
 import { RequireLeaderGuard } from '../etcd/require-leader.ts';
@@ -28,16 +28,16 @@ import { createHttp1Server } from './http1-server.ts';
 import { Http2Connections } from './http2-connections.ts';
 import { listen } from './listen.ts';
 import { grpcRequester, httpRequester } from './requester.ts';
-import { OPEN_PATHS, serveHttp } from './routes.ts';
+import { serveHttp, UNAUTHENTICATED_PATHS } from './routes.ts';
 import { sniff } from './sniff.ts';
-import { type Serve, tlsAcceptor } from './tls-acceptor.ts';
+import { type ConnectionHandler, tlsAcceptor } from './tls-acceptor.ts';
 
 /** Idle time before TCP keep-alive probes start. They are needed because HTTP/1.1 has no pings. */
 const TCP_KEEP_ALIVE_MS = 15_000;
 const STALL_TIMEOUT_MS = 60_000;
 const CLOSE_GRACE_MS = 1000;
-const SWEEP_MS = 20;
-const HEALTH_CHECK = '/grpc.health.v1.Health/Check';
+const IDLE_SWEEP_INTERVAL_MS = 20;
+const HEALTH_CHECK_PATH = '/grpc.health.v1.Health/Check';
 
 type RequiredServices = Pick<Services, 'store' | 'faults'>;
 
@@ -46,7 +46,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   /** 0 lets the system choose a free port. */
   readonly port: number;
   /** If null, clients are not authenticated. */
-  readonly access?: Access | null;
+  readonly access?: AccessControl | null;
   /** Disk usage of the store's files; null if the store is in memory. */
   readonly usage?: () => StorageUsage | null;
   /** Additional metrics to serve at `/metrics`. */
@@ -55,7 +55,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
    * A plain HTTP response is aborted if the client reads nothing for this long (detected within twice this time).
    * Default: 60 s.
    */
-  readonly stallMs?: number;
+  readonly stallTimeoutMs?: number;
   /** If null, the port does not use TLS. */
   readonly certificates?: Certificates | null;
   /** CORS rules: the web origins that may send requests. Default: none. */
@@ -69,7 +69,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   /** Maximum number of concurrent gRPC calls and streams per connection. Default: no limit. */
   readonly maxConcurrentStreams?: number | undefined;
   /** Called with a log message when the limit of connections or of queued password checks is reached. */
-  readonly onFull?: (message: string) => void;
+  readonly onLimitReached?: (message: string) => void;
   /** Called with unexpected errors, which indicate a server bug rather than a bad request. */
   readonly onBug: (error: unknown) => void;
 }
@@ -88,69 +88,70 @@ export async function startClientListener(options: ClientListenerOptions): Promi
   const createMethods = (clientServices: Services): GrpcMethods =>
     new Map(allMethods(clientServices, access, watches).map((method) => leaderGuard.guard(method)));
   const clients = new Clients(access, { store, faults, membership, leases, registers }, createMethods);
-  const grpc = new GrpcMetrics(clients.anonymous.methods);
+  const grpcMetrics = new GrpcMetrics(clients.anonymous.methods);
   const metrics: MetricSource[] = [
     (out) => writeStoreMetrics(store, options.usage?.() ?? null, out),
-    (out) => watches.write(out),
-    (out) => grpc.write(out),
-    (out) => limit.write(out),
-    (out) => access?.write(out),
+    (out) => watches.writeMetrics(out),
+    (out) => grpcMetrics.write(out),
+    (out) => connectionLimit.writeMetrics(out),
+    (out) => access?.writeMetrics(out),
     ...(options.metrics ?? []),
   ];
-  const context = { ...options, metrics, health: { successes: 0, failures: 0 }, meter: grpc };
-  const { onFull = () => undefined, stallMs = STALL_TIMEOUT_MS } = options;
+  const context = { ...options, metrics, healthCounters: { successes: 0, failures: 0 }, meter: grpcMetrics };
+  const { onLimitReached = () => undefined, stallTimeoutMs = STALL_TIMEOUT_MS } = options;
   const corsRules = normalizeHosts(options.corsRules ?? NO_CORS);
-  const limit = new ConnectionLimit(onFull, options.maxConnections);
-  access?.setOverloadListener(onFull);
+  const connectionLimit = new ConnectionLimit(onLimitReached, options.maxConnections);
+  access?.setOverloadListener(onLimitReached);
   const respond = (request: HttpRequest, response: HttpResponse, client = clients.anonymous, rules = corsRules) => {
     const maxMessageBytes = currentMessageLimit(store);
     void serveHttp(request, response, { ...context, ...client, corsRules: rules, maxMessageBytes });
   };
   const onRequest = (request: HttpRequest, response: HttpResponse): void => {
-    if (limit.rejectIfOverLimit(request, response)) return;
-    if (OPEN_PATHS.includes(requestPath(request))) respond(request, response);
-    else
-      clients.authenticate(httpRequester(request, options.certificates), (client) =>
-        respond(request, response, client),
-      );
+    if (connectionLimit.rejectIfOverLimit(request, response)) return;
+    if (UNAUTHENTICATED_PATHS.includes(requestPath(request))) return respond(request, response);
+    const requester = httpRequester(request, options.certificates);
+    clients.authenticate(requester, (client) => respond(request, response, client));
   };
-  const http = createHttp1Server(onRequest, stallMs);
+  const http = createHttp1Server(onRequest, stallTimeoutMs);
   // Beyond the limit, only health checks are served. Other calls get UNAVAILABLE, so that clients fail over.
-  const overLimitMethods = clients.rejectingMethods(limit.limitError, [HEALTH_CHECK]);
+  const overLimitMethods = clients.rejectingMethods(connectionLimit.limitError, [HEALTH_CHECK_PATH]);
   const http2 = new Http2Connections((stream) => {
-    if (!isGrpc(stream)) return onRequest(...adaptHttp2Stream(stream, stallMs));
-    if (limit.isOverLimit(stream.connection.socket)) {
-      serveGrpcCall(stream, overLimitMethods, grpc, options.onBug);
+    if (!isGrpc(stream)) return onRequest(...adaptHttp2Stream(stream, stallTimeoutMs));
+    if (connectionLimit.isOverLimit(stream.connection.socket)) {
+      serveGrpcCall(stream, overLimitMethods, grpcMetrics, options.onBug);
       return stream.connection.close();
     }
     clients.authenticate(grpcRequester(stream, options.certificates), ({ methods }) => {
-      if (!stream.isClosed) serveGrpcCall(stream, methods, grpc, options.onBug, currentMessageLimit(store));
+      if (!stream.isClosed) serveGrpcCall(stream, methods, grpcMetrics, options.onBug, currentMessageLimit(store));
     });
   }, options.maxConcurrentStreams);
-  const serve: Serve = (socket, isHttp2) => {
-    limit.admit(socket);
+  const serve: ConnectionHandler = (socket, isHttp2) => {
+    connectionLimit.recheckLimit(socket);
     if (isHttp2) return http2.add(socket);
     http.emit('connection', socket);
     process.nextTick(() => socket.resume());
   };
   const accept = connectionAcceptor(options, serve);
   const server = createServer((socket) => {
-    limit.add(socket);
+    connectionLimit.add(socket);
     configureSocket(socket);
     accept(socket);
   });
-  const anyHost = { ...corsRules, hosts: undefined };
-  const health = new HealthListeners((...exchange) => respond(...exchange, clients.anonymous, anyHost), stallMs);
+  const anyHostRules = { ...corsRules, hosts: undefined };
+  const health = new HealthListeners(
+    (...exchange) => respond(...exchange, clients.anonymous, anyHostRules),
+    stallTimeoutMs,
+  );
   await health.listen(options.healthUrls ?? [], () => listen(server, options.host, options.port));
   let closing: Promise<void> | null = null;
   const close = (): Promise<void> => {
-    closing ??= health.close().then(() => closeAll(server, limit.sockets, http, http2));
+    closing ??= health.close().then(() => closeAll(server, connectionLimit.sockets, http, http2));
     return closing;
   };
   return { port: (server.address() as AddressInfo).port, close };
 }
 
-function allMethods(services: Services, access: Access | null, watches: WatchService): [string, GrpcMethod][] {
+function allMethods(services: Services, access: AccessControl | null, watches: WatchService): [string, GrpcMethod][] {
   const { store, membership, leases, registers } = services;
   return [
     ...etcdMethods(store, membership, leases),
@@ -175,7 +176,10 @@ function currentMessageLimit({ limits }: RequiredServices['store']): number {
   return maxMessageBytes(limits.requestBytes);
 }
 
-function connectionAcceptor({ certificates = null }: ClientListenerOptions, serve: Serve): (socket: Socket) => void {
+function connectionAcceptor(
+  { certificates = null }: ClientListenerOptions,
+  serve: ConnectionHandler,
+): (socket: Socket) => void {
   if (certificates !== null) return tlsAcceptor(certificates, serve);
   return (socket) => sniff(socket, (protocol) => serve(socket, protocol === 'http2'));
 }
@@ -190,11 +194,11 @@ async function closeAll(
   http2.close();
   http.close();
   // A keep-alive connection becomes idle after its last response, but its client does not close it.
-  const sweep = setInterval(() => http.closeIdleConnections(), SWEEP_MS);
+  const sweepTimer = setInterval(() => http.closeIdleConnections(), IDLE_SWEEP_INTERVAL_MS);
   const timer = setTimeout(() => {
     for (const socket of sockets) socket.destroy();
   }, CLOSE_GRACE_MS);
   await closed;
-  clearInterval(sweep);
+  clearInterval(sweepTimer);
   clearTimeout(timer);
 }

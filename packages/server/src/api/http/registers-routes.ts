@@ -1,7 +1,7 @@
 /** Serves the registers as JSON (docs/REGISTERS.md, "Over HTTP"). */
 import { utf8 } from '@polder/core';
 import { RegisterError, type RegisterErrorCode } from '../../registers/error.ts';
-import type { RegistersClient, RegisterWritten } from '../../registers/registers-client.ts';
+import type { RegistersClient, RegisterWriteResult } from '../../registers/registers-client.ts';
 import type { Store } from '../../store/store.ts';
 import { isInStore } from '../registers/other-keyspace.ts';
 import { readJsonBody, sendJson } from './bodies.ts';
@@ -47,9 +47,9 @@ export async function serveRegisters(
     if (path === '/polder/registers/status') return sendJson(response, 200, registers.status());
     const json = await readJsonBody(request, response, MAX_BODY_BYTES);
     if (json === null) return;
-    const disconnected = new AbortController();
-    response.once('close', () => disconnected.abort());
-    sendJson(response, 200, await perform(path, parse(json), disconnected.signal, registers, store));
+    const disconnectController = new AbortController();
+    response.once('close', () => disconnectController.abort());
+    sendJson(response, 200, await executeRequest(path, parseBody(json), disconnectController.signal, registers, store));
   } catch (error) {
     if (!(error instanceof RegisterError)) throw error;
     const { code, outcome, message, reached, tag } = error;
@@ -60,7 +60,7 @@ export async function serveRegisters(
 
 type Fields = Readonly<Record<string, unknown>>;
 
-async function perform(
+async function executeRequest(
   path: string,
   fields: Fields,
   signal: AbortSignal,
@@ -95,7 +95,7 @@ function writeOrDelete(
   fields: Fields,
   options: object,
   registers: RegistersClient,
-): Promise<RegisterWritten> {
+): Promise<RegisterWriteResult> {
   const usesSiblings = fields['context'] !== undefined;
   if (path.endsWith('/delete')) {
     return usesSiblings ? registers.deleteSiblings(key, options) : registers.delete(key, options);
@@ -104,7 +104,7 @@ function writeOrDelete(
   return usesSiblings ? registers.writeSibling(key, value, options) : registers.write(key, value, options);
 }
 
-function parse(json: string): Fields {
+function parseBody(json: string): Fields {
   try {
     const value: unknown = JSON.parse(json);
     if (typeof value === 'object' && value !== null) return value as Fields;

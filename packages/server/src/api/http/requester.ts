@@ -14,7 +14,7 @@ import { findMethod } from './gateway/paths.ts';
 const certificateNames = new WeakMap<ServerConnection, string | null>();
 
 /** The setting that decides whether a client certificate's common name is a user name. */
-type CertificateAuthSetting = Pick<Certificates, 'nameUsers'> | null | undefined;
+type CertificateAuthSetting = Pick<Certificates, 'usesCommonNameAsUser'> | null | undefined;
 
 export function grpcRequester(
   { connection, headers }: ServerStream,
@@ -24,7 +24,7 @@ export function grpcRequester(
     headers,
     path: String(headers[':path']),
     address: connection.socket.remoteAddress ?? '',
-    certificateName: certificateAuth?.nameUsers === true ? cachedCommonName(connection) : null,
+    certificateName: certificateAuth?.usesCommonNameAsUser === true ? cachedCommonName(connection) : null,
   };
 }
 
@@ -41,7 +41,7 @@ export function httpRequester(request: HttpRequest, certificateAuth: Certificate
     path: findMethod(path) ?? path,
     address: socket.remoteAddress ?? '',
     certificateName:
-      certificateAuth?.nameUsers === true && isValidProof(headers[PROOF_HEADER], socket)
+      certificateAuth?.usesCommonNameAsUser === true && isValidProof(headers[PROOF_HEADER], socket)
         ? readCommonName(socket)
         : null,
   };

@@ -13,7 +13,7 @@ import { type CorsRules, checkDnsRebinding, checkOrigin, handleCors, isHostAllow
 import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { parseLinkRules } from './faults.ts';
 import type { GatewayContext } from './gateway/index.ts';
-import { buildStatus, type HealthContext, PROBE_PATHS, serveHealth, serveProbe, writeHealth } from './health.ts';
+import { buildStatus, type HealthContext, PROBE_PATHS, serveHealth, serveProbe, writeHealthMetrics } from './health.ts';
 import { REGISTERS_PATHS, serveRegisters } from './registers-routes.ts';
 
 const HOST_NOT_ALLOWED =
@@ -119,7 +119,7 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
         response,
         200,
         'text/plain; version=0.0.4; charset=utf-8',
-        formatMetrics([...context.metrics, (out) => writeHealth(context.health, out)]),
+        formatMetrics([...context.metrics, (out) => writeHealthMetrics(context.healthCounters, out)]),
       );
     case '/version':
       return send(response, 200, 'application/json', VERSIONS);
@@ -138,10 +138,10 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
 const VERSIONS = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: '3.5.0' });
 
 /** Paths that need no authentication. Authentication needs a quorum, and health probes must work without one. */
-export const OPEN_PATHS: readonly string[] = ['/health', ...PROBE_PATHS, '/metrics', '/version'];
+export const UNAUTHENTICATED_PATHS: readonly string[] = ['/health', ...PROBE_PATHS, '/metrics', '/version'];
 
 const KNOWN_PATHS = new Set([
-  ...OPEN_PATHS,
+  ...UNAUTHENTICATED_PATHS,
   '/polder/snapshot',
   '/polder/status',
   '/polder/links',

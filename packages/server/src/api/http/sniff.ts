@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 
 export type SniffedProtocol = 'tls' | 'http2' | 'http1';
 
-const PREFACE = 'PRI * HTTP/2.0';
+const HTTP2_PREFACE = 'PRI * HTTP/2.0';
 /** First byte of a TLS connection. HTTP begins with a letter. */
 const HANDSHAKE_RECORD = 0x16;
 const SNIFF_TIMEOUT_MS = 10_000;
@@ -31,7 +31,7 @@ export function sniff(socket: Socket, onProtocol: (protocol: SniffedProtocol) =>
 /** Returns null if more bytes are needed. */
 function detectProtocol(received: Buffer): SniffedProtocol | null {
   if (received[0] === HANDSHAKE_RECORD) return 'tls';
-  const length = Math.min(received.length, PREFACE.length);
-  if (received.toString('latin1', 0, length) !== PREFACE.slice(0, length)) return 'http1';
-  return length < PREFACE.length ? null : 'http2';
+  const length = Math.min(received.length, HTTP2_PREFACE.length);
+  if (received.toString('latin1', 0, length) !== HTTP2_PREFACE.slice(0, length)) return 'http1';
+  return length < HTTP2_PREFACE.length ? null : 'http2';
 }

@@ -10,7 +10,7 @@ import { isGrpc } from '../grpc/server.ts';
 import { type SniffedProtocol, sniff } from './sniff.ts';
 
 /** Serves a connection with HTTP/2 if `isHttp2` is true, and with HTTP/1.1 otherwise. */
-export type Serve = (socket: Socket, isHttp2: boolean) => void;
+export type ConnectionHandler = (socket: Socket, isHttp2: boolean) => void;
 
 /**
  * ALPN protocols in order of preference. HTTP/2 is first because proxies offer both and then send gRPC, which needs
@@ -22,7 +22,7 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 const PLAINTEXT_TIMEOUT_MS = 5_000;
 const TLS_REQUIRED = 'This member requires TLS: use https:// and the CA of its certificate (--cacert).';
 
-export function tlsAcceptor(certificates: Certificates, serve: Serve): (socket: Socket) => void {
+export function tlsAcceptor(certificates: Certificates, serve: ConnectionHandler): (socket: Socket) => void {
   const server = createTlsServer(
     { certificates, protocols: PROTOCOLS, handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS },
     (socket) => serve(socket, socket.alpnProtocol === 'h2'),

@@ -19,7 +19,7 @@ const EMPTY = new Uint8Array(0);
 let directory: string;
 let authority: TestAuthority;
 let untrustedAuthority: TestAuthority;
-let server: IssuedFiles;
+let serverFiles: IssuedFiles;
 let clientFiles: IssuedFiles;
 let warnings: string[] = [];
 const listeners: ClientListener[] = [];
@@ -28,7 +28,7 @@ beforeAll(async () => {
   directory = temporaryDirectory();
   authority = await TestAuthority.create(directory);
   untrustedAuthority = await TestAuthority.create(directory, 'stranger');
-  server = await authority.issue('server', { hosts: ['127.0.0.1', 'localhost'] });
+  serverFiles = await authority.issue('server', { hosts: ['127.0.0.1', 'localhost'] });
   clientFiles = await authority.issue('mine');
 });
 
@@ -85,7 +85,7 @@ function fetchHealth(port: number, tls: ClientCredentials): Promise<string> {
 }
 
 test('gRPC and HTTP share a TLS port, which third-party clients can use too', async () => {
-  const port = await listen(server);
+  const port = await listen(serverFiles);
   const tls = { ca: readPem(authority.caFile) };
   expect(await callStatus(port, tls)).toBeGreaterThan(0);
   expect(await fetchHealth(port, tls)).toContain('"health":"true"');
@@ -96,7 +96,7 @@ test('gRPC and HTTP share a TLS port, which third-party clients can use too', as
 });
 
 test('with a trusted CA, only clients with a certificate issued by that CA are served', async () => {
-  const port = await listen({ ...server, trustedCaFile: authority.caFile });
+  const port = await listen({ ...serverFiles, trustedCaFile: authority.caFile });
   expect(await callStatus(port, credentialsFor(clientFiles))).toBeGreaterThan(0);
   await expect(callStatus(port, { ca: readPem(authority.caFile) })).rejects.toThrow('it asks for a certificate');
   await expect(callStatus(port, credentialsFor(await untrustedAuthority.issue('alien')))).rejects.toThrow(
@@ -106,7 +106,7 @@ test('with a trusted CA, only clients with a certificate issued by that CA are s
 });
 
 test('only certificates for the allowed host are accepted', async () => {
-  const port = await listen({ ...server, trustedCaFile: authority.caFile, allowedHostname: 'app.example' });
+  const port = await listen({ ...serverFiles, trustedCaFile: authority.caFile, allowedHostname: 'app.example' });
   expect(
     await callStatus(port, credentialsFor(await authority.issue('app', { hosts: ['app.example'] }))),
   ).toBeGreaterThan(0);
@@ -115,7 +115,7 @@ test('only certificates for the allowed host are accepted', async () => {
 });
 
 test('only the configured cipher suites are offered, plus those of TLS 1.3', async () => {
-  const port = await listen({ ...server, cipherSuites: ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'] });
+  const port = await listen({ ...serverFiles, cipherSuites: ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'] });
   const negotiateCipher = (offer: ConnectionOptions): Promise<string> =>
     new Promise((resolve, reject) => {
       const socket = connectTls({ host: '127.0.0.1', port, ca: readPem(authority.caFile), ...offer });
@@ -134,7 +134,7 @@ test('only the configured cipher suites are offered, plus those of TLS 1.3', asy
 test('a revoked certificate is rejected for new connections, and the log says why', async () => {
   const crlFile = join(directory, 'clients.crl');
   await authority.revoke(crlFile, []);
-  const port = await listen({ ...server, trustedCaFile: authority.caFile, crlFile });
+  const port = await listen({ ...serverFiles, trustedCaFile: authority.caFile, crlFile });
   const existingClient = await GrpcClient.connect('127.0.0.1', port, 60_000, credentialsFor(clientFiles));
   await authority.revoke(crlFile, [clientFiles]);
   await expect(callStatus(port, credentialsFor(clientFiles))).rejects.toThrow('perhaps it does not trust');
@@ -145,7 +145,7 @@ test('a revoked certificate is rejected for new connections, and the log says wh
 });
 
 test('a TLS client on a plaintext port gets an explanation, and vice versa', async () => {
-  const port = await listen(server);
+  const port = await listen(serverFiles);
   await expect(callStatus(port)).rejects.toMatchObject({ code: 9, message: expect.stringContaining('use https://') });
   const response = await fetch(`http://127.0.0.1:${port}/health`);
   expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('use https://')]);
@@ -157,7 +157,7 @@ test('a client explains certificate problems: expired, from another CA, or for a
   const port = await listen(await authority.issue('old', { expired: true }));
   await expect(callStatus(port, { ca })).rejects.toThrow(`127.0.0.1:${port}: its certificate has expired`);
   expect(warnings).toEqual([expect.stringMatching(/old\.crt has expired/)]);
-  await expect(callStatus(await listen(server), {})).rejects.toThrow('from a CA that is not trusted here');
+  await expect(callStatus(await listen(serverFiles), {})).rejects.toThrow('from a CA that is not trusted here');
   const otherHostPort = await listen(await authority.issue('elsewhere', { hosts: ['example.org'] }));
   await expect(callStatus(otherHostPort, { ca })).rejects.toThrow('is for DNS:example.org, not for 127.0.0.1');
 });
@@ -168,7 +168,7 @@ test('replaced certificates are used for new connections; broken ones are ignore
     copyFileSync(from.certFile, files.certFile);
     copyFileSync(from.keyFile, files.keyFile);
   };
-  installCertificate(server);
+  installCertificate(serverFiles);
   const port = await listen(files);
   const ca = { ca: readPem(authority.caFile) };
   const existingClient = await GrpcClient.connect('127.0.0.1', port, 60_000, ca);
@@ -185,7 +185,7 @@ test('replaced certificates are used for new connections; broken ones are ignore
 });
 
 test('a client that stops sending or reading does not prevent the port from closing', async () => {
-  const port = await listen(server);
+  const port = await listen(serverFiles);
   const halfOpen = connect(port, '127.0.0.1', () => halfOpen.write(Buffer.from([0x16, 3, 1, 2, 0])));
   halfOpen.on('error', () => undefined);
   const idle = connectTls({ host: '127.0.0.1', port, ca: readPem(authority.caFile), ALPNProtocols: ['http/1.1'] });
@@ -198,12 +198,12 @@ test('a client that stops sending or reading does not prevent the port from clos
 
 test('the metrics port serves health checks without a certificate, and nothing else', async () => {
   const port = await freePort();
-  await listen({ ...server, trustedCaFile: authority.caFile }, [`http://127.0.0.1:${port}`]);
-  const status = async (path: string): Promise<number> => (await fetch(`http://127.0.0.1:${port}${path}`)).status;
-  expect(await Promise.all(['/readyz', '/livez', '/health', '/metrics', '/version'].map(status))).toEqual([
+  await listen({ ...serverFiles, trustedCaFile: authority.caFile }, [`http://127.0.0.1:${port}`]);
+  const fetchStatus = async (path: string): Promise<number> => (await fetch(`http://127.0.0.1:${port}${path}`)).status;
+  expect(await Promise.all(['/readyz', '/livez', '/health', '/metrics', '/version'].map(fetchStatus))).toEqual([
     200, 200, 200, 200, 200,
   ]);
-  expect(await Promise.all(['/polder/snapshot', '/polder/status', '/v3/kv/range', '/'].map(status))).toEqual([
+  expect(await Promise.all(['/polder/snapshot', '/polder/status', '/v3/kv/range', '/'].map(fetchStatus))).toEqual([
     404, 404, 404, 404,
   ]);
 });

@@ -3,10 +3,10 @@ import { frameMessage } from '@polder/client/grpc/frame';
 import { utf8 } from '@polder/core';
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ETCD_FACTS } from '../../testing/etcd-facts.ts';
+import { ETCD_WATCH_TRANSCRIPTS } from '../../testing/etcd-watch-transcripts.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { createWatchClient, type WatchClient } from '../../testing/watch-client.ts';
-import { collectWatchFacts } from '../../testing/watch-facts.ts';
+import { recordWatchTranscripts } from '../../testing/watch-transcripts.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
 let store: MemoryStore;
@@ -34,19 +34,19 @@ const put = (key: string, value: string | Uint8Array): Promise<unknown> => {
 };
 /** An encoded WatchRequest that watches all keys. */
 const WATCH_ALL = Uint8Array.of(0x0a, 6, 0x0a, 1, 0, 0x12, 1, 0);
-const ALL = { key: utf8('\0'), range_end: utf8('\0') };
+const ALL_KEYS = { key: utf8('\0'), range_end: utf8('\0') };
 
-async function metric(name: string): Promise<number> {
+async function fetchMetric(name: string): Promise<number> {
   const metrics = await (await fetch(`http://127.0.0.1:${listener.port}/metrics`)).text();
   return Number(new RegExp(`^${name} (.*)$`, 'm').exec(metrics)?.[1]);
 }
 
 test('all responses match those of etcd 3.4.23', async () => {
-  expect(await collectWatchFacts(`127.0.0.1:${listener.port}`)).toEqual(ETCD_FACTS);
+  expect(await recordWatchTranscripts(`127.0.0.1:${listener.port}`)).toEqual(ETCD_WATCH_TRANSCRIPTS);
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  expect(await withEtcd(collectWatchFacts)).toEqual(ETCD_FACTS);
+  expect(await withEtcd(recordWatchTranscripts)).toEqual(ETCD_WATCH_TRANSCRIPTS);
 });
 
 test('a watch from the compacted revision reports a deletion at that revision', async () => {
@@ -63,28 +63,28 @@ test('a watch from the compacted revision reports a deletion at that revision', 
 describe('a slow client', () => {
   test('causes no buffering, is counted in the metrics, and eventually gets every event', async () => {
     const stream = client.open();
-    stream.create({ ...ALL, prev_kv: true });
+    stream.create({ ...ALL_KEYS, prev_kv: true });
     await stream.nextLine();
     stream.pause();
     const value = new Uint8Array(100_000).fill(120);
     for (let i = 0; i < 80; i++) await put('k', value);
-    while ((await metric('etcd_debugging_mvcc_slow_watcher_total')) !== 1);
+    while ((await fetchMetric('etcd_debugging_mvcc_slow_watcher_total')) !== 1);
     // Only a small part of the 16 MB has been sent.
-    expect(await metric('etcd_network_client_grpc_sent_bytes_total')).toBeLessThan(5_000_000);
+    expect(await fetchMetric('etcd_network_client_grpc_sent_bytes_total')).toBeLessThan(5_000_000);
     stream.resume();
-    const events = await stream.events(80);
+    const events = await stream.readEvents(80);
     expect(events.map((event) => Number(/\(2 (\d+)/.exec(event)?.[1]))).toEqual(
       Array.from({ length: 80 }, (_, i) => i + 2),
     );
-    while ((await metric('etcd_debugging_mvcc_slow_watcher_total')) !== 0);
-    expect(await metric('etcd_debugging_mvcc_events_total')).toBe(80);
+    while ((await fetchMetric('etcd_debugging_mvcc_slow_watcher_total')) !== 0);
+    expect(await fetchMetric('etcd_debugging_mvcc_events_total')).toBe(80);
   });
 
   test('does not delay clients on other connections', async () => {
     const other = createWatchClient(`127.0.0.1:${listener.port}`);
     const [slow, quick] = [client.open(), other.open()];
     for (const stream of [slow, quick]) {
-      stream.create(ALL);
+      stream.create(ALL_KEYS);
       await stream.nextLine();
     }
     slow.pause();
@@ -104,15 +104,15 @@ describe('a slow client', () => {
       'content-type': 'application/grpc',
     });
     stream.write(frameMessage(WATCH_ALL));
-    while ((await metric('etcd_debugging_mvcc_watcher_total')) !== 1);
+    while ((await fetchMetric('etcd_debugging_mvcc_watcher_total')) !== 1);
     const value = new Uint8Array(1_000_000);
     for (let i = 0; i < 3; i++) await put('k', value);
-    while ((await metric('etcd_debugging_mvcc_slow_watcher_total')) !== 1);
+    while ((await fetchMetric('etcd_debugging_mvcc_slow_watcher_total')) !== 1);
     // The server reads this request only after the client has read its pending responses.
     await new Promise((resolve) => stream.write(frameMessage(WATCH_ALL), resolve));
-    expect(await metric('etcd_debugging_mvcc_watcher_total')).toBe(1);
+    expect(await fetchMetric('etcd_debugging_mvcc_watcher_total')).toBe(1);
     stream.close(constants.NGHTTP2_NO_ERROR);
-    while ((await metric('etcd_debugging_mvcc_watcher_total')) > 0);
+    while ((await fetchMetric('etcd_debugging_mvcc_watcher_total')) > 0);
     session.destroy();
   });
 });
@@ -121,27 +121,27 @@ describe('a stream', () => {
   test('ends its watches when its client disconnects', async () => {
     const stream = client.open();
     for (const id of [1, 2, 3]) {
-      stream.create({ ...ALL, watch_id: id });
+      stream.create({ ...ALL_KEYS, watch_id: id });
       await stream.nextLine();
     }
-    expect(await metric('etcd_debugging_mvcc_watcher_total')).toBe(3);
-    expect(await metric('etcd_debugging_mvcc_watch_stream_total')).toBe(1);
+    expect(await fetchMetric('etcd_debugging_mvcc_watcher_total')).toBe(3);
+    expect(await fetchMetric('etcd_debugging_mvcc_watch_stream_total')).toBe(1);
     stream.abort();
-    while ((await metric('etcd_debugging_mvcc_watcher_total')) > 0);
-    expect(await metric('etcd_debugging_mvcc_watch_stream_total')).toBe(0);
+    while ((await fetchMetric('etcd_debugging_mvcc_watcher_total')) > 0);
+    expect(await fetchMetric('etcd_debugging_mvcc_watch_stream_total')).toBe(0);
   });
 
   test('is rejected if its client requires a leader and there is none', async () => {
-    store.failure = 'NoLeader';
+    store.failureCode = 'NoLeader';
     expect(await client.open({ hasleader: 'true' }).nextLine()).toBe('code 14: etcdserver: no leader');
     const stream = client.open();
-    stream.create(ALL);
+    stream.create(ALL_KEYS);
     expect(await stream.nextLine()).toBe('watch 0 at 1: created');
   });
 
   test('ends when the server stops, with a status that makes clients try another member', async () => {
     const stream = client.open();
-    stream.create(ALL);
+    stream.create(ALL_KEYS);
     await stream.nextLine();
     store.watches.stop();
     expect(await stream.nextLine()).toBe('code 14: etcdserver: server stopped');

@@ -18,7 +18,7 @@ import {
 } from '@polder/client/generated/polder/registers/v1/registers';
 import { DEFAULT_TIMEOUT_US, type Level } from '@polder/core/registers';
 import { invalidRequest, RegisterError } from '../../registers/error.ts';
-import type { RegistersClient, RegisterWritten } from '../../registers/registers-client.ts';
+import type { RegistersClient, RegisterWriteResult } from '../../registers/registers-client.ts';
 import type { Store } from '../../store/store.ts';
 import { unary } from '../etcd/method.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
@@ -34,7 +34,7 @@ const DEADLINE_MARGIN_MS = 100;
 const LEVELS: readonly (Level | undefined)[] = [undefined, 'weak', 'eventual', 'causal', 'strong'];
 
 /** The abort signal and timeout of a call. The timeout is null if the client set no deadline. */
-interface Call {
+interface CallContext {
   readonly signal: AbortSignal;
   readonly timeoutMs: number | null;
 }
@@ -46,12 +46,17 @@ export function registersMethods(registers: RegistersClient | null, store: Store
     return registers;
   };
   return [
-    method('Read', ReadRequest, ReadResponse, async ({ key, terms }, call) => {
+    defineMethod('Read', ReadRequest, ReadResponse, async ({ key, terms }, call) => {
       const { value, tag, ...rest } = await requireRegisters().read(key, toOptions(terms, call));
       const isStoreKey = value === null && (await isInStore(store, key));
-      return { served: servedToWire(rest), value: value ?? undefined, tag: tag ?? undefined, isInStore: isStoreKey };
+      return {
+        served: resultMetadataToWire(rest),
+        value: value ?? undefined,
+        tag: tag ?? undefined,
+        isInStore: isStoreKey,
+      };
     }),
-    method('Write', WriteRequest, WriteResponse, async ({ key, value, terms, tag, context }, call) => {
+    defineMethod('Write', WriteRequest, WriteResponse, async ({ key, value, terms, tag, context }, call) => {
       const options = toOptions(terms, call, { tag, context });
       const usesSiblings = context !== undefined;
       return writeResultToWire(
@@ -60,7 +65,7 @@ export function registersMethods(registers: RegistersClient | null, store: Store
           : requireRegisters().write(key, value, options)),
       );
     }),
-    method('Delete', DeleteRequest, WriteResponse, async ({ key, terms, tag, context }, call) => {
+    defineMethod('Delete', DeleteRequest, WriteResponse, async ({ key, terms, tag, context }, call) => {
       const options = toOptions(terms, call, { tag, context });
       const usesSiblings = context !== undefined;
       return writeResultToWire(
@@ -69,24 +74,24 @@ export function registersMethods(registers: RegistersClient | null, store: Store
           : requireRegisters().delete(key, options)),
       );
     }),
-    method('Siblings', ReadRequest, SiblingsResponse, async ({ key, terms }, call) => {
+    defineMethod('Siblings', ReadRequest, SiblingsResponse, async ({ key, terms }, call) => {
       const { siblings, context, ...rest } = await requireRegisters().siblings(key, toOptions(terms, call));
-      return { served: servedToWire(rest), siblings: [...siblings], context };
+      return { served: resultMetadataToWire(rest), siblings: [...siblings], context };
     }),
-    method('Range', RangeRequest, RangeResponse, async ({ prefix, limit, terms }, call) => {
+    defineMethod('Range', RangeRequest, RangeResponse, async ({ prefix, limit, terms }, call) => {
       const options = toOptions(terms, call, { limit: limit === 0 ? undefined : limit });
       const { entries, more, ...rest } = await requireRegisters().range(prefix, options);
-      return { served: servedToWire(rest), entries: [...entries], more };
+      return { served: resultMetadataToWire(rest), entries: [...entries], more };
     }),
-    method('Status', StatusRequest, StatusResponse, async () => statusToWire(requireRegisters())),
+    defineMethod('Status', StatusRequest, StatusResponse, async () => statusToWire(requireRegisters())),
   ];
 }
 
-function method<Request, Response>(
+function defineMethod<Request, Response>(
   name: string,
   requestCodec: MessageFns<Request>,
   responseCodec: MessageFns<Response>,
-  perform: (request: Request, call: Call) => Promise<Response>,
+  perform: (request: Request, call: CallContext) => Promise<Response>,
 ): [string, GrpcMethod] {
   return unary(`${PATH}/${name}`, requestCodec, responseCodec, (request, signal, timeoutMs) =>
     withGrpcErrors(() => perform(request, { signal, timeoutMs })),
@@ -99,7 +104,7 @@ function method<Request, Response>(
  */
 function toOptions(
   terms: Terms | undefined,
-  { signal, timeoutMs: deadlineMs }: Call,
+  { signal, timeoutMs: deadlineMs }: CallContext,
   extra: Readonly<Record<string, unknown>> = {},
 ): object {
   const { level = 0, degradeTo = 0, timeoutMs = 0, token } = terms ?? {};
@@ -128,7 +133,7 @@ function levelFromWire(wire: number): Level | undefined {
   return LEVELS[wire];
 }
 
-function servedToWire({ level, reached, stalenessMs, token }: Omit<RegisterWritten, 'tag'>): Served {
+function resultMetadataToWire({ level, reached, stalenessMs, token }: Omit<RegisterWriteResult, 'tag'>): Served {
   return {
     level: LEVELS.indexOf(level) as WireLevel,
     reached: reached.map(BigInt),
@@ -137,8 +142,8 @@ function servedToWire({ level, reached, stalenessMs, token }: Omit<RegisterWritt
   };
 }
 
-function writeResultToWire({ tag, ...rest }: RegisterWritten): WriteResponse {
-  return { served: servedToWire(rest), tag };
+function writeResultToWire({ tag, ...rest }: RegisterWriteResult): WriteResponse {
+  return { served: resultMetadataToWire(rest), tag };
 }
 
 function statusToWire(registers: RegistersClient): StatusResponse {

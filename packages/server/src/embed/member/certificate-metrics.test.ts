@@ -12,16 +12,18 @@ test('the expiry metric reflects a replaced certificate even before any new conn
   const authority = await TestAuthority.create(directory);
   const files = await authority.issue('m1', { expired: true });
   const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
-  const peers = new Certificates(files, logger);
+  const peerCertificates = new Certificates(files, logger);
   const remainingSeconds = (): number => {
-    const page = formatMetrics([(out) => writeCertificateMetrics({ clients: null, peers }, out)]);
-    const [, expires = ''] = /^polder_certificate_expires_seconds\{port="peers"\} (\d+)$/m.exec(page) ?? [];
+    const metricsText = formatMetrics([
+      (out) => writeCertificateMetrics({ clients: null, peers: peerCertificates }, out),
+    ]);
+    const [, expires = ''] = /^polder_certificate_expires_seconds\{port="peers"\} (\d+)$/m.exec(metricsText) ?? [];
     return Number(expires) - Date.now() / 1_000;
   };
   expect(remainingSeconds()).toBeLessThan(0);
-  const next = await authority.issue('next');
-  copyFileSync(next.certFile, files.certFile);
-  copyFileSync(next.keyFile, files.keyFile);
+  const replacement = await authority.issue('next');
+  copyFileSync(replacement.certFile, files.certFile);
+  copyFileSync(replacement.keyFile, files.keyFile);
   expect(remainingSeconds()).toBeGreaterThan(0);
   expect(formatMetrics([(out) => writeCertificateMetrics({ clients: null, peers: null }, out)]).trim()).toBe('');
 });

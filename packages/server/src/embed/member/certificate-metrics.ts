@@ -20,6 +20,6 @@ export function writeCertificateMetrics(
     each.expiresSeconds(),
   );
   write('polder_revocation_list_expires_seconds', 'Expiry of the revocation lists, in seconds since 1970.', (each) =>
-    each.listsExpireSeconds(),
+    each.crlExpirySeconds(),
   );
 }

@@ -3,14 +3,14 @@ import { parseDuration } from '@polder/resilience/duration';
 import { parseOrigin } from '../../api/http/cors.ts';
 import {
   ANYTHING,
+  BOOLEAN,
   BYTE_COUNT,
   createValidator,
   type FieldValidators,
-  FLAG,
   listOf,
   oneOf,
-  TEXT,
   type Validator,
+  WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
 import { LISTEN_URLS, parseListenUrl } from '../../base/listen-url.ts';
 import type { EmbeddedOptions, Placement } from '../../host/options.ts';
@@ -18,7 +18,7 @@ import type { MemberOptions } from './member.ts';
 
 /** Validators for the options that are specific to a member with a store. */
 export const MEMBER_OPTIONS: FieldValidators<Omit<MemberOptions, keyof (EmbeddedOptions & Placement)>> = {
-  breakable: FLAG,
+  breakable: BOOLEAN,
   storage: oneOf('lmdb', 'memory'),
   quotaBytes: BYTE_COUNT,
   maxTxnOps: positiveInteger('a number of operations'),
@@ -40,14 +40,14 @@ export const MEMBER_OPTIONS: FieldValidators<Omit<MemberOptions, keyof (Embedded
     (value) => typeof value === 'string' && parseDuration(value) >= 100,
     'a duration such as 1m, at least 100ms',
   ),
-  // Validated by `readAuthToken`.
-  authToken: TEXT,
+  // Validated by `parseTokenSetting`.
+  authToken: WELL_FORMED_STRING,
   authTokenTtl: positiveInteger('a number of seconds'),
   maxConcurrentStreams: createValidator(
     (value) => Number.isSafeInteger(value) && Number(value) > 0 && Number(value) < 2 ** 32,
     'a number of calls',
   ),
-  hostWhitelist: listOf(TEXT),
+  hostWhitelist: listOf(WELL_FORMED_STRING),
   maxWatches: positiveInteger('a number of watches'),
   maxRequestBytes: createValidator(
     (value) => BYTE_COUNT(value, '') === null && Number(value) <= HIGHEST_LIMITS.requestBytes,

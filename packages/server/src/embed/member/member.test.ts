@@ -19,7 +19,7 @@ import { type Member, startMember } from './member.ts';
 const FAST_TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
 
 let directory = '';
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 let clients: GrpcClient[] = [];
 
 beforeEach(() => {
@@ -28,20 +28,20 @@ beforeEach(() => {
 
 afterEach(async () => {
   await Promise.all(clients.map((client) => client.close()));
-  await Promise.all(running.map((member) => member.close()));
-  running = [];
+  await Promise.all(runningMembers.map((member) => member.close()));
+  runningMembers = [];
   clients = [];
 });
 
 async function start(members: MemberAddresses[], name: string, environment?: MemberEnvironment): Promise<Member> {
   const config = { name, cluster: 'test', members, breakable: false, logLevel: 'silent', timing: FAST_TIMING };
   const member = await startMember({ ...config, dataDirectory: join(directory, name) }, environment);
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
 async function stop(member: Member): Promise<void> {
-  running = running.filter((other) => other !== member);
+  runningMembers = runningMembers.filter((other) => other !== member);
   await member.close();
 }
 
@@ -69,7 +69,7 @@ async function get(client: GrpcClient, key: string): Promise<string | undefined>
 }
 
 /** A file system whose fdatasync can be delayed. */
-function createGatedFileSystem(): { fileSystem: FileSystem; hold: () => Promise<() => void> } {
+function createGatedFileSystem(): { fileSystem: FileSystem; holdNextSync: () => Promise<() => void> } {
   let onSync: ((release: () => void) => void) | null = null;
   const fileSystem: FileSystem = {
     ...realFileSystem,
@@ -91,20 +91,20 @@ function createGatedFileSystem(): { fileSystem: FileSystem; hold: () => Promise<
       };
     },
   };
-  const hold = (): Promise<() => void> =>
+  const holdNextSync = (): Promise<() => void> =>
     new Promise((resolve) => {
       onSync = resolve;
     });
-  return { fileSystem, hold };
+  return { fileSystem, holdNextSync };
 }
 
 describe('a member', () => {
   it('does not acknowledge a write until its fdatasync has finished (R2, R28)', async () => {
-    const { fileSystem, hold } = createGatedFileSystem();
+    const { fileSystem, holdNextSync } = createGatedFileSystem();
     const member = await start(await loopbackMembers(1), 'm1', { fileSystem });
     const client = await connect(member);
     await put(client, 'before', '1');
-    const syncHeld = hold();
+    const syncHeld = holdNextSync();
     let isAcknowledged = false;
     const write = put(client, 'key', 'value').then(() => {
       isAcknowledged = true;
@@ -169,11 +169,16 @@ describe('a member', () => {
   it('leaves no lock and no timer behind if it cannot start', async () => {
     const members = await loopbackMembers(1);
     await start(members, 'm1');
-    const [created, cleared] = [vi.spyOn(globalThis, 'setInterval'), vi.spyOn(globalThis, 'clearInterval')];
+    const [setIntervalSpy, clearIntervalSpy] = [
+      vi.spyOn(globalThis, 'setInterval'),
+      vi.spyOn(globalThis, 'clearInterval'),
+    ];
     const leakedTimers = () =>
-      created.mock.results.filter(({ value }) => !cleared.mock.calls.some(([timer]) => timer === value));
+      setIntervalSpy.mock.results.filter(
+        ({ value }) => !clearIntervalSpy.mock.calls.some(([timer]) => timer === value),
+      );
     await expect(start(members, 'm1')).rejects.toMatchObject({ code: 'DirectoryLocked' });
-    expect(created).toHaveBeenCalled();
+    expect(setIntervalSpy).toHaveBeenCalled();
     expect(leakedTimers()).toEqual([]);
     const failedStart = startMember(
       { dataDirectory: join(directory, 'unmade') },

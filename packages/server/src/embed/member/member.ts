@@ -5,8 +5,8 @@
 import { PolderError, protocolOf } from '@polder/core';
 import { DurableKvStateMachine, type KvRequest, type KvResult, KvStateMachine } from '@polder/core/kv';
 import { parseDuration } from '@polder/resilience/duration';
-import { Access, type MemberServices } from '../../api/auth/access.ts';
-import { type JsonWebTokens, readAuthToken } from '../../api/auth/json-web-tokens.ts';
+import { AccessControl, type MemberServices } from '../../api/auth/access.ts';
+import { type JsonWebTokens, parseTokenSetting } from '../../api/auth/json-web-tokens.ts';
 import { LessorWithTokens } from '../../api/auth/tokens.ts';
 import { AlarmBoard } from '../../api/etcd/alarm-board.ts';
 import {
@@ -40,7 +40,7 @@ import { RegistersClient } from '../../registers/registers-client.ts';
 import { findInitialMembers, RegistersService } from '../../registers/registers-service.ts';
 import { checkRegistersSettings, type RegistersSettings } from '../../registers/settings.ts';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
-import { QUOTA_BYTES, SpaceMonitor } from '../../storage/space-monitor.ts';
+import { DEFAULT_QUOTA_BYTES, SpaceMonitor } from '../../storage/space-monitor.ts';
 import { DAMAGED_STORE } from '../../storage/store-name.ts';
 import { IntegrityMonitor, isDamaged } from '../../store/integrity/integrity-monitor.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
@@ -183,7 +183,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
   const resolved = resolveOptions(options, MEMBER_OPTIONS);
   checkRegistersSettings(options.registers ?? {});
   checkAutoCompaction(options);
-  const webTokens = readAuthToken(options.authToken, (message) => resolved.logger.warn(message));
+  const webTokens = parseTokenSetting(options.authToken, (message) => resolved.logger.warn(message));
   const limits = new ClientLimits(options, () => host.machine.rules);
   const { logger, certificates } = resolved;
   const lessor = new LessorWithTokens(options.authTokenTtl);
@@ -255,7 +255,7 @@ async function finishStart(host: KvHost, clientUrl: string | null, signal: Abort
   if (signal?.aborted === true) close();
   signal?.addEventListener('abort', close);
   try {
-    await host.replacement.untilSettled();
+    await host.replacement.waitForDirectoryVerdict();
     logger.info({ clientUrl, peerPort: host.tcp?.port ?? null }, 'started');
     host.notifications.on('leader', ({ leader, term }) =>
       logger.info({ term, leader: leader?.name ?? null }, 'leader changed'),
@@ -289,14 +289,14 @@ async function startRegisters(
     first: initialMembers,
     isFull: () => space.isFull,
   });
-  host.changes.guardWith((next) => service.whyRemovalMustWait(next));
-  host.replacement.watchRegisters(() => service.failure);
+  host.changes.setRemovalGuard((next) => service.findRemovalBlocker(next));
+  host.replacement.setRegistersFailureSource(() => service.failure);
   return service;
 }
 
 function createSpaceMonitor(
   host: KvHost,
-  { consensus, quotaBytes = protocolOf(consensus).signs ? PBFT_QUOTA_BYTES : QUOTA_BYTES }: MemberOptions,
+  { consensus, quotaBytes = protocolOf(consensus).signs ? PBFT_QUOTA_BYTES : DEFAULT_QUOTA_BYTES }: MemberOptions,
   { space: spaceOverrides }: MemberEnvironment,
   { registersBytes, isAlarmed }: { readonly registersBytes: () => number; readonly isAlarmed: () => boolean },
 ): SpaceMonitor {
@@ -316,12 +316,12 @@ function createSpaceMonitor(
     onFull: (reason) =>
       reason === null ? logger.info('writes are accepted again') : logger.warn(`this member rejects writes: ${reason}`),
     isRepairing: () => host.status().isRepairing,
-    onRepairShort: () =>
+    onRepairOutOfSpace: () =>
       logger.warn(
         { directory: dataDirectory },
         `the repair needs disk space of about twice the data size, and waits until that is available; free some space, or delete ${DAMAGED_STORE} in the data directory, which is kept only for diagnosis`,
       ),
-    onDisk: (isLowOnSpace) => {
+    onDiskLow: (isLowOnSpace) => {
       if (!isLowOnSpace) return logger.info('the disk has free space again');
       logger.warn('the disk is nearly full; this member rejects writes until there is free space');
       // Transfer leadership: another member may have space, and a leader cannot avoid writing the entries that it
@@ -412,7 +412,7 @@ async function listen(
     ...services,
     host: bindAddress.host,
     port: bindAddress.port,
-    access: new Access(host, services, tokens, webTokens),
+    access: new AccessControl(host, services, tokens, webTokens),
     certificates: certificates.clients,
     healthUrls,
     watchProgressMs,
@@ -426,7 +426,7 @@ async function listen(
       ...metrics,
     ],
     ...(maxConnections === undefined ? {} : { maxConnections }),
-    onFull: (message) => logger.warn(message),
+    onLimitReached: (message) => logger.warn(message),
     onBug: (error) => logger.error({ err: error }, 'internal error while serving a request'),
   });
   host.onClose(() => listener.close(), true);

@@ -2,16 +2,16 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcError } from '@polder/client/grpc/status';
-import { type AuthAnswer, type AuthCommand, KV_ERRORS, type KvErrorCode, type KvResult, ROOT } from '@polder/core/kv';
+import { type AuthCommand, type AuthResult, KV_ERRORS, type KvErrorCode, type KvResult, ROOT } from '@polder/core/kv';
 import { Passwords } from '../../api/auth/passwords.ts';
-import { checkArgument, objectWith, SIGNAL, TEXT, type Validator } from '../../base/arguments.ts';
+import { checkArgument, objectWith, SIGNAL, type Validator, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Member } from './member.ts';
 
-const RETRY_MS = 100;
+const RETRY_DELAY_MS = 100;
 /** Validates a password. Unlike other validators, it keeps the value out of its error message. */
-const PASSWORD: Validator = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
+const PASSWORD_VALIDATOR: Validator = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
 
 /**
  * Sets a user's password and grants the root role, creating the user if necessary. `member` runs in this process, so it
@@ -26,8 +26,8 @@ export async function resetPassword(
 ): Promise<void> {
   const usage = "resetPassword(member, 'root', password, AbortSignal.timeout(10_000))";
   checkArgument(objectWith('the result of startMember()', 'propose'), member, 'member', usage);
-  checkArgument(TEXT, user, 'user', usage);
-  checkArgument(PASSWORD, password, 'password', usage);
+  checkArgument(WELL_FORMED_STRING, user, 'user', usage);
+  checkArgument(PASSWORD_VALIDATOR, password, 'password', usage);
   checkArgument(SIGNAL, signal, 'signal', usage);
   const hash = await new Passwords().hash(password, signal);
   const addResult = await propose(member, { do: 'addUser', user, password: hash }, signal);
@@ -44,7 +44,7 @@ async function execute(
   member: Pick<Member, 'propose'>,
   command: AuthCommand,
   signal: AbortSignal,
-): Promise<AuthAnswer> {
+): Promise<AuthResult> {
   const result = await propose(member, command, signal);
   if (result.type === 'error') throw toGrpcError(result.code);
   return unwrapResponse(result, 'auth').answer;
@@ -57,7 +57,7 @@ async function propose(member: Pick<Member, 'propose'>, command: AuthCommand, si
       return await member.propose({ type: 'auth', command }, { signal });
     } catch (error) {
       if (!(error instanceof OperationError) || error.code === 'Stopped' || signal.aborted) throw error;
-      await sleep(RETRY_MS);
+      await sleep(RETRY_DELAY_MS);
     }
   }
 }

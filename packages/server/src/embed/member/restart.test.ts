@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import { LocalNetwork, type Replicated, startReplicated } from '../../index.ts';
 import { Client } from '../../testing/client.ts';
-import { NAMES, pbftOptions } from '../../testing/pbft.test-support.ts';
+import { MEMBER_NAMES, pbftOptions } from '../../testing/pbft.test-support.ts';
 import { type Member, type MemberOptions, startMember } from './member.ts';
 
 const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
@@ -16,7 +16,7 @@ const NO_ELECTIONS = { ...FAST_TIMING, electionTimeoutUs: 600_000_000 };
 
 let directory = '';
 let network: LocalNetwork;
-let running: { close(options: { handOver: boolean }): Promise<void> }[] = [];
+let runningMembers: { close(options: { handOver: boolean }): Promise<void> }[] = [];
 let clients: Client[] = [];
 
 beforeEach(() => {
@@ -26,8 +26,8 @@ beforeEach(() => {
 
 afterEach(async () => {
   await Promise.all(clients.map((client) => client.close()));
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-  [clients, running] = [[], []];
+  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  [clients, runningMembers] = [[], []];
 });
 
 async function start(options: Partial<MemberOptions> & { readonly name: string }): Promise<Member> {
@@ -36,7 +36,7 @@ async function start(options: Partial<MemberOptions> & { readonly name: string }
     dataDirectory: join(directory, options.name),
     ...options,
   } as MemberOptions);
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
@@ -71,17 +71,17 @@ describe.each([
     const restarted = await startC();
     const client = await connect(restarted);
     const watcher = client.watch('job');
-    const created = watcher.next();
+    const createdEvent = watcher.next();
     const responses = Promise.all([
       restarted.get('job', { local: true }).then((found) => text(found?.value ?? utf8(''))),
       client.get('job', { serializable: true }).then(String),
-      client.http('/v3/kv/range', { key: 'am9i', serializable: true }).then(([, json]) => json),
-      client.http('/v3/maintenance/hash', {}).then(([, json]) => json),
+      client.requestHttp('/v3/kv/range', { key: 'am9i', serializable: true }).then(([, json]) => json),
+      client.requestHttp('/v3/maintenance/hash', {}).then(([, json]) => json),
     ]);
-    expect((await client.http('/livez'))[0]).toBe(200);
-    expect((await client.http('/readyz/serializable_read'))[0]).toBe(503);
-    expect((await client.http('/metrics'))[0]).toBe(200);
-    expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'underWay' });
+    expect((await client.requestHttp('/livez'))[0]).toBe(200);
+    expect((await client.requestHttp('/readyz/serializable_read'))[0]).toBe(503);
+    expect((await client.requestHttp('/metrics'))[0]).toBe(200);
+    expect(JSON.parse((await client.requestHttp('/polder/status'))[1])).toMatchObject({ catchUp: 'underWay' });
     network.heal('c');
 
     const revision = a?.status().revision;
@@ -92,9 +92,9 @@ describe.each([
       expect.stringContaining(`"revision":"${revision}"`),
     ]);
     // Poll, because a busy machine may cause another election.
-    await expect.poll(async () => (await client.http('/readyz'))[0]).toBe(200);
-    expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'done', revision });
-    expect((await created).value).toMatchObject({ created: true, events: [] });
+    await expect.poll(async () => (await client.requestHttp('/readyz'))[0]).toBe(200);
+    expect(JSON.parse((await client.requestHttp('/polder/status'))[1])).toMatchObject({ catchUp: 'done', revision });
+    expect((await createdEvent).value).toMatchObject({ created: true, events: [] });
     await a?.put('job', 'newest');
     const { value: update } = await watcher.next();
     expect(update).toMatchObject({ events: [{ kv: { value: utf8('newest') } }] });
@@ -111,13 +111,16 @@ describe.each([
     for (const value of ['one', 'two']) await a?.put('job', value);
     expect(text((await c.get('job'))?.value ?? utf8(''))).toBe('two');
     await c.put('other', '');
-    await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
+    await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
 
     const isolated = await startC();
     const client = await connect(isolated);
     expect(text((await isolated.get('job', { local: true }))?.value ?? utf8(''))).toBe('two');
     expect(await client.get('job', { serializable: true })).toEqual(['two']);
-    expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'alone', leader: null });
+    expect(JSON.parse((await client.requestHttp('/polder/status'))[1])).toMatchObject({
+      catchUp: 'alone',
+      leader: null,
+    });
     await expect(isolated.get('job', { timeoutMs: 100 })).rejects.toThrow();
   });
 
@@ -127,15 +130,15 @@ describe.each([
     await b?.put('job', 'seen');
     await c?.close({ handOver: false });
     await a?.put('job', 'missed');
-    await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
+    await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
 
     const isolated = await start({ name: 'c', members, network, ...variant });
     const watcher = isolated.watch('job');
-    const first = watcher.next();
-    const written = isolated.put('job', 'new');
+    const firstEvent = watcher.next();
+    const pendingPut = isolated.put('job', 'new');
     await Promise.all(['a', 'b'].map((name) => start({ name, members, network, ...variant })));
-    await written;
-    const { value: event } = await first;
+    await pendingPut;
+    const { value: event } = await firstEvent;
     expect(event).toMatchObject({ type: 'put', kv: { value: utf8('new') } });
     await watcher.return();
   });
@@ -145,14 +148,14 @@ it('a PBFT member does not serve weak reads from stale state', async () => {
   const start = async (name: string): Promise<Member> => {
     const dataDirectory = join(directory, name);
     const member = await startMember({ ...pbftOptions(name), network, dataDirectory });
-    running.push(member);
+    runningMembers.push(member);
     return member;
   };
-  const [a, , , d] = await Promise.all(NAMES.map(start));
+  const [a, , , d] = await Promise.all(MEMBER_NAMES.map(start));
   await d?.put('job', 'old');
   await d?.close({ handOver: false });
   await a?.put('job', 'new');
-  const restarted = await start(NAMES[3] as string);
+  const restarted = await start(MEMBER_NAMES[3] as string);
   expect(text((await restarted.get('job', { local: true }))?.value ?? utf8(''))).toBe('new');
 });
 
@@ -194,7 +197,7 @@ describe.each([1, 3])('a program that restarts all %i members', (count) => {
     const originalMembers = await startAll();
     for (const member of originalMembers) await member.put('job', member.name);
     const revision = Math.max(...originalMembers.map((member) => member.status().revision));
-    await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
+    await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
     for (const member of await startAll()) {
       expect(member.status().revision).toBeGreaterThanOrEqual(revision);
       const events = member.watch('job');
@@ -210,11 +213,11 @@ describe.each([1, 3])('a program that restarts all %i members', (count) => {
       const replicas = await Promise.all(
         members.map(({ name }) => startReplicated({ ...machine, name, dataDirectory: join(directory, name) })),
       );
-      running.push(...replicas);
+      runningMembers.push(...replicas);
       return replicas;
     };
     for (const member of await startAll()) await member.propose(member.name);
-    await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
+    await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
     const restarted = await startAll();
     expect(restarted.map((member) => member.readLocal((lines) => lines))).toEqual(
       members.map(() => members.map(({ name }) => name)),

@@ -5,19 +5,19 @@ import { realFileSystem } from '../../storage/disk/file-system.ts';
 import { type MemberOptions, startMember } from './member.ts';
 
 const membersWithIds = (...ids: readonly number[]) => ids.map((id, index) => ({ name: `m${index + 1}`, id }));
-const cluster = (...ids: readonly number[]) => ({
+const clusterOptions = (...ids: readonly number[]) => ({
   name: 'm1',
   members: membersWithIds(...ids),
   network: new LocalNetwork(),
 });
-const pbft = () => ({ ...cluster(1, 2, 3, 4), consensus: 'pbft' as const });
+const pbftOptions = () => ({ ...clusterOptions(1, 2, 3, 4), consensus: 'pbft' as const });
 
 test.each<[string, MemberOptions, string]>([
-  ['two members with the same id', cluster(1, 1), 'InvalidMembers'],
-  ['the id 0', cluster(0, 1), 'InvalidMembers'],
+  ['two members with the same id', clusterOptions(1, 1), 'InvalidMembers'],
+  ['the id 0', clusterOptions(0, 1), 'InvalidMembers'],
   ['peers without ports or a network', { name: 'm1', members: membersWithIds(1, 2) }, 'NoPeerAddress'],
-  ['PBFT with lease reads', { ...pbft(), leaseReads: true }, 'NeedsRaft'],
-  ['PBFT with join', { ...pbft(), join: true }, 'NeedsRaft'],
+  ['PBFT with lease reads', { ...pbftOptions(), leaseReads: true }, 'NeedsRaft'],
+  ['PBFT with join', { ...pbftOptions(), join: true }, 'NeedsRaft'],
   ['fault injection without ports', { breakable: true }, 'NotBreakable'],
   ['metrics URLs without a client port', { listenMetricsUrls: ['http://127.0.0.1:0'] }, 'InvalidOptions'],
   ['progress notifications every 99 ms', { watchProgressNotifyInterval: '99ms' }, 'InvalidOptions'],
@@ -26,7 +26,7 @@ test.each<[string, MemberOptions, string]>([
 });
 
 test('starting a member twice on one network fails, and leaves the first instance connected', async () => {
-  const options = cluster(1, 2);
+  const options = clusterOptions(1, 2);
   const members = await Promise.all(['m1', 'm2'].map((name) => startMember({ ...options, name })));
   onTestFinished(async () => void (await Promise.all(members.map((member) => member.close({ handOver: false })))));
   await expect(startMember(options)).rejects.toMatchObject({ code: 'InvalidOptions' });

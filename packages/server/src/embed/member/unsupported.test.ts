@@ -29,13 +29,13 @@ test('an LMDB data directory cannot be opened with memory storage, and keeps its
   const dataDirectory = temporaryDirectory();
   const sizes = { snapshotEntries: 2, trailingEntries: 0, segmentBytes: 100, checkpoints: { checkpointUs: 0 } };
   const first = await startMember({ dataDirectory }, { sizes });
-  let keys = 0;
+  let keyCount = 0;
   // The first segment is removed once the log refers to the LMDB store.
-  do await first.put(`k${keys++}`, '');
+  do await first.put(`k${keyCount++}`, '');
   while (existsSync(join(dataDirectory, 'log-1.wal')));
   await first.close();
   await expect(startMember({ dataDirectory, storage: 'memory' })).rejects.toMatchObject({ code: 'WrongStorage' });
   const second = await startMember({ dataDirectory });
   onTestFinished(() => second.close());
-  expect((await second.range({ prefix: 'k' })).count).toBe(keys);
+  expect((await second.range({ prefix: 'k' })).count).toBe(keyCount);
 });

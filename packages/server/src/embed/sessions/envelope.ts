@@ -19,8 +19,8 @@ const TYPE_BYTES = 1;
  * Size of the encoding buffer that all commands share. Allocating an array per command would cost more than the rest of
  * the encoding.
  */
-const SHARED_BYTES = 32 * 1024;
-const sharedWriter = new ByteWriter(SHARED_BYTES);
+const SHARED_BUFFER_BYTES = 32 * 1024;
+const sharedWriter = new ByteWriter(SHARED_BUFFER_BYTES);
 
 /** Copies a command into an envelope of the type `plain`. */
 export function encodePlain(command: Uint8Array): Uint8Array {

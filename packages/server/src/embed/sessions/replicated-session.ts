@@ -11,7 +11,7 @@ import {
   type SessionToken,
   sequenceReusedError,
 } from '../../host/session.ts';
-import type { Applied } from '../state-machine/execution.ts';
+import type { ApplyOutcome } from '../state-machine/execution.ts';
 import { type Envelope, unwrapPlain } from './envelope.ts';
 
 export interface CommandCodec<Command, Result> {
@@ -21,9 +21,9 @@ export interface CommandCodec<Command, Result> {
 }
 
 /** How long disposal (`await using`) tries to close the session. */
-const DISPOSE_MS = 1_000;
+const DISPOSE_TIMEOUT_MS = 1_000;
 
-type Propose = (envelope: Envelope, options: CallOptions) => Promise<WithPosition<Applied>>;
+type Propose = (envelope: Envelope, options: CallOptions) => Promise<WithPosition<ApplyOutcome>>;
 
 /** Opens a session. If the response is lost, an unused session remains until newer ones evict it. */
 export async function openSession(propose: Propose, options: CallOptions): Promise<SessionToken> {
@@ -35,22 +35,22 @@ export async function openSession(propose: Propose, options: CallOptions): Promi
 export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   readonly #propose: Propose;
   readonly #codec: CommandCodec<Command, Result>;
-  readonly #sequence: SessionSequencer;
+  readonly #sequencer: SessionSequencer;
 
   /** `isNew` is true for a new session, and false for one that is resumed from a token. */
   constructor(propose: Propose, codec: CommandCodec<Command, Result>, token: SessionToken, isNew: boolean) {
     this.#propose = propose;
     this.#codec = codec;
-    this.#sequence = new SessionSequencer(token, isNew);
+    this.#sequencer = new SessionSequencer(token, isNew);
   }
 
   get #id(): number {
-    return Number(this.#sequence.id);
+    return Number(this.#sequencer.id);
   }
 
   /** Pass this to another process or member to continue the session there: `await replicated.session(token)`. */
   get token(): SessionToken {
-    return this.#sequence.token;
+    return this.#sequencer.token;
   }
 
   /**
@@ -61,7 +61,7 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
     // Encode the command now, because the caller may mutate it while it is queued behind earlier commands.
     const bytes = unwrapPlain(this.#codec.encode(command));
-    return this.#sequence.run(async (sequence, attemptOptions, acceptedDuplicates) => {
+    return this.#sequencer.run(async (sequence, attemptOptions, acceptedDuplicates) => {
       const envelope: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
       const { value } = await this.#propose(envelope, attemptOptions);
       if ('repeats' in value && !isAcceptedDuplicate(value.repeats, acceptedDuplicates)) throw sequenceReusedError();
@@ -72,7 +72,7 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   /** Ends the session, unless another process has resumed it. An ended session rejects further commands. */
   async close(options: CallOptions = {}): Promise<void> {
     checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options', 'session.close({ timeoutMs: 1000 })');
-    return this.#sequence.end(() => {
+    return this.#sequencer.end(() => {
       const end: Envelope = { type: 'end', session: this.#id, settled: this.token.settled };
       return retryUntilSettled((attemptOptions) => this.#propose(end, attemptOptions), options);
     });
@@ -83,7 +83,7 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
    * block. A leaked session is harmless.
    */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.close({ timeoutMs: DISPOSE_MS }).catch((error: unknown) => {
+    await this.close({ timeoutMs: DISPOSE_TIMEOUT_MS }).catch((error: unknown) => {
       if (!(error instanceof OperationError)) throw error;
     });
   }
@@ -100,7 +100,7 @@ function isAcceptedDuplicate(
   );
 }
 
-function unwrapResult(applied: Applied): Uint8Array {
+function unwrapResult(applied: ApplyOutcome): Uint8Array {
   switch (applied.type) {
     case 'result':
       return applied.result;

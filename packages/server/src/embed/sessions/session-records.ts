@@ -49,8 +49,8 @@ export class SessionRecords {
 
   open(id: number): void {
     this.#records.set(id, { sequence: 0, checksum: 0, result: null, proposer: null, isProposerReplicated: false });
-    const [oldest] = this.#records.keys();
-    if (this.#records.size > MAX_SESSIONS && oldest !== undefined) this.end(oldest);
+    const [oldestId] = this.#records.keys();
+    if (this.#records.size > MAX_SESSIONS && oldestId !== undefined) this.end(oldestId);
   }
 
   end(id: number): void {
@@ -83,11 +83,11 @@ export class SessionRecords {
     const cached = result.length <= MAX_CACHED_RESULT_BYTES ? result : null;
     this.#records.set(id, { ...command, result: cached });
     this.#cachedBytes += cached?.length ?? 0;
-    for (const [oldest, record] of this.#records) {
+    for (const [oldestId, record] of this.#records) {
       if (this.#cachedBytes <= MAX_CACHED_BYTES) break;
       if (record.result === null) continue;
       this.#cachedBytes -= record.result.length;
-      this.#records.set(oldest, { ...record, result: null });
+      this.#records.set(oldestId, { ...record, result: null });
     }
   }
 

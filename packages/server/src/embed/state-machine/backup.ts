@@ -13,22 +13,28 @@ import {
   SnapshotEncoder,
   snapshotFile,
 } from '@polder/core';
-import { checkArgument, FUNCTION, fields, TEXT } from '../../base/arguments.ts';
+import { checkArgument, FUNCTION, fields, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
-import { Completions, FIRST_INDEX, firstStoreName, firstTerm, recordInLog } from '../../storage/restore/first-log.ts';
+import {
+  Completions,
+  deriveFirstTerm,
+  FIRST_INDEX,
+  firstStoreName,
+  recordStoreInLog,
+} from '../../storage/restore/first-log.ts';
 import { SessionRecords } from '../sessions/session-records.ts';
 import { jsonCodec } from './codec/codec.ts';
-import { CopyReceiver } from './disk/disk-copy.ts';
+import { DiskSnapshotReceiver } from './disk/disk-copy.ts';
 import { Execution, type ExecutionRecord } from './execution.ts';
 import type { DiskStateMachine } from './state-machine.ts';
-import { StateSnapshot, StateStage } from './state-snapshot.ts';
+import { StateSnapshot, StateSnapshotStage } from './state-snapshot.ts';
 
-const PIECE_BYTES = 256 * 1024;
+const CHUNK_BYTES = 256 * 1024;
 
 export interface RestoreReplicatedOptions {
   /** A file written by `backup`. */
@@ -45,8 +51,15 @@ export interface RestoreReplicatedOptions {
   readonly stateMachine?: () => DiskStateMachine<never, unknown, unknown>;
 }
 
-const OPTIONS = fields<RestoreReplicatedOptions>(
-  { file: TEXT, dataDirectory: TEXT, name: TEXT, cluster: TEXT, stateName: TEXT, stateMachine: FUNCTION },
+const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
+  {
+    file: WELL_FORMED_STRING,
+    dataDirectory: WELL_FORMED_STRING,
+    name: WELL_FORMED_STRING,
+    cluster: WELL_FORMED_STRING,
+    stateName: WELL_FORMED_STRING,
+    stateMachine: FUNCTION,
+  },
   'file',
   'dataDirectory',
 );
@@ -78,7 +91,7 @@ export async function writeBackup(snapshot: Sealer, path: string): Promise<void>
  * Sessions of the old cluster are not restored. Throws `NotEmpty`, `MalformedBytes`, and the errors of `FileDisk.open`.
  */
 export async function restoreReplicated(options: RestoreReplicatedOptions): Promise<void> {
-  checkArgument(OPTIONS, options, 'options');
+  checkArgument(OPTIONS_VALIDATOR, options, 'options');
   const { file, dataDirectory, name = 'm1', cluster = 'polder', stateName, stateMachine } = options;
   const owner = { cluster, member: name, state: machineKind(stateName) };
   await createDataDirectory(
@@ -112,18 +125,18 @@ export async function createDataDirectory(
   if ((await listContents()).length > 0) {
     throw new PolderError('NotEmpty', `${path} is not empty. Nothing was changed. Choose a new directory.`);
   }
-  const term = firstTerm(await computeChecksum());
+  const term = deriveFirstTerm(await computeChecksum());
   const disk = await FileDisk.open(path, owner);
   try {
     const file = await writeState(disk.directory, term);
     await syncDirectory(disk.directory);
     const completions = new Completions();
     disk.onComplete((token, result) => completions.deliver(token, result));
-    await recordInLog(disk, completions, term, file);
+    await recordStoreInLog(disk, completions, term, file);
   } catch (error) {
     await disk.close();
-    const created = isNew ? [path] : (await listContents()).map((name) => join(path, name));
-    for (const each of created) await rm(each, { recursive: true, force: true });
+    const createdPaths = isNew ? [path] : (await listContents()).map((name) => join(path, name));
+    for (const each of createdPaths) await rm(each, { recursive: true, force: true });
     throw error;
   }
   await disk.close();
@@ -131,29 +144,29 @@ export async function createDataDirectory(
 
 /** Converts the backup into a snapshot file that has the same user state, but no members or sessions. */
 async function restoreInMemory(file: string, path: string, term: number): Promise<void> {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let snapshot: StateSnapshot | null = null;
-  const stage = new StateStage<ExecutionRecord>({
-    readHeader: (reader) => newExecution().read(reader),
-    newState: () => ({ write: (bytes) => pieces.push(bytes.slice()), end: () => null }),
+  const stage = new StateSnapshotStage<ExecutionRecord>({
+    readHeader: (reader) => newExecution().readRecord(reader),
+    startDecoding: () => ({ write: (bytes) => chunks.push(bytes.slice()), end: () => null }),
     install: ({ version }) => {
       const writer = new ByteWriter();
       newExecution(version).save(writer);
-      pieces.reverse();
-      const encoding = { isCopied: true, next: () => pieces.pop() ?? null };
+      chunks.reverse();
+      const encoding = { isStateCopied: true, next: () => chunks.pop() ?? null };
       snapshot = new StateSnapshot(FIRST_INDEX, writer.finish(), encoding);
     },
   });
   const decoder = new SnapshotDecoder(stage);
-  for await (const piece of readBackup(file)) decoder.write(piece);
+  for await (const chunk of readBackup(file)) decoder.write(chunk);
   decoder.end();
   stage.install();
   if (snapshot === null) throw new PolderError('MalformedBytes', 'The backup has no state. Use another backup.');
   const encoder = new SnapshotEncoder({ index: FIRST_INDEX, term }, snapshot);
   const target = await open(path, 'wx', 0o600);
   try {
-    for (let piece = encoder.read(PIECE_BYTES); piece.length > 0; piece = encoder.read(PIECE_BYTES)) {
-      await target.writeFile(piece);
+    for (let chunk = encoder.read(CHUNK_BYTES); chunk.length > 0; chunk = encoder.read(CHUNK_BYTES)) {
+      await target.writeFile(chunk);
     }
     await target.sync();
   } finally {
@@ -168,22 +181,22 @@ async function restoreOnDisk(
   term: number,
 ): Promise<void> {
   await mkdir(directory);
-  const receiver = new CopyReceiver();
-  const restored = machine.restore(directory, receiver);
-  restored.catch(() => receiver.abort());
+  const receiver = new DiskSnapshotReceiver();
+  const restoreDone = machine.restore(directory, receiver);
+  restoreDone.catch(() => receiver.abort());
   const decoder = new SnapshotDecoder(receiver);
-  for await (const piece of readBackup(file)) {
-    decoder.write(piece);
+  for await (const chunk of readBackup(file)) {
+    decoder.write(chunk);
     // List `restoreDone` first: once it rejects, both promises are settled, and the race must report the failure.
-    await Promise.race([restored, receiver.whenDrained()]);
+    await Promise.race([restoreDone, receiver.whenDrained()]);
   }
   decoder.end();
   receiver.end();
-  await restored;
+  await restoreDone;
   try {
     const reader = new ByteReader(machine.open(directory) ?? new Uint8Array(0));
     reader.varint();
-    machine.commit(encodeInitialRecord(term, newExecution().read(reader).version));
+    machine.commit(encodeInitialRecord(term, newExecution().readRecord(reader).version));
     await machine.sync?.();
   } finally {
     machine.close();
@@ -203,7 +216,11 @@ export function encodeInitialRecord(term: number, version?: number): Uint8Array 
  */
 function newExecution(version?: number): Execution<unknown> {
   const execution = new Execution<unknown>({ run: () => null, results: jsonCodec(), version: Number.MAX_SAFE_INTEGER });
-  const empty = { configuration: new Uint8Array(0), proposals: new SessionTable(), sessions: new SessionRecords() };
-  execution.adopt({ ...empty, version: version ?? execution.rules.agreed, appliedIndex: FIRST_INDEX });
+  const emptyRecord = {
+    configuration: new Uint8Array(0),
+    proposals: new SessionTable(),
+    sessions: new SessionRecords(),
+  };
+  execution.restore({ ...emptyRecord, version: version ?? execution.rules.agreed, appliedIndex: FIRST_INDEX });
   return execution;
 }

@@ -34,8 +34,8 @@ describe('a command', () => {
 
   test('is rejected if it sets both waitForCapacity and its deprecated alias', async () => {
     const member = await startEcho();
-    const both = member.propose([], { waitForCapacity: true, waitForRoom: true });
-    await expect(both).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
+    const proposal = member.propose([], { waitForCapacity: true, waitForRoom: true });
+    await expect(proposal).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   });
 
   test('ignores mutations made after the call to propose, even while it waits for capacity', async () => {

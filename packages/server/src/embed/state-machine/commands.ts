@@ -8,7 +8,7 @@ import type { ValueCodec } from './state-machine.ts';
 /** Maximum size of an encoded command. */
 export const MAX_COMMAND_BYTES = 1024 * 1024;
 
-export interface CommandRules<Command> {
+export interface CommandEncodingOptions<Command> {
   /** The user's codec, or undefined for JSON. */
   readonly codec: ValueCodec<Command> | undefined;
   /** The user's own check, which throws for invalid commands. */
@@ -20,7 +20,7 @@ export interface CommandRules<Command> {
 /** Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. */
 export function encodeCommand<Command>(
   command: Command,
-  { codec, check, isCommandRequired }: CommandRules<Command>,
+  { codec, check, isCommandRequired }: CommandEncodingOptions<Command>,
 ): Uint8Array {
   const envelope =
     codec === undefined ? encodePlain(encodeJsonCommand(command, isCommandRequired)) : encodeAndVerify(command, codec);
@@ -35,15 +35,15 @@ export function encodeCommand<Command>(
 }
 
 function runCheck<Command>(command: Command, check: (command: Command) => unknown): void {
-  let returned: unknown;
+  let returnValue: unknown;
   try {
-    returned = check(command);
+    returnValue = check(command);
   } catch (cause) {
     throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${errorMessage(cause)}`, {
       cause,
     });
   }
-  if (returned === undefined) return;
+  if (returnValue === undefined) return;
   const message = '`check` must throw to reject a command, and return undefined to accept it. Nothing was changed.';
   throw new OperationError('CommandRefused', 'notApplied', message);
 }
@@ -70,7 +70,7 @@ function encodeJsonCommand(command: unknown, isCommandRequired: boolean): Uint8A
   } catch (cause) {
     throw invalidCommandError(errorMessage(cause), cause);
   }
-  const loss = findJsonLoss(command, 'it');
+  const loss = describeLossyValue(command, 'it');
   if (loss !== null) throw invalidCommandError(loss);
   return utf8(json);
 }
@@ -79,21 +79,21 @@ function encodeJsonCommand(command: unknown, isCommandRequired: boolean): Uint8A
  * Describes the first value that JSON would silently alter, or returns null. Undefined fields are allowed, because a
  * missing field also reads as undefined.
  */
-function findJsonLoss(value: unknown, name: string): string | null {
+function describeLossyValue(value: unknown, path: string): string | null {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return null;
-  if (typeof value === 'number') return Number.isFinite(value) ? null : `${name} is ${value}`;
-  if (typeof value !== 'object') return `${name} is ${value === undefined ? 'undefined' : `a ${typeof value}`}`;
+  if (typeof value === 'number') return Number.isFinite(value) ? null : `${path} is ${value}`;
+  if (typeof value !== 'object') return `${path} is ${value === undefined ? 'undefined' : `a ${typeof value}`}`;
   if (Array.isArray(value)) {
     for (let index = 0; index < value.length; index++) {
-      const loss = findJsonLoss(value[index], `${name}[${index}]`);
+      const loss = describeLossyValue(value[index], `${path}[${index}]`);
       if (loss !== null) return loss;
     }
     return null;
   }
   const typeName = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  if (typeName !== 'Object' || 'toJSON' in value) return `${name} is a ${typeName}`;
+  if (typeName !== 'Object' || 'toJSON' in value) return `${path} is a ${typeName}`;
   for (const [field, each] of Object.entries(value)) {
-    const loss = each === undefined ? null : findJsonLoss(each, `${name}.${field}`);
+    const loss = each === undefined ? null : describeLossyValue(each, `${path}.${field}`);
     if (loss !== null) return loss;
   }
   return null;

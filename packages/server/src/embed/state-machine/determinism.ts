@@ -25,13 +25,13 @@ export function applyTwice<Command, Result, State, View>(
   const shadow = create();
   const encodeState = (each: typeof machine): Uint8Array =>
     concatBytes(encodeAll(codecs.state.startEncoding(each.snapshot(context))));
-  const before = encodeState(machine);
+  const stateBefore = encodeState(machine);
   const decoding = codecs.state.startDecoding();
-  decoding.write(before);
+  decoding.write(stateBefore);
   shadow.restore(decoding.end());
-  assertSameBytes('the restored snapshot differs', before, encodeState(shadow), context);
-  const result = withoutClock(() => machine.apply(codecs.command.decode(bytes), context), context);
-  const shadowResult = withoutClock(() => shadow.apply(codecs.command.decode(bytes), context), context);
+  assertSameBytes('the restored snapshot differs', stateBefore, encodeState(shadow), context);
+  const result = withoutClockOrRandom(() => machine.apply(codecs.command.decode(bytes), context), context);
+  const shadowResult = withoutClockOrRandom(() => shadow.apply(codecs.command.decode(bytes), context), context);
   assertSameBytes('the result differs', codecs.result.encode(result), codecs.result.encode(shadowResult), context);
   assertSameBytes('the state differs', encodeState(machine), encodeState(shadow), context);
   return result;
@@ -50,7 +50,7 @@ function assertSameBytes(problem: string, expected: Uint8Array, actual: Uint8Arr
 }
 
 /** Disables the clock and `Math.random` while `run` executes. `run` is synchronous, so no other code is affected. */
-function withoutClock<Value>(run: () => Value, { index }: ApplyContext): Value {
+function withoutClockOrRandom<Value>(run: () => Value, { index }: ApplyContext): Value {
   const forbid = (name: string) => (): never => {
     throw notDeterministicError(index, `apply called ${name}: pass that value in the command instead`);
   };

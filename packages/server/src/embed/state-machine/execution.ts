@@ -16,21 +16,21 @@ import {
 } from '@polder/core';
 import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
 import { type DedupVerdict, isSameProcess, type Origin, SessionRecords } from '../sessions/session-records.ts';
-import { type Constant, isConstant } from './codec/codec.ts';
+import { isJsonSafePrimitive, type Primitive } from './codec/codec.ts';
 import type { ApplyContext, ValueCodec } from './state-machine.ts';
 
-const FORMAT = 1;
+const RECORD_FORMAT = 1;
 /**
  * The implicit state-machine version of Polder's first release, whose sessions do not record the proposing process.
  * User-defined versions start at 0, and a cluster moves to them once no member runs the first release.
  */
-const FIRST_RELEASE = -1;
+const LEGACY_VERSION = -1;
 /** Errors that are rethrown unchanged, instead of as `ApplyFailed`. */
 const PASS_THROUGH_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore'];
 
-export type Applied =
+export type ApplyOutcome =
   /** An immutable result, which needs no encoding. */
-  | { readonly type: 'constant'; readonly result: Constant }
+  | { readonly type: 'constant'; readonly result: Primitive }
   /**
    * The result is encoded, because it may alias state that changes later. `repeats` is set only for a duplicate
    * command, and says which process proposed the original.
@@ -73,7 +73,7 @@ export class Execution<Result> {
 
   constructor(options: ExecutionOptions<Result>) {
     this.#options = options;
-    this.rules = new RulesVersion(options.version ?? 0, FIRST_RELEASE);
+    this.rules = new RulesVersion(options.version ?? 0, LEGACY_VERSION);
   }
 
   get appliedIndex(): number {
@@ -93,7 +93,7 @@ export class Execution<Result> {
     return this.#proposals.contains(member, boot, sequence);
   }
 
-  apply(entry: Entry): Applied | null {
+  apply(entry: Entry): ApplyOutcome | null {
     assert(entry.index === this.#appliedIndex + 1, 'entries are applied in index order, each once');
     this.#appliedIndex = entry.index;
     if (entry.origin === null) {
@@ -108,13 +108,13 @@ export class Execution<Result> {
   }
 
   get #tracksProposers(): boolean {
-    return this.rules.agreed > FIRST_RELEASE;
+    return this.rules.agreed > LEGACY_VERSION;
   }
 
-  #execute(envelope: Envelope, context: ApplyContext, proposer: Origin): Applied {
+  #execute(envelope: Envelope, context: ApplyContext, proposer: Origin): ApplyOutcome {
     switch (envelope.type) {
       case 'plain':
-        return this.#run(envelope.command, context, this.#toApplied);
+        return this.#run(envelope.command, context, this.#toOutcome);
       case 'once':
         return this.#executeOnce(envelope, context, proposer);
       case 'open':
@@ -130,13 +130,13 @@ export class Execution<Result> {
     }
   }
 
-  #executeOnce(envelope: Extract<Envelope, { type: 'once' }>, context: ApplyContext, proposer: Origin): Applied {
+  #executeOnce(envelope: Extract<Envelope, { type: 'once' }>, context: ApplyContext, proposer: Origin): ApplyOutcome {
     const { session, sequence, command } = envelope;
     const checksum = crc32c(command);
     const verdict = this.#sessions.classify(session, sequence, checksum);
     switch (verdict.type) {
       case 'new': {
-        const result = this.#run(command, context, this.#encode);
+        const result = this.#run(command, context, this.#encodeResult);
         const { member, boot } = proposer;
         const record = { sequence, checksum, proposer: { member, boot }, isProposerReplicated: this.#tracksProposers };
         this.#sessions.record(session, record, result);
@@ -169,16 +169,16 @@ export class Execution<Result> {
     }
   }
 
-  readonly #toApplied = (result: Result): Applied =>
-    isConstant(this.#options.results, result)
+  readonly #toOutcome = (result: Result): ApplyOutcome =>
+    isJsonSafePrimitive(this.#options.results, result)
       ? { type: 'constant', result }
-      : { type: 'result', result: this.#encode(result) };
+      : { type: 'result', result: this.#encodeResult(result) };
 
   /** Encodes a result and copies the bytes, because the codec may return its input. */
-  readonly #encode = (result: Result): Uint8Array => new Uint8Array(this.#options.results.encode(result));
+  readonly #encodeResult = (result: Result): Uint8Array => new Uint8Array(this.#options.results.encode(result));
 
   save(writer: ByteWriter): void {
-    writeFormat(writer, FORMAT, this.rules.agreed - FIRST_RELEASE);
+    writeFormat(writer, RECORD_FORMAT, this.rules.agreed - LEGACY_VERSION);
     writer.varint(this.#appliedIndex);
     writer.bytes(this.#configuration);
     this.#proposals.save(writer);
@@ -188,22 +188,22 @@ export class Execution<Result> {
   /**
    * Parses a record without restoring it. Throws `MalformedBytes`, or `UnsupportedRules` if a newer program wrote it.
    */
-  read(reader: ByteReader): ExecutionRecord {
-    const format = readFormat(reader, FORMAT);
+  readRecord(reader: ByteReader): ExecutionRecord {
+    const format = readFormat(reader, RECORD_FORMAT);
     if (format === null) {
       throw new PolderError('MalformedBytes', 'The snapshot has a format that this version does not know.');
     }
-    const version = format + FIRST_RELEASE;
+    const version = format + LEGACY_VERSION;
     this.rules.check(version);
     const appliedIndex = reader.varint();
     const configuration = new Uint8Array(reader.bytes());
     const [proposals, sessions] = [new SessionTable(), new SessionRecords()];
     proposals.load(reader);
-    sessions.load(reader, version > FIRST_RELEASE);
+    sessions.load(reader, version > LEGACY_VERSION);
     return { version, appliedIndex, configuration, proposals, sessions };
   }
 
-  adopt({ version, appliedIndex, configuration, proposals, sessions }: ExecutionRecord): void {
+  restore({ version, appliedIndex, configuration, proposals, sessions }: ExecutionRecord): void {
     this.rules.adopt(version);
     this.#appliedIndex = appliedIndex;
     this.#configuration = configuration;
@@ -215,7 +215,7 @@ export class Execution<Result> {
 function duplicateResult(
   { result, by: originalProposer }: Extract<DedupVerdict, { type: 'repeat' }>,
   proposer: Origin,
-): Applied {
+): ApplyOutcome {
   const repeats = isSameProcess(originalProposer, proposer) ? 'this process' : 'another';
   return result === null ? { type: 'forgotten', repeats } : { type: 'result', result, repeats };
 }

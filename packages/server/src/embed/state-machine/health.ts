@@ -7,7 +7,7 @@ import type { Host } from '../../host/host.ts';
 import { type Exposition, formatMetrics } from '../../metrics/exposition.ts';
 
 /** Interval of the linearizable reads that measure staleness, once the member is being monitored. */
-const PROBE_MS = 1_000;
+const PROBE_INTERVAL_MS = 1_000;
 
 export interface Health {
   readonly hasLeader: boolean;
@@ -44,7 +44,7 @@ export interface Health {
 
 type AnyHost = Pick<
   Host<never, never, never, never>,
-  'options' | 'status' | 'telemetry' | 'tcp' | 'addressesOf' | 'whenCurrent' | 'onClose'
+  'options' | 'status' | 'telemetry' | 'tcp' | 'addressesOf' | 'readLinearizably' | 'onClose'
 >;
 
 export class HealthMonitor {
@@ -68,26 +68,26 @@ export class HealthMonitor {
       isDiskStalled,
       isRepairing,
       localReadAgeMs: this.#lastConfirmedAtMs === null ? null : performance.now() - this.#lastConfirmedAtMs,
-      peers: this.#peers(),
+      peers: this.#peerLags(),
       waitingCommands: telemetry.requests.waiting.proposal,
       logEntries: lastIndex - firstIndex + 1,
       logBytes: totalBytes(files.filter(({ name }) => name.endsWith('.wal'))),
       snapshotIndex,
       snapshotBytes: totalBytes(snapshots),
-      snapshotAtMs: snapshots.length === 0 ? null : Math.max(...snapshots.map(({ writtenMs }) => writtenMs)),
+      snapshotAtMs: snapshots.length === 0 ? null : Math.max(...snapshots.map(({ modifiedAtMs }) => modifiedAtMs)),
     };
   }
 
   metrics(): string {
     const { telemetry, tcp } = this.#host;
     return formatMetrics([
-      (out) => this.#write(out),
+      (out) => this.#writeMetrics(out),
       (out) => telemetry.write(out),
       (out) => telemetry.writePeers(out, tcp),
     ]);
   }
 
-  #write(out: Exposition): void {
+  #writeMetrics(out: Exposition): void {
     const { role, commitIndex, appliedIndex, lastIndex } = this.#host.status();
     const health = this.health();
     out.gauge('polder_has_leader', 'Whether this member knows a leader.', health.hasLeader ? 1 : 0);
@@ -114,7 +114,7 @@ export class HealthMonitor {
     out.gauge('polder_peer_lag_entries', 'Entries of the leader’s log that a peer has not confirmed.', lags);
   }
 
-  #peers(): Health['peers'] {
+  #peerLags(): Health['peers'] {
     const { options, telemetry } = this.#host;
     const { role, term, lastIndex, configuration } = this.#host.status();
     // PBFT has no per-follower match index.
@@ -136,30 +136,30 @@ export class HealthMonitor {
     this.#isProbing = true;
     const probe = (): void => {
       const startedAtMs = performance.now();
-      const onCurrent = (): void => {
+      const onReadConfirmed = (): void => {
         this.#lastConfirmedAtMs = Math.max(this.#lastConfirmedAtMs ?? 0, startedAtMs);
       };
       // Ignore failures: they show up as growing staleness.
-      this.#host.whenCurrent(onCurrent).catch(() => undefined);
+      this.#host.readLinearizably(onReadConfirmed).catch(() => undefined);
     };
-    const timer = setInterval(probe, PROBE_MS).unref();
+    const timer = setInterval(probe, PROBE_INTERVAL_MS).unref();
     this.#host.onClose(async () => clearInterval(timer));
     probe();
   }
 }
 
-interface File {
+interface FileInfo {
   readonly name: string;
   readonly bytes: number;
-  readonly writtenMs: number;
+  readonly modifiedAtMs: number;
 }
 
-function listFiles(directory: string | null | undefined): readonly File[] {
+function listFiles(directory: string | null | undefined): readonly FileInfo[] {
   if (directory === null || directory === undefined) return [];
   try {
     return readdirSync(directory).flatMap((name) => {
-      const found = statSync(join(directory, name), { throwIfNoEntry: false });
-      return found === undefined ? [] : [{ name, bytes: found.size, writtenMs: found.mtimeMs }];
+      const stats = statSync(join(directory, name), { throwIfNoEntry: false });
+      return stats === undefined ? [] : [{ name, bytes: stats.size, modifiedAtMs: stats.mtimeMs }];
     });
   } catch {
     // A member with a failed disk stops with its own error. The other health fields are still useful.
@@ -167,6 +167,6 @@ function listFiles(directory: string | null | undefined): readonly File[] {
   }
 }
 
-function totalBytes(files: readonly File[]): number {
+function totalBytes(files: readonly FileInfo[]): number {
   return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }

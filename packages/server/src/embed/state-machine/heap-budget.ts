@@ -24,10 +24,10 @@ const MAX_HEAP_FRACTION = 0.8;
  */
 const MIN_GROWTH_FRACTION = 0.5;
 
-export type Heap = Pick<ReturnType<typeof getHeapStatistics>, 'used_heap_size' | 'heap_size_limit'>;
+export type HeapStats = Pick<ReturnType<typeof getHeapStatistics>, 'used_heap_size' | 'heap_size_limit'>;
 
 /** Returns the size limit of the old generation. `flags` are Node's command-line flags. */
-export function usableBytes({ heap_size_limit: limit }: Heap, flags: readonly string[] = FLAGS): number {
+export function usableBytes({ heap_size_limit: limit }: HeapStats, flags: readonly string[] = NODE_FLAGS): number {
   const flagBytes = (flag: RegExp): number | undefined =>
     flags
       .flatMap((each) => flag.exec(each)?.[1] ?? [])
@@ -40,27 +40,27 @@ export function usableBytes({ heap_size_limit: limit }: Heap, flags: readonly st
   return limit - Math.min(youngGenerationBytes, limit / 2);
 }
 
-const FLAGS = [...(process.env['NODE_OPTIONS'] ?? '').split(/\s+/), ...process.execArgv];
+const NODE_FLAGS = [...(process.env['NODE_OPTIONS'] ?? '').split(/\s+/), ...process.execArgv];
 
 /** Whether more than this fraction of the usable heap is in use, including garbage. */
-export function isHeapAbove(fraction: number, heap: Heap = getHeapStatistics()): boolean {
+export function isHeapAbove(fraction: number, heap: HeapStats = getHeapStatistics()): boolean {
   return heap.used_heap_size > fraction * usableBytes(heap);
 }
 
 export class HeapBudget {
-  readonly #heap: () => Heap;
+  readonly #readHeapStats: () => HeapStats;
   readonly #baselineBytes: number;
   readonly #observer = new PerformanceObserver((list) => {
     const kinds = list.getEntries().map((entry) => (entry as { detail?: { kind?: number } }).detail?.kind);
     if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) this.onMajorGc();
   });
   /** Whether the heap was nearly full after the last major garbage collection. */
-  #isFull = false;
+  #wasFullAfterGc = false;
 
   /** Records the current heap usage as the baseline, so it must be called before the state is loaded. */
-  constructor(heap: () => Heap = getHeapStatistics) {
-    this.#heap = heap;
-    this.#baselineBytes = heap().used_heap_size;
+  constructor(readHeapStats: () => HeapStats = getHeapStatistics) {
+    this.#readHeapStats = readHeapStats;
+    this.#baselineBytes = readHeapStats().used_heap_size;
   }
 
   start(): void {
@@ -72,21 +72,21 @@ export class HeapBudget {
   }
 
   onMajorGc(): void {
-    this.#isFull = this.#isFullNow();
+    this.#wasFullAfterGc = this.#isFullNow();
   }
 
   /** Throws `NoSpace` if the state has nearly filled the heap. */
   check(): void {
     // Measure again, because memory may have been freed since the last collection.
-    if (!this.#isFull || !this.#isFullNow()) return;
-    const limit = Math.round(usableBytes(this.#heap()) / MIB);
+    if (!this.#wasFullAfterGc || !this.#isFullNow()) return;
+    const limit = Math.round(usableBytes(this.#readHeapStats()) / MIB);
     const problem = `More than ${MAX_HEAP_FRACTION * 100} % of the ${limit} MiB heap is in use`;
     const remedy = 'Nothing was changed. Start all members with more memory: node --max-old-space-size=MEGABYTES';
     throw new OperationError('NoSpace', 'notApplied', `${problem}. ${remedy}`);
   }
 
   #isFullNow(): boolean {
-    const heap = this.#heap();
+    const heap = this.#readHeapStats();
     const growth = { ...heap, used_heap_size: heap.used_heap_size - this.#baselineBytes };
     return isHeapAbove(MAX_HEAP_FRACTION, heap) && isHeapAbove(MIN_GROWTH_FRACTION, growth);
   }

@@ -17,10 +17,10 @@ export function checkedFactory<Machine extends object>(
     throw invalidOptionsError('must be a function, but it is a class');
   return () => {
     const machine = create();
-    const missing = methods.find((method) => typeof machine?.[method] !== 'function');
-    if (missing === undefined) return machine;
+    const missingMethod = methods.find((method) => typeof machine?.[method] !== 'function');
+    if (missingMethod === undefined) return machine;
     throw invalidOptionsError(
-      `must return an object with the method ${missing}, but its result is ${argumentChecks.describeArgument(machine)}`,
+      `must return an object with the method ${missingMethod}, but its result is ${argumentChecks.describeArgument(machine)}`,
     );
   };
 }

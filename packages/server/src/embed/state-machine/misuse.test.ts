@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { jsonCodec, type ReplicatedStateMachine, startMember, startReplicated, type ValueCodec } from '../../index.ts';
 
-function machine<Command, Result, State, View>(
+function machineFactory<Command, Result, State, View>(
   apply: (command: Command) => Result,
   state: State,
   view: View,
@@ -12,12 +12,12 @@ function machine<Command, Result, State, View>(
   return () => ({ apply, snapshot: () => state, restore: () => {}, view: () => view });
 }
 
-const counter = machine((command: { readonly add: number }) => command.add, 0, { total: { now: 0 }, seen: [1] });
+const counter = machineFactory((command: { readonly add: number }) => command.add, 0, { total: { now: 0 }, seen: [1] });
 
-const asyncMachine = machine(async (command: { readonly add: number }) => command.add, 0, 0);
-const dateMachine = machine((command: { readonly at: Date }) => command.at.getTime(), 0, 0);
-const mapMachine = machine((command: string) => command, new Map<string, number>(), 0);
-const bytesMachine = machine((command: Uint8Array) => command.length, 0, 0);
+const asyncMachine = machineFactory(async (command: { readonly add: number }) => command.add, 0, 0);
+const dateMachine = machineFactory((command: { readonly at: Date }) => command.at.getTime(), 0, 0);
+const mapMachine = machineFactory((command: string) => command, new Map<string, number>(), 0);
+const bytesMachine = machineFactory((command: Uint8Array) => command.length, 0, 0);
 const dateCodec: ValueCodec<{ readonly at: Date }> = {
   encode: ({ at }) => new Uint8Array(Float64Array.of(at.getTime()).buffer),
   decode: (bytes) => ({ at: new Date(new Float64Array(bytes.slice().buffer)[0] ?? 0) }),

@@ -45,21 +45,24 @@ it.each(['raft', 'paxos'] as const)(
     const replicas = await Promise.all(members.map(({ name }) => startLengthCounter({ ...cluster, name })));
     await replicas[0]?.propose('text');
     const leader = replicas.find((member) => member.status().role === 'leader') as (typeof replicas)[0];
-    const [stoppedFollower, other] = replicas.filter((member) => member !== leader) as [typeof leader, typeof leader];
+    const [stoppedFollower, otherFollower] = replicas.filter((member) => member !== leader) as [
+      typeof leader,
+      typeof leader,
+    ];
     const lags = () => Object.fromEntries(leader.health().peers.map(({ name, lagEntries }) => [name, lagEntries]));
-    await expect.poll(lags).toEqual({ [stoppedFollower.name]: 0, [other.name]: 0 });
+    await expect.poll(lags).toEqual({ [stoppedFollower.name]: 0, [otherFollower.name]: 0 });
     await stoppedFollower.close();
     for (let count = 0; count < 3; count++) await leader.propose('text');
-    expect(lags()).toEqual({ [stoppedFollower.name]: 3, [other.name]: 0 });
+    expect(lags()).toEqual({ [stoppedFollower.name]: 3, [otherFollower.name]: 0 });
     expect(leader.metrics()).toContain(`polder_peer_lag_entries{peer="${stoppedFollower.name}"} 3`);
-    expect(other.health()).toMatchObject({ hasLeader: true, peers: [], localReadAgeMs: null });
+    expect(otherFollower.health()).toMatchObject({ hasLeader: true, peers: [], localReadAgeMs: null });
 
-    await expect.poll(() => other.metrics()).toMatch(/^polder_local_read_age_seconds /m);
+    await expect.poll(() => otherFollower.metrics()).toMatch(/^polder_local_read_age_seconds /m);
     await leader.close({ handOver: false });
     const isolatedAtMs = performance.now();
-    await expect.poll(() => other.health().hasLeader).toBe(false);
+    await expect.poll(() => otherFollower.health().hasLeader).toBe(false);
     const isolatedForMs = performance.now() - isolatedAtMs;
-    expect(other.health().localReadAgeMs).toBeGreaterThan(isolatedForMs);
+    expect(otherFollower.health().localReadAgeMs).toBeGreaterThan(isolatedForMs);
   },
 );
 

@@ -12,7 +12,7 @@ const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000 };
 const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 let directory = '';
 let network: LocalNetwork;
-let running: SumMember[] = [];
+let runningMembers: SumMember[] = [];
 
 async function start(name: string, overrides = {}): Promise<SumMember> {
   let total = 0;
@@ -37,22 +37,22 @@ async function start(name: string, overrides = {}): Promise<SumMember> {
     ...overrides,
   };
   const member = await startReplicated<number, number, number, number>(options);
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
-async function stop(...stopped: (SumMember | undefined)[]): Promise<void> {
-  await Promise.all(stopped.map((member) => member?.close({ handOver: false })));
+async function stop(...membersToStop: (SumMember | undefined)[]): Promise<void> {
+  await Promise.all(membersToStop.map((member) => member?.close({ handOver: false })));
 }
 
 beforeEach(() => {
   directory = temporaryDirectory();
   network = new LocalNetwork();
-  running = [];
+  runningMembers = [];
 });
 
 afterEach(async () => {
-  await stop(...running);
+  await stop(...runningMembers);
 });
 
 it('a survivor recovers alone with its whole log, and the cluster can grow again', async () => {
@@ -63,10 +63,10 @@ it('a survivor recovers alone with its whole log, and the cluster can grow again
   expect(survivor.readLocal((total) => total)).toBe(5_050);
   expect(survivor.membership.list().map(({ name }) => name)).toEqual(['a']);
 
-  const joining = await start('d', { members: [{ name: 'd', id: 4 }], join: true });
+  const newMember = await start('d', { members: [{ name: 'd', id: 4 }], join: true });
   await survivor.membership.add({ name: 'd' });
   await survivor.membership.promote('d');
-  expect(await joining.propose(50)).toBe(5_100);
+  expect(await newMember.propose(50)).toBe(5_100);
   await survivor.close();
   const recoveredAgain = await start('a', { recover: true });
   expect(recoveredAgain.membership.list().map(({ name }) => name)).toEqual(['a', 'd']);

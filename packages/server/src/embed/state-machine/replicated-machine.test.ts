@@ -2,15 +2,15 @@ import { ByteReader, ByteWriter, encodeVersionUpgrade } from '@polder/core';
 import { expect, it } from 'vitest';
 import { type Envelope, encodeEnvelope } from '../sessions/envelope.ts';
 import { jsonCodec, stateCodec } from './codec/codec.ts';
-import type { Applied } from './execution.ts';
+import type { ApplyOutcome } from './execution.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 
 /** A test harness: a counter that applies entries from several members, and restarts from snapshots. */
 class Harness {
-  machine = counter();
+  machine = createCounter();
   #sequence = 0;
 
-  apply(member: number, command: Uint8Array | Envelope): Applied | null {
+  apply(member: number, command: Uint8Array | Envelope): ApplyOutcome | null {
     const sequence = ++this.#sequence;
     const origin = { member, boot: 1, sequence, acknowledgedThrough: 0 };
     const bytes = command instanceof Uint8Array ? command : encodeEnvelope(command);
@@ -18,24 +18,24 @@ class Harness {
   }
 
   /** Opens a session and returns its id. */
-  open(): number {
+  openSession(): number {
     this.apply(1, { type: 'open' });
     return this.machine.appliedIndex();
   }
 
-  add(member: number, session: number, sequence: number): Applied | null {
+  increment(member: number, session: number, sequence: number): ApplyOutcome | null {
     return this.apply(member, { type: 'once', session, sequence, command: jsonCodec().encode(1) });
   }
 
   restart(): void {
     const writer = new ByteWriter();
     this.machine.save(writer);
-    this.machine = counter();
+    this.machine = createCounter();
     this.machine.load(new ByteReader(writer.finish()));
   }
 }
 
-function counter() {
+function createCounter() {
   const create = () => {
     let total = 0;
     const restore = (state: number): void => {
@@ -50,25 +50,25 @@ function counter() {
 it('a snapshot records which process executed the last command of a session', () => {
   const harness = new Harness();
   harness.apply(1, encodeVersionUpgrade(0));
-  const session = harness.open();
-  harness.add(1, session, 1);
+  const session = harness.openSession();
+  harness.increment(1, session, 1);
   harness.restart();
-  expect(harness.add(1, session, 1)).toMatchObject({ type: 'result', repeats: 'this process' });
-  expect(harness.add(2, session, 1)).toMatchObject({ type: 'result', repeats: 'another' });
+  expect(harness.increment(1, session, 1)).toMatchObject({ type: 'result', repeats: 'this process' });
+  expect(harness.increment(2, session, 1)).toMatchObject({ type: 'result', repeats: 'another' });
 });
 
 it('a session that another process has resumed is not ended by its previous owner', () => {
   const harness = new Harness();
   harness.apply(1, encodeVersionUpgrade(0));
-  const session = harness.open();
-  harness.add(1, session, 1);
-  harness.add(2, session, 2);
+  const session = harness.openSession();
+  harness.increment(1, session, 1);
+  harness.increment(2, session, 2);
   harness.restart();
   harness.apply(1, { type: 'end', session, settled: 1 });
-  expect(harness.add(2, session, 3)).toMatchObject({ type: 'result' });
+  expect(harness.increment(2, session, 3)).toMatchObject({ type: 'result' });
   // Member 2 can end the session even though it missed the response to its own last command.
   harness.apply(2, { type: 'end', session, settled: 2 });
-  expect(harness.add(2, session, 4)).toMatchObject({ type: 'ended' });
+  expect(harness.increment(2, session, 4)).toMatchObject({ type: 'ended' });
 });
 
 it('the newest session results are cached, up to a total size', () => {
@@ -81,19 +81,19 @@ it('the newest session results are cached, up to a total size', () => {
   const codecs = { command: jsonCodec<number>(), result: jsonCodec<string>(), state: stateCodec<number>(undefined) };
   const harness = new Harness();
   harness.machine = new ReplicatedMachine({ create, codecs, verifyDeterminism: false }) as never;
-  const sessions = Array.from({ length: 600 }, () => harness.open());
-  for (const session of sessions) harness.add(1, session, 1);
-  expect(harness.add(1, sessions[0] as number, 1)).toMatchObject({ type: 'forgotten' });
-  expect(harness.add(1, sessions.at(-1) as number, 1)).toMatchObject({ type: 'result' });
+  const sessions = Array.from({ length: 600 }, () => harness.openSession());
+  for (const session of sessions) harness.increment(1, session, 1);
+  expect(harness.increment(1, sessions[0] as number, 1)).toMatchObject({ type: 'forgotten' });
+  expect(harness.increment(1, sessions.at(-1) as number, 1)).toMatchObject({ type: 'result' });
 });
 
 it('at the first release’s version, sessions and snapshots behave as in that release', () => {
   const harness = new Harness();
-  const session = harness.open();
-  harness.add(1, session, 1);
-  harness.add(2, session, 2);
+  const session = harness.openSession();
+  harness.increment(1, session, 1);
+  harness.increment(2, session, 2);
   const state = '403900000000000001030002010102000201000103010102e399f5900101320132';
   expect(Buffer.from(harness.machine.openSnapshot().rest()).toString('hex')).toBe(state);
   harness.apply(1, { type: 'end', session, settled: 1 });
-  expect(harness.add(2, session, 3)).toMatchObject({ type: 'ended' });
+  expect(harness.increment(2, session, 3)).toMatchObject({ type: 'ended' });
 });

@@ -18,10 +18,10 @@ import { bufferThenDecode, singleChunkEncoding } from './codec/codec.ts';
 import type { StateEncoding } from './codec/json-encoding.ts';
 import { applyTwice, type MachineCodecs } from './determinism.ts';
 import { estimateBytes } from './estimate-size.ts';
-import { type Applied, Execution, type ExecutionRecord, isThenable, stateMachineError } from './execution.ts';
+import { type ApplyOutcome, Execution, type ExecutionRecord, isThenable, stateMachineError } from './execution.ts';
 import { isHeapAbove } from './heap-budget.ts';
 import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
-import { StateSnapshot, StateStage } from './state-snapshot.ts';
+import { StateSnapshot, StateSnapshotStage } from './state-snapshot.ts';
 
 /** If more than this fraction of the heap is in use, a second copy of the state may not fit. */
 const SECOND_COPY_HEAP_LIMIT = 0.4;
@@ -54,11 +54,11 @@ export interface ReplicatedMachineOptions<Command, Result, State, View> {
 
 interface StateRequest {
   readonly index: number;
-  readonly onState: (state: () => StateEncoding) => void;
+  readonly onState: (startEncoding: () => StateEncoding) => void;
 }
 
 export class ReplicatedMachine<Command, Result, State, View>
-  implements StateMachine<Applied, Query<View>, QueryResult>
+  implements StateMachine<ApplyOutcome, Query<View>, QueryResult>
 {
   readonly #options: ReplicatedMachineOptions<Command, Result, State, View>;
   #machine: ReplicatedStateMachine<Command, Result, State, View>;
@@ -79,7 +79,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   /** Whether the user's `apply` declares a command parameter. */
-  get takesCommand(): boolean {
+  get hasCommandParameter(): boolean {
     return this.#machine.apply.length > 0;
   }
 
@@ -115,7 +115,7 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   /** False while the state is being copied for a snapshot. */
   get mayApply(): boolean {
-    return this.#snapshot?.isCopied !== false;
+    return this.#snapshot?.isStateCopied !== false;
   }
 
   /** Calls `onState` with the state once the entry at `index` is applied. */
@@ -123,7 +123,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     this.#stateRequest = { index, onState };
   }
 
-  apply(entry: Entry): Applied | null {
+  apply(entry: Entry): ApplyOutcome | null {
     this.#snapshot?.finishCopying();
     const applied = this.#execution.apply(entry);
     if (this.#stateRequest?.index === entry.index) this.#stateRequest.onState(() => this.#encodeForComparison());
@@ -172,7 +172,7 @@ export class ReplicatedMachine<Command, Result, State, View>
    */
   #startEncoding(): StateEncoding {
     const index = this.appliedIndex();
-    const attempt = <Value>(run: () => Value): Value => {
+    const wrapErrors = <Value>(run: () => Value): Value => {
       try {
         return run();
       } catch (cause) {
@@ -185,36 +185,36 @@ export class ReplicatedMachine<Command, Result, State, View>
         );
       }
     };
-    const encoding = attempt(() => {
+    const encoding = wrapErrors(() => {
       const state = this.#machine.snapshot({ version: this.#execution.version });
       if (isThenable(state)) throw new TypeError('snapshot returned a promise: it must not be asynchronous');
       return this.#options.codecs.state.startEncoding(state);
     });
     let sizeBytes = 0;
     const next = (): Uint8Array | null => {
-      const piece = attempt(() => encoding.next());
-      sizeBytes += piece?.length ?? 0;
-      if (piece === null) this.#stateBytes = sizeBytes;
-      return piece;
+      const chunk = wrapErrors(() => encoding.next());
+      sizeBytes += chunk?.length ?? 0;
+      if (chunk === null) this.#stateBytes = sizeBytes;
+      return chunk;
     };
     return {
-      get isCopied() {
-        return encoding.isCopied;
+      get isStateCopied() {
+        return encoding.isStateCopied;
       },
       next,
     };
   }
 
   stageSnapshot(): SnapshotStage {
-    return new StateStage<ExecutionRecord>({
-      readHeader: (reader) => this.#execution.read(reader),
-      newState: () => {
+    return new StateSnapshotStage<ExecutionRecord>({
+      readHeader: (reader) => this.#execution.readRecord(reader),
+      startDecoding: () => {
         const { state } = this.#options.codecs;
         return isHeapAbove(SECOND_COPY_HEAP_LIMIT)
           ? bufferThenDecode(() => state.startDecoding())
           : state.startDecoding();
       },
-      install: (head, state, stateBytes) => this.#install(head, state as () => State, stateBytes),
+      install: (header, decodeState, stateBytes) => this.#install(header, decodeState as () => State, stateBytes),
     });
   }
 
@@ -234,20 +234,20 @@ export class ReplicatedMachine<Command, Result, State, View>
    * Installs a snapshot. The old state is dropped first, because two states might not fit in memory. The member must stop
    * if this throws `RestoreFailed`.
    */
-  #install(head: ExecutionRecord, state: () => State, stateBytes: number): void {
+  #install(header: ExecutionRecord, decodeState: () => State, stateBytes: number): void {
     this.#snapshot?.close();
     this.#snapshot = null;
     this.#machine = this.#options.create();
-    const machine = this.#restoreMachine(state, head.appliedIndex);
-    this.#execution.adopt(head);
+    const machine = this.#restoreMachine(decodeState, header.appliedIndex);
+    this.#execution.restore(header);
     this.#machine = machine;
     this.#stateBytes = stateBytes;
   }
 
-  #restoreMachine(state: () => State, index: number): ReplicatedStateMachine<Command, Result, State, View> {
+  #restoreMachine(decodeState: () => State, index: number): ReplicatedStateMachine<Command, Result, State, View> {
     try {
       const machine = this.#options.create();
-      machine.restore(state());
+      machine.restore(decodeState());
       return machine;
     } catch (cause) {
       const description = `the state machine failed to restore the snapshot of entry ${index}`;

@@ -109,12 +109,12 @@ describe('a replicated state machine', () => {
   it('returns each result as a JSON round trip would, even if it skips encoding', async () => {
     const results = [0, -0, 1.5, Number.NaN, 'a', '\ud800', '', true, null, undefined, [1], { a: 'b' }];
     const apply = (index: number) => results[index] as number;
-    const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
-    const machine = await startReplicated({ stateMachine: () => ({ apply, ...unused }) });
+    const stubMethods = { snapshot: () => null, restore: () => undefined, view: () => null };
+    const machine = await startReplicated({ stateMachine: () => ({ apply, ...stubMethods }) });
     await track(machine);
-    const returned = await Promise.all(results.map((_, index) => machine.propose(index)));
-    const json = results.map((each): unknown => (each === undefined ? each : JSON.parse(JSON.stringify(each))));
-    expect(returned).toStrictEqual(json);
+    const actual = await Promise.all(results.map((_, index) => machine.propose(index)));
+    const expected = results.map((each): unknown => (each === undefined ? each : JSON.parse(JSON.stringify(each))));
+    expect(actual).toStrictEqual(expected);
   });
 
   it('keeps commands intact even if their codec reuses one buffer', async () => {
@@ -123,8 +123,8 @@ describe('a replicated state machine', () => {
       encode: (value: number) => sharedBuffer.fill(value),
       decode: (bytes: Uint8Array) => (bytes.every((byte) => byte === bytes[0]) ? (bytes[0] ?? 0) : -1),
     };
-    const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
-    const stateMachine = () => ({ apply: (value: number) => value, ...unused });
+    const stubMethods = { snapshot: () => null, restore: () => undefined, view: () => null };
+    const stateMachine = () => ({ apply: (value: number) => value, ...stubMethods });
     const machine = await startReplicated({ stateMachine, codecs: { command } });
     await track(machine);
     const commands = Array.from({ length: 200 }, (_, i) => i);
@@ -182,13 +182,13 @@ describe('a replicated state machine', () => {
     const session = await connected.session();
     const { token } = session;
     expect(await session.propose({ account: 'x', amount: 7 })).toBe(7);
-    const applied = on(partitioned.events, 'applied');
+    const appliedEvents = on(partitioned.events, 'applied');
     for (let round = 0; round < 10; round++) {
       await Promise.all(Array.from({ length: 300 }, () => leader.propose({ account: 'y', amount: 1 })));
     }
     const before = partitioned.status().appliedIndex;
     network.heal(partitioned.name);
-    for await (const [{ index }] of applied) if (index > before + 1_000) break;
+    for await (const [{ index }] of appliedEvents) if (index > before + 1_000) break;
     expect(await partitioned.read(balanceQuery('y'))).toBe(3_000);
     expect(await (await partitioned.session(token)).propose({ account: 'x', amount: 7 })).toBe(7);
     expect(await partitioned.read(balanceQuery('x'))).toBe(7);
@@ -225,14 +225,14 @@ describe('a replicated state machine', () => {
   it('stops its member if snapshot() fails, and recovers all data once the code is fixed', async () => {
     const dataDirectory = temporaryDirectory();
     const sizes = { snapshotEntries: 10, trailingEntries: 5 };
-    const faults: (() => Balances)[] = [
+    const faultySnapshots: (() => Balances)[] = [
       () => {
         throw new RangeError('too large');
       },
       () => Promise.resolve({}) as unknown as Balances,
     ];
     let deposits = 0;
-    for (const snapshot of faults) {
+    for (const snapshot of faultySnapshots) {
       class Broken extends BankMachine {
         override snapshot(): Balances {
           return snapshot();
@@ -273,11 +273,11 @@ describe('a replicated state machine', () => {
 
   it('rethrows the errors of a query, and keeps running', async () => {
     const bank = await start();
-    const broken = (): number => {
+    const throwingQuery = (): number => {
       throw new RangeError('a bug in the query');
     };
-    await expect(bank.read(broken)).rejects.toThrow('a bug in the query');
-    expect(() => bank.readLocal(broken)).toThrow('a bug in the query');
+    await expect(bank.read(throwingQuery)).rejects.toThrow('a bug in the query');
+    expect(() => bank.readLocal(throwingQuery)).toThrow('a bug in the query');
     expect(await bank.propose({ account: 'x', amount: 1 })).toBe(1);
   });
 
@@ -363,7 +363,7 @@ describe('verifyDeterminism', () => {
   }
 
   /** Creates a state machine class whose `apply` records the result of `sideEffect`, which may be nondeterministic. */
-  function recorder(sideEffect: () => unknown, shouldSnapshotState = true) {
+  function createRecorderClass(sideEffect: () => unknown, shouldSnapshotState = true) {
     return class implements ReplicatedStateMachine<RecordedCommand, string, readonly string[], readonly string[]> {
       #seen: string[] = [];
 
@@ -397,25 +397,25 @@ describe('verifyDeterminism', () => {
   }
 
   it('accepts deterministic code', async () => {
-    expect(await runAndReport(recorder(() => new Date(0).getTime()))).toBe('two 0');
+    expect(await runAndReport(createRecorderClass(() => new Date(0).getTime()))).toBe('two 0');
   });
 
   it('reports the use of a clock or random numbers by name', async () => {
-    expect(await runAndReport(recorder(() => Date.now()))).toMatch(/entry \d+, apply called Date\.now\(\)/);
-    expect(await runAndReport(recorder(() => new Date()))).toMatch(/apply called new Date\(\)/);
-    expect(await runAndReport(recorder(() => Math.random()))).toMatch(/apply called Math\.random\(\)/);
+    expect(await runAndReport(createRecorderClass(() => Date.now()))).toMatch(/entry \d+, apply called Date\.now\(\)/);
+    expect(await runAndReport(createRecorderClass(() => new Date()))).toMatch(/apply called new Date\(\)/);
+    expect(await runAndReport(createRecorderClass(() => Math.random()))).toMatch(/apply called Math\.random\(\)/);
     expect(Date.now()).toBeGreaterThan(0);
   });
 
   it('detects when two machines return different results', async () => {
     let calls = 0;
-    expect(await runAndReport(recorder(() => calls++))).toMatch(
+    expect(await runAndReport(createRecorderClass(() => calls++))).toMatch(
       /the result differs when it is applied twice: "one 0" and "one 1"/,
     );
   });
 
   it('detects state that is missing from a snapshot', async () => {
-    class Forgetful extends recorder(() => '') {
+    class IncompleteSnapshotMachine extends createRecorderClass(() => '') {
       #count = 0;
 
       override apply(command: RecordedCommand): string {
@@ -423,7 +423,7 @@ describe('verifyDeterminism', () => {
         return `${this.#count}${super.apply(command)}`;
       }
     }
-    expect(await runAndReport(Forgetful)).toMatch(/the result differs/);
-    expect(await runAndReport(recorder(() => '', false))).toBe('two ');
+    expect(await runAndReport(IncompleteSnapshotMachine)).toMatch(/the result differs/);
+    expect(await runAndReport(createRecorderClass(() => '', false))).toBe('two ');
   });
 });

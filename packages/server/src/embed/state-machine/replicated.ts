@@ -2,19 +2,19 @@
 
 import type { SnapshotEncoder } from '@polder/core';
 import {
+  BOOLEAN,
   BYTE_COUNT,
   COUNT,
   checkArgument,
   createValidator,
   type FieldValidators,
-  FLAG,
   FUNCTION,
   fields,
   listOf,
   orNull,
   PROPOSAL_FIELDS,
-  TEXT,
   WAIT_OPTIONS,
+  WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
 import { asError, OperationError } from '../../base/errors.ts';
 import { type CallOptions, retryWhileRejected, type WithPosition } from '../../host/calls.ts';
@@ -29,7 +29,7 @@ import { type CommandCodec, openSession, ReplicatedSession } from '../sessions/r
 import { writeBackup } from './backup.ts';
 import { jsonCodec, stateCodec, withCopiedInput } from './codec/codec.ts';
 import { encodeCommand } from './commands.ts';
-import type { Applied } from './execution.ts';
+import type { ApplyOutcome } from './execution.ts';
 import { type Health, HealthMonitor } from './health.ts';
 import { HeapBudget } from './heap-budget.ts';
 import { checkedFactory } from './machine-factory.ts';
@@ -124,7 +124,7 @@ export interface ReplicaStatus {
 }
 
 /** A command's result and the position of its log entry. */
-export interface Proposed<Result> {
+export interface ProposalResult<Result> {
   readonly index: number;
   readonly term: number;
   readonly result: Result;
@@ -133,16 +133,20 @@ export interface Proposed<Result> {
 type OwnOptions = Omit<ReplicatedOptions<never, never, never, never>, keyof (EmbeddedOptions & Placement)>;
 
 /** Validates a codec. Extra fields are allowed, because it may be a class instance. */
-const CODEC = createValidator((value) => {
+const CODEC_VALIDATOR = createValidator((value) => {
   const { encode, decode } = (value ?? {}) as Partial<ValueCodec<unknown>>;
   return typeof encode === 'function' && typeof decode === 'function';
 }, 'a codec, an object with the functions encode and decode');
 export const REPLICATED_OPTIONS: FieldValidators<OwnOptions> = {
   stateMachine: FUNCTION,
-  codecs: fields<NonNullable<OwnOptions['codecs']>>({ command: CODEC, result: CODEC, state: CODEC }),
+  codecs: fields<NonNullable<OwnOptions['codecs']>>({
+    command: CODEC_VALIDATOR,
+    result: CODEC_VALIDATOR,
+    state: CODEC_VALIDATOR,
+  }),
   check: FUNCTION,
   version: COUNT,
-  stateName: TEXT,
+  stateName: WELL_FORMED_STRING,
   skipEntries: listOf(COUNT),
   snapshots: fields<SnapshotOptions>({ everyEntries: COUNT, everyBytes: BYTE_COUNT, keepEntries: COUNT }),
   recover: createValidator(
@@ -152,7 +156,7 @@ export const REPLICATED_OPTIONS: FieldValidators<OwnOptions> = {
   compareStatesMs: orNull(
     createValidator((value) => Number.isFinite(value) && Number(value) >= 1, 'a number of milliseconds'),
   ),
-  verifyDeterminism: FLAG,
+  verifyDeterminism: BOOLEAN,
 };
 /** Options of `startMember` that `startReplicated` rejects, because they would have no effect. */
 export const UNSUPPORTED_OPTIONS = {
@@ -160,7 +164,7 @@ export const UNSUPPORTED_OPTIONS = {
     `${name} applies to the client port of the key-value store, which startReplicated does not open`,
 };
 /** Translates the snapshot options into the driver's thresholds (`sizes`). Values set by tests take precedence. */
-export function withSnapshots(
+export function withSnapshotOptions(
   { snapshots = {} }: MachineOptions<never>,
   environment: MemberEnvironment,
 ): MemberEnvironment {
@@ -174,14 +178,19 @@ export function withSnapshots(
 }
 
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
-const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSAL_FIELDS, waitForCapacity: FLAG, waitForRoom: FLAG });
+const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSAL_FIELDS, waitForCapacity: BOOLEAN, waitForRoom: BOOLEAN });
 /** Default timeout and polling interval of `waitForCapacity`. */
 const CAPACITY_TIMEOUT_MS = 30_000;
 const CAPACITY_POLL_MS = 10;
 const SNAPSHOT_TIMEOUT_MS = 600_000;
-const TOKEN = tokenValidator(/^\d+$/);
+const TOKEN_VALIDATOR = tokenValidator(/^\d+$/);
 
-type ReplicatedHost<View> = Host<Applied, Query<View>, QueryResult, HostedMachine<Applied, Query<View>, QueryResult>>;
+type ReplicatedHost<View> = Host<
+  ApplyOutcome,
+  Query<View>,
+  QueryResult,
+  HostedMachine<ApplyOutcome, Query<View>, QueryResult>
+>;
 
 /** A member of a replicated state machine. Created by `startReplicated`. */
 export class Replicated<Command, Result, View> extends HostedMember {
@@ -207,11 +216,11 @@ export class Replicated<Command, Result, View> extends HostedMember {
    */
   async backup(file: string, givenOptions: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
     const usage = "replicated.backup('counter.backup', { local: true })";
-    checkArgument(TEXT, file, 'file', usage);
-    checkArgument(fields({ ...WAIT_OPTIONS, local: FLAG }), givenOptions, 'options', usage);
+    checkArgument(WELL_FORMED_STRING, file, 'file', usage);
+    checkArgument(fields({ ...WAIT_OPTIONS, local: BOOLEAN }), givenOptions, 'options', usage);
     const { local = false, ...options } = givenOptions;
-    const open = (): SnapshotEncoder => this.#host.snapshot();
-    await writeBackup(local ? open() : (await this.#host.whenCurrent(open, options)).value, file);
+    const openSnapshot = (): SnapshotEncoder => this.#host.snapshot();
+    await writeBackup(local ? openSnapshot() : (await this.#host.readLinearizably(openSnapshot, options)).value, file);
   }
 
   /**
@@ -257,7 +266,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * Like `propose`, but also returns the entry's index and term. They increase monotonically, so they can serve as
    * fencing tokens.
    */
-  proposeAt(command: Command, options?: CommandOptions): Promise<Proposed<Result>> {
+  proposeAt(command: Command, options?: CommandOptions): Promise<ProposalResult<Result>> {
     return this.#propose(command, options, ({ index, term, value }) => ({
       index,
       term,
@@ -271,7 +280,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
   #propose<Value>(
     command: Command,
     options: CommandOptions | undefined,
-    convert: (applied: WithPosition<Applied>) => Value,
+    convert: (applied: WithPosition<ApplyOutcome>) => Value,
   ): Promise<Value> {
     try {
       if (options !== undefined) checkArgument(PROPOSE_OPTIONS, options, 'options');
@@ -289,14 +298,14 @@ export class Replicated<Command, Result, View> extends HostedMember {
   #proposeWithBackpressure<Value>(
     bytes: Uint8Array,
     { timeoutMs = CAPACITY_TIMEOUT_MS, ...options }: CommandOptions,
-    convert: (applied: WithPosition<Applied>) => Value,
+    convert: (applied: WithPosition<ApplyOutcome>) => Value,
   ): Promise<Value> {
-    return retryWhileRejected({ code: 'TooManyRequests', timeoutMs, everyMs: CAPACITY_POLL_MS }, (remainingMs) =>
+    return retryWhileRejected({ code: 'TooManyRequests', timeoutMs, intervalMs: CAPACITY_POLL_MS }, (remainingMs) =>
       this.#host.propose(bytes, { ...options, timeoutMs: remainingMs }, convert),
     );
   }
 
-  #decodeResult(applied: Applied): Result {
+  #decodeResult(applied: ApplyOutcome): Result {
     if (applied.type === 'constant') return applied.result as Result;
     if (applied.type === 'result') return this.#codec.decode(applied.result);
     throw new TypeError(`Unexpected result type "${applied.type}" for a command.`);
@@ -326,13 +335,13 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * an earlier session.
    */
   async session(token?: SessionToken, options: CallOptions = {}): Promise<ReplicatedSession<Command, Result>> {
-    const propose = (envelope: Envelope, callOptions: CallOptions): Promise<WithPosition<Applied>> =>
+    const propose = (envelope: Envelope, callOptions: CallOptions): Promise<WithPosition<ApplyOutcome>> =>
       this.#host.propose(encodeEnvelope(envelope), callOptions);
     checkArgument(CALL_OPTIONS, options, 'options');
     if (token === undefined || token === null) {
       return new ReplicatedSession(propose, this.#codec, await openSession(propose, options), true);
     }
-    checkArgument(TOKEN, token, 'token');
+    checkArgument(TOKEN_VALIDATOR, token, 'token');
     return new ReplicatedSession(propose, this.#codec, token, false);
   }
 }
@@ -372,17 +381,17 @@ export async function startReplicated<Command, Result, State, View>(
   const host: ReplicatedHost<View> = await Host.start(
     { ...resolved, state: machineKind(options.stateName), skips },
     () => hosted,
-    withSnapshots(options, environment),
+    withSnapshotOptions(options, environment),
   );
   if (compareStatesMs !== null) new StateComparison(host, machine, compareStatesMs).start();
   heapBudget.start();
   host.onClose(async () => heapBudget.close());
   await host.begin();
-  const rules = { codec: customCodecs.command, check, isCommandRequired: machine.takesCommand };
+  const encodingOptions = { codec: customCodecs.command, check, isCommandRequired: machine.hasCommandParameter };
   return new Replicated(host, {
     encode: (command) => {
       heapBudget.check();
-      return encodeCommand(command, rules);
+      return encodeCommand(command, encodingOptions);
     },
     decode: (result) => codecs.result.decode(result),
   });

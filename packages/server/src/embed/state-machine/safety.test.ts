@@ -31,7 +31,7 @@ type Counter = Replicated<Increment, number, { total: number }>;
 afterEach(closeMembers);
 
 /** Returns a counter factory. A different `factor` simulates another version of the code. */
-function machine(factor = 1) {
+function counterFactory(factor = 1) {
   return () => {
     const state = { total: 0 };
     return {
@@ -50,7 +50,7 @@ function machine(factor = 1) {
 }
 
 function start(options: Options = {}): Promise<Counter> {
-  return track(startReplicated({ stateMachine: machine(), timing: FAST_TIMING, ...options } as CounterOptions));
+  return track(startReplicated({ stateMachine: counterFactory(), timing: FAST_TIMING, ...options } as CounterOptions));
 }
 
 function startCounters(optionsFor: (name: string) => Options = () => ({})): Promise<Cluster<Counter>> {
@@ -126,14 +126,14 @@ describe('a command', () => {
       if (add < 0) throw new RangeError('negative increment');
     };
     const { leader, followers } = await startCounters(() => ({ check }));
-    const rejected = {
+    const expectedError = {
       code: 'CommandRefused',
       outcome: 'notApplied',
       message: expect.stringMatching(/negative increment/),
     };
-    await expect(leader.propose({ add: -1 })).rejects.toMatchObject(rejected);
+    await expect(leader.propose({ add: -1 })).rejects.toMatchObject(expectedError);
     const session = await followers[0].session();
-    await expect(session.propose({ add: -1 })).rejects.toMatchObject(rejected);
+    await expect(session.propose({ add: -1 })).rejects.toMatchObject(expectedError);
     expect(await session.propose({ add: 1 })).toBe(1);
   });
 
@@ -200,10 +200,10 @@ describe('the previous holder of a session', () => {
     const third = await followers[1].session(second.token);
     network.cut(followers[0].name);
     const unansweredProposal = second.propose({ add: 5 });
-    const rejected = expect(unansweredProposal).rejects.toMatchObject({ code: 'SessionMisused' });
+    const rejectionCheck = expect(unansweredProposal).rejects.toMatchObject({ code: 'SessionMisused' });
     expect(await third.propose({ add: 5 })).toBe(11);
     network.heal(followers[0].name);
-    await rejected;
+    await rejectionCheck;
     expect(await leader.read(({ total }) => total)).toBe(11);
   });
 
@@ -223,15 +223,15 @@ describe('the previous holder of a session', () => {
 describe('members with different code', () => {
   it('the divergence is detected, and the member in the minority stops', async () => {
     const { leader, members } = await startCounters((name) => ({
-      stateMachine: machine(name === 'c' ? 2 : 1),
+      stateMachine: counterFactory(name === 'c' ? 2 : 1),
       compareStatesMs: 20,
     }));
     const divergent = members.find(({ name }) => name === 'c') as Counter;
     const other = members.find(({ name }) => name !== 'c') as Counter;
-    const emitted = once(other.events, 'diverged');
+    const divergedEvent = once(other.events, 'diverged');
     await leader.propose({ add: 1 });
     expect(await divergent.stopped).toMatchObject({ code: 'StateDiverged' });
-    expect(await emitted).toMatchObject([{ members: ['c'], error: { code: 'StateDiverged' } }]);
+    expect(await divergedEvent).toMatchObject([{ members: ['c'], error: { code: 'StateDiverged' } }]);
     expect(await other.read(({ total }) => total)).toBe(1);
   });
 
@@ -247,7 +247,7 @@ describe('members with different code', () => {
 
   it('different versions may encode the same state differently', async () => {
     const machineFactory = (name: string) => () => {
-      const { snapshot, ...rest } = machine()();
+      const { snapshot, ...rest } = counterFactory()();
       return name === 'c'
         ? { ...rest, snapshot: () => ({ total: snapshot(), calls: 0 }) as never }
         : { ...rest, snapshot };
@@ -262,9 +262,9 @@ describe('members with different code', () => {
 
   it('`digest` is compared instead of the snapshot, if the state machine has one', async () => {
     const machineFactory = (name: string) => () => {
-      const { snapshot, view, ...rest } = machine()();
-      const padded = (): number => snapshot() + (name === 'c' ? 1_000 : 0);
-      return { ...rest, view, snapshot: padded, digest: () => String(view().total) };
+      const { snapshot, view, ...rest } = counterFactory()();
+      const skewedSnapshot = (): number => snapshot() + (name === 'c' ? 1_000 : 0);
+      return { ...rest, view, snapshot: skewedSnapshot, digest: () => String(view().total) };
     };
     const cluster = await startCounters((name) => ({ stateMachine: machineFactory(name), compareStatesMs: 5 }));
     expect(await runComparisons(cluster)).toBeNull();
@@ -272,13 +272,13 @@ describe('members with different code', () => {
 
   it('the cluster moves to a newer version only once all members support it', async () => {
     const upgradedCluster = await startCounters(() => ({ version: 1 }));
-    const steps = new Set<number>();
-    for (let total = 0; !steps.has(2); ) {
+    const increments = new Set<number>();
+    for (let total = 0; !increments.has(2); ) {
       const next = await upgradedCluster.followers[0].propose({ add: 1 });
-      steps.add(next - total);
+      increments.add(next - total);
       total = next;
     }
-    expect([...steps].filter((each) => each !== 1)).toEqual([2]);
+    expect([...increments].filter((each) => each !== 1)).toEqual([2]);
     const mixedCluster = await startCounters((name) => ({ version: name === 'c' ? 0 : 1, compareStatesMs: 20 }));
     for (let total = 1; total <= 50; total++) expect(await mixedCluster.leader.propose({ add: 1 })).toBe(total);
   });
@@ -287,7 +287,7 @@ describe('members with different code', () => {
 describe('a user’s event listener', () => {
   it('that throws or rejects stops neither the member nor other listeners', async () => {
     const counter = await start();
-    const warned = once(process, 'warning');
+    const warningEvent = once(process, 'warning');
     counter.events.on('applied', () => {
       throw new Error('a mistake');
     });
@@ -295,10 +295,10 @@ describe('a user’s event listener', () => {
       throw new Error('another one');
     };
     counter.events.on('applied', rejectingListener as () => void);
-    const emitted = once(counter.events, 'applied');
+    const appliedEvent = once(counter.events, 'applied');
     await counter.propose({ add: 1 });
-    expect(await warned).toMatchObject([{ name: 'PolderListenerWarning' }]);
-    await emitted;
+    expect(await warningEvent).toMatchObject([{ name: 'PolderListenerWarning' }]);
+    await appliedEvent;
     expect(await counter.propose({ add: 1 })).toBe(2);
   });
 });
@@ -317,8 +317,8 @@ it('a command may have optional fields that are undefined', () => {
     }
   }
   // Never called: the test is that this compiles.
-  const begin = () => startReplicated({ stateMachine: () => new Notes() });
-  expect(begin).toBeTypeOf('function');
+  const startNotes = () => startReplicated({ stateMachine: () => new Notes() });
+  expect(startNotes).toBeTypeOf('function');
 });
 
 it('a follower can remove the leader', async () => {

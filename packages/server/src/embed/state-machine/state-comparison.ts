@@ -42,7 +42,7 @@ interface ComparableMachine {
    * Calls `onState` right after the entry at `index` is applied, or never if that entry was applied already. If
    * `onState` calls `startEncoding`, it must finish the encoding's copy phase before it returns.
    */
-  requestStateAfter(index: number, onState: (state: () => StateEncoding) => void): void;
+  requestStateAfter(index: number, onState: (startEncoding: () => StateEncoding) => void): void;
 }
 
 interface Frame {
@@ -62,9 +62,9 @@ export class StateComparison {
   /** Whether a member stops if its state differs, rather than only warning. */
   readonly #stopsOnMismatch: boolean;
   /** Index of the entry after which the current round compares states, and the round's digests by member id. */
-  #index = 0;
+  #roundIndex = 0;
   readonly #digests = new Map<number, number>();
-  #isReported = false;
+  #hasReportedDivergence = false;
   #hasWarned = false;
   #nextRoundAtMs = 0;
 
@@ -87,29 +87,29 @@ export class StateComparison {
   /** Starts a comparison round if this member is the leader and has applied entries since the previous round. */
   #startRound(): void {
     const { role, appliedIndex, lastIndex } = this.#host.status();
-    if (role !== 'leader' || appliedIndex <= this.#index || performance.now() < this.#nextRoundAtMs) return;
+    if (role !== 'leader' || appliedIndex <= this.#roundIndex || performance.now() < this.#nextRoundAtMs) return;
     if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#maxStateBytes)) return;
-    this.#send({ index: lastIndex + 1, digest: null });
+    this.#broadcast({ index: lastIndex + 1, digest: null });
     this.#joinRound(lastIndex + 1);
     this.#host.propose(NO_OP).catch(() => undefined);
   }
 
   #joinRound(index: number): void {
-    if (index <= this.#index) return;
-    this.#index = index;
+    if (index <= this.#roundIndex) return;
+    this.#roundIndex = index;
     this.#digests.clear();
-    this.#isReported = false;
-    this.#machine.requestStateAfter(index, (state) => this.#hashState(index, state));
+    this.#hasReportedDivergence = false;
+    this.#machine.requestStateAfter(index, (startEncoding) => this.#hashState(index, startEncoding));
   }
 
-  #hashState(index: number, state: () => StateEncoding): void {
+  #hashState(index: number, startEncoding: () => StateEncoding): void {
     if (this.#machine.isLargerThan(this.#maxStateBytes)) return;
     const startMs = performance.now();
     const hash = createHash('sha256');
     let encoding: StateEncoding;
     try {
-      encoding = state();
-      while (!encoding.isCopied) hash.update(encoding.next() ?? '');
+      encoding = startEncoding();
+      while (!encoding.isStateCopied) hash.update(encoding.next() ?? '');
     } catch {
       // Ignore the error. If it persists, the next snapshot fails and stops the member.
       return;
@@ -122,15 +122,15 @@ export class StateComparison {
     let costMs = copyDurationMs;
     for (let hasMore = true; hasMore; await setImmediate()) {
       const startMs = performance.now();
-      const piece = encoding.next();
-      if (piece !== null) hash.update(piece);
-      hasMore = piece !== null;
+      const chunk = encoding.next();
+      if (chunk !== null) hash.update(chunk);
+      hasMore = chunk !== null;
       costMs += performance.now() - startMs;
     }
     this.#nextRoundAtMs = performance.now() + costMs / MAX_COST_FRACTION;
-    if (index !== this.#index) return;
+    if (index !== this.#roundIndex) return;
     const digest = hash.digest().readUIntBE(0, DIGEST_BYTES);
-    this.#send({ index, digest });
+    this.#broadcast({ index, digest });
     this.#recordDigest(this.#host.options.self.id, digest);
   }
 
@@ -140,7 +140,8 @@ export class StateComparison {
     this.#joinRound(frame.index);
     // Another version of the program may store the same state in another form.
     const isSameVersion = frame.version === this.#machine.rules.supported;
-    if (frame.digest !== null && frame.index === this.#index && isSameVersion) this.#recordDigest(from, frame.digest);
+    if (frame.digest !== null && frame.index === this.#roundIndex && isSameVersion)
+      this.#recordDigest(from, frame.digest);
   }
 
   #recordDigest(member: number, digest: number): void {
@@ -151,17 +152,17 @@ export class StateComparison {
     const { members } = this.#host.clusterMembers;
     const names = mismatches.map(([id]) => members.find((each) => each.id === id)?.name ?? `member ${id}`);
     if (!this.#stopsOnMismatch) return this.#warn(names);
-    const error = divergenceError(this.#index, names);
-    if (!this.#isReported) this.#host.reportDivergence({ index: this.#index, members: names, error });
-    this.#isReported = true;
+    const error = divergenceError(this.#roundIndex, names);
+    if (!this.#hasReportedDivergence) this.#host.reportDivergence({ index: this.#roundIndex, members: names, error });
+    this.#hasReportedDivergence = true;
     if (mismatches.some(([, other]) => this.#isMajorityDigest(other))) this.#host.onStopped(error);
   }
 
   /** Logs a warning instead of stopping, because a custom codec may encode equal states differently. */
-  #warn(others: readonly string[]): void {
+  #warn(peerNames: readonly string[]): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    const problem = `After entry ${this.#index} the snapshot of this member differs from that of ${others.join(', ')}`;
+    const problem = `After entry ${this.#roundIndex} the snapshot of this member differs from that of ${peerNames.join(', ')}`;
     const caveat = 'With a custom codec, this may be harmless.';
     const remedy =
       'To detect divergence reliably, give the state machine a `digest` method that is equal for equal states.';
@@ -173,15 +174,15 @@ export class StateComparison {
     return voters.filter(({ id }) => this.#digests.get(id) === digest).length > voters.length / 2;
   }
 
-  #send(frame: Frame): void {
+  #broadcast(frame: Frame): void {
     const { options, clusterMembers } = this.#host;
     const bytes = encodeFrame({ ...frame, version: this.#machine.rules.supported });
     for (const { id } of clusterMembers.members) if (id !== options.self.id) this.#network.send(id, bytes);
   }
 }
 
-function divergenceError(index: number, others: readonly string[]): PolderError {
-  const problem = `After entry ${index} the state of this member differs from that of ${others.join(', ')}`;
+function divergenceError(index: number, peerNames: readonly string[]): PolderError {
+  const problem = `After entry ${index} the state of this member differs from that of ${peerNames.join(', ')}`;
   const explanation =
     'their state machines run different code, or are not deterministic (check with verifyDeterminism)';
   const remedy =

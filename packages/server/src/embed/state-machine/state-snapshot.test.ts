@@ -6,7 +6,7 @@ import { startReplicated } from './replicated.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 
 /** Creates a state machine with a list of strings, which its commands mutate in place. */
-function newList() {
+function createListMachine() {
   const create = () => {
     let items: { text: string }[] = [];
     const apply = (text: string): void => {
@@ -37,7 +37,7 @@ describe('the snapshot of a state machine', () => {
   it('is installed unchanged, however it is split', () => {
     fc.assert(
       fc.property(fc.array(fc.string()), fc.array(fc.integer({ min: 1, max: 40 })), (texts, sizes) => {
-        const [sender, receiver] = [newList(), newList()];
+        const [sender, receiver] = [createListMachine(), createListMachine()];
         for (const text of texts) sender.add(text);
         const source = sender.machine.openSnapshot();
         const stage = receiver.machine.stageSnapshot();
@@ -51,10 +51,10 @@ describe('the snapshot of a state machine', () => {
   });
 
   it('is complete only after its last byte, and rejects trailing bytes', () => {
-    const { machine, add } = newList();
+    const { machine, add } = createListMachine();
     add('a');
     const bytes = machine.openSnapshot().rest();
-    const stage = newList().machine.stageSnapshot();
+    const stage = createListMachine().machine.stageSnapshot();
     stage.write(bytes.subarray(0, bytes.length - 1));
     expect(stage.whole).toBe(false);
     stage.write(bytes.subarray(bytes.length - 1));
@@ -63,7 +63,7 @@ describe('the snapshot of a state machine', () => {
   });
 
   it('reflects the entry at which it was opened, while commands keep changing a large state', () => {
-    const { machine, add, texts } = newList();
+    const { machine, add, texts } = createListMachine();
     // Add enough data that the state is copied in several steps.
     for (let i = 0; i < 100; i++) add('a'.repeat(60_000));
     const before = texts();
@@ -71,9 +71,9 @@ describe('the snapshot of a state machine', () => {
     expect(machine.mayApply).toBe(false);
     add('b');
     expect(machine.mayApply).toBe(true);
-    const other = newList();
+    const other = createListMachine();
     const stage = other.machine.stageSnapshot();
-    for (let piece = source.read(100_000); piece.length > 0; piece = source.read(100_000)) stage.write(piece);
+    for (let chunk = source.read(100_000); chunk.length > 0; chunk = source.read(100_000)) stage.write(chunk);
     stage.install();
     expect(other.texts()).toEqual(before);
     expect(texts().value).toEqual(Array.from({ length: 101 }, () => 'b'));

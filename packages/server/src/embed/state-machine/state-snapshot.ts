@@ -17,10 +17,10 @@ export class StateSnapshot implements SnapshotSource {
   #header: Uint8Array;
   /** The encoding in progress, or null once it is finished or closed. */
   #encoding: StateEncoding | null;
-  #pieces: Uint8Array[] = [];
+  #chunks: Uint8Array[] = [];
   /** The unread part of the current chunk. */
-  #currentPiece: Uint8Array = EMPTY_BYTES;
-  #nextPieceIndex = 0;
+  #currentChunk: Uint8Array = EMPTY_BYTES;
+  #nextChunkIndex = 0;
 
   constructor(index: number, header: Uint8Array, encoding: StateEncoding) {
     this.index = index;
@@ -29,23 +29,23 @@ export class StateSnapshot implements SnapshotSource {
   }
 
   /** Whether the state machine may change its state again. */
-  get isCopied(): boolean {
-    return this.#encoding?.isCopied !== false;
+  get isStateCopied(): boolean {
+    return this.#encoding?.isStateCopied !== false;
   }
 
   finishCopying(): void {
-    while (!this.isCopied) this.prepare();
+    while (!this.isStateCopied) this.prepare();
   }
 
   prepare(): boolean {
     if (this.#encoding === null) return true;
-    const piece = this.#encoding.next();
-    if (piece !== null) {
-      if (piece.length > 0) this.#pieces.push(piece);
+    const chunk = this.#encoding.next();
+    if (chunk !== null) {
+      if (chunk.length > 0) this.#chunks.push(chunk);
       return false;
     }
     this.#encoding = null;
-    this.#currentPiece = this.#encodePrefix(this.#pieces.reduce((sum, { length }) => sum + length, 0));
+    this.#currentChunk = this.#encodePrefix(this.#chunks.reduce((sum, { length }) => sum + length, 0));
     return true;
   }
 
@@ -66,9 +66,9 @@ export class StateSnapshot implements SnapshotSource {
     }
     const parts: Uint8Array[] = [];
     for (let remaining = maxBytes; remaining > 0; ) {
-      if (this.#currentPiece.length === 0 && !this.#advance()) break;
-      const part = this.#currentPiece.subarray(0, remaining);
-      this.#currentPiece = this.#currentPiece.subarray(part.length);
+      if (this.#currentChunk.length === 0 && !this.#advance()) break;
+      const part = this.#currentChunk.subarray(0, remaining);
+      this.#currentChunk = this.#currentChunk.subarray(part.length);
       parts.push(part);
       remaining -= part.length;
     }
@@ -76,11 +76,11 @@ export class StateSnapshot implements SnapshotSource {
   }
 
   #advance(): boolean {
-    const piece = this.#pieces[this.#nextPieceIndex];
-    if (piece === undefined) return false;
-    this.#currentPiece = piece;
+    const chunk = this.#chunks[this.#nextChunkIndex];
+    if (chunk === undefined) return false;
+    this.#currentChunk = chunk;
     // Release the chunk's memory once it has been read.
-    this.#pieces[this.#nextPieceIndex++] = EMPTY_BYTES;
+    this.#chunks[this.#nextChunkIndex++] = EMPTY_BYTES;
     return true;
   }
 
@@ -88,50 +88,50 @@ export class StateSnapshot implements SnapshotSource {
     while (!this.prepare()) {
       // If the caller skipped `prepare`, encode the whole state now.
     }
-    return concatBytes([this.#currentPiece, ...this.#pieces]);
+    return concatBytes([this.#currentChunk, ...this.#chunks]);
   }
 
   close(): void {
     this.#encoding = null;
-    this.#pieces = [];
+    this.#chunks = [];
     this.#header = EMPTY_BYTES;
-    this.#currentPiece = EMPTY_BYTES;
+    this.#currentChunk = EMPTY_BYTES;
   }
 }
 
 /** Callbacks that decode and install the parts of a snapshot. */
-export interface SnapshotParts<Head> {
+export interface SnapshotHandlers<Header> {
   /** Reads the header: everything before the state's length. Throws `MalformedBytes` if the bytes end early. */
-  readonly readHeader: (reader: ByteReader) => Head;
-  readonly newState: () => StateDecoding<unknown>;
-  readonly install: (head: Head, state: () => unknown, stateBytes: number) => void;
+  readonly readHeader: (reader: ByteReader) => Header;
+  readonly startDecoding: () => StateDecoding<unknown>;
+  readonly install: (header: Header, decodeState: () => unknown, stateBytes: number) => void;
 }
 
-interface IncomingState<Head> {
-  readonly head: Head;
+interface IncomingState<Header> {
+  readonly header: Header;
   readonly decoding: StateDecoding<unknown>;
   /** Size of the whole state, and how much of it has arrived. */
   readonly sizeBytes: number;
-  arrivedBytes: number;
+  receivedBytes: number;
 }
 
 /** Decodes a snapshot as it arrives. */
-export class StateStage<Head> implements SnapshotStage {
-  readonly #parts: SnapshotParts<Head>;
+export class StateSnapshotStage<Header> implements SnapshotStage {
+  readonly #handlers: SnapshotHandlers<Header>;
   /** The buffered start of the snapshot, until the header is complete. */
   #prefixChunks: Uint8Array[] = [];
   #bufferedBytes = 0;
   /** Number of buffered bytes at which to retry parsing the header. */
   #retryAtBytes = LENGTH_BYTES;
-  #state: IncomingState<Head> | null = null;
+  #state: IncomingState<Header> | null = null;
   /**
    * The first decoding error. It is thrown only on install, so that a corrupt snapshot is reported as a checksum
    * mismatch instead.
    */
   #failure: Error | null = null;
 
-  constructor(parts: SnapshotParts<Head>) {
-    this.#parts = parts;
+  constructor(handlers: SnapshotHandlers<Header>) {
+    this.#handlers = handlers;
   }
 
   write(bytes: Uint8Array): void {
@@ -147,10 +147,10 @@ export class StateStage<Head> implements SnapshotStage {
     if (!Number.isSafeInteger(sizeBytes) || prefix.length > sizeBytes) throw lengthMismatchError();
     const reader = new ByteReader(prefix.subarray(LENGTH_BYTES));
     try {
-      const head = this.#parts.readHeader(reader);
+      const header = this.#handlers.readHeader(reader);
       const stateBytes = reader.varint();
       if (prefix.length - reader.remaining + stateBytes !== sizeBytes) throw lengthMismatchError();
-      this.#state = { head, decoding: this.#parts.newState(), sizeBytes: stateBytes, arrivedBytes: 0 };
+      this.#state = { header, decoding: this.#handlers.startDecoding(), sizeBytes: stateBytes, receivedBytes: 0 };
     } catch (error) {
       const needsMoreBytes =
         error instanceof PolderError && error.code === 'MalformedBytes' && prefix.length < sizeBytes;
@@ -163,9 +163,9 @@ export class StateStage<Head> implements SnapshotStage {
     this.#decode(this.#state, reader.rest());
   }
 
-  #decode(state: IncomingState<Head>, bytes: Uint8Array): void {
-    state.arrivedBytes += bytes.length;
-    if (state.arrivedBytes > state.sizeBytes) throw lengthMismatchError();
+  #decode(state: IncomingState<Header>, bytes: Uint8Array): void {
+    state.receivedBytes += bytes.length;
+    if (state.receivedBytes > state.sizeBytes) throw lengthMismatchError();
     if (this.#failure !== null) return;
     try {
       state.decoding.write(bytes);
@@ -176,17 +176,17 @@ export class StateStage<Head> implements SnapshotStage {
 
   /** Whether the whole snapshot has arrived. */
   get whole(): boolean {
-    return this.#state !== null && this.#state.arrivedBytes === this.#state.sizeBytes;
+    return this.#state !== null && this.#state.receivedBytes === this.#state.sizeBytes;
   }
 
   install(): void {
     assert(this.#state !== null && this.whole, 'only a complete snapshot can be installed');
-    const { head, decoding, sizeBytes } = this.#state;
-    const state = (): unknown => {
+    const { header, decoding, sizeBytes } = this.#state;
+    const decodeState = (): unknown => {
       if (this.#failure !== null) throw this.#failure;
       return decoding.end();
     };
-    this.#parts.install(head, state, sizeBytes);
+    this.#handlers.install(header, decodeState, sizeBytes);
     this.discard();
   }
 

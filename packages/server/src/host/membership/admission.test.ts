@@ -2,38 +2,45 @@ import { RulesVersion, utf8 } from '@polder/core';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { CHANNELS } from '../../base/channels.ts';
 import type { StateKind } from '../../storage/disk/state-kind.ts';
-import { ANYONE, type Hello } from '../../transport/handshake.ts';
+import { ANY_MEMBER, type Hello } from '../../transport/handshake.ts';
 import { Admission } from './admission.ts';
 
 const FRAME = utf8('anything');
-const ABOUT = { name: 'm2', peerHost: '', peerPort: 0, clientHost: '', clientPort: 0 };
+const PEER_CONTEXT = { name: 'm2', peerHost: '', peerPort: 0, clientHost: '', clientPort: 0 };
 
 let nowMs = 0;
 let rules: RulesVersion;
-let sent: { to: number; channel: number | undefined }[];
-let reachable: number[];
+let sentFrames: { to: number; channel: number | undefined }[];
+let reachableIds: number[];
 let disconnectedPeers: number[];
 let connectedPeers: number[];
-let cluster: number;
+let ownClusterId: number;
 let warnings: string[];
 let admission: Admission;
-let links: ReturnType<Admission['over']>;
+let links: ReturnType<Admission['wrapTransport']>;
 
-const hello = (joins = false): Hello => ({ cluster: 'c', member: 2, directory: 200, to: 1, about: ABOUT, joins });
+const hello = (joins = false): Hello => ({
+  cluster: 'c',
+  member: 2,
+  directory: 200,
+  to: 1,
+  about: PEER_CONTEXT,
+  joins,
+});
 const createGreeting = (state: StateKind, supported: number, clusterId = 0): Uint8Array =>
   new Admission({
     state,
     rules: () => new RulesVersion(supported),
     cluster: () => clusterId,
     logger: silentLogger,
-  }).greeting();
+  }).encodeGreeting();
 const silentLogger = { debug: () => {}, info: () => {}, warn: () => {} };
-const channelsTo = (peer: number) => sent.filter(({ to }) => to === peer).map(({ channel }) => channel);
+const channelsTo = (peer: number) => sentFrames.filter(({ to }) => to === peer).map(({ channel }) => channel);
 
 /** Receives a frame from member 2 and sends one to it. Returns whether each got through. */
 function exchangeFrames(): boolean[] {
-  sent = [];
-  const isReceived = admission.receives(2, CHANNELS.replica, FRAME);
+  sentFrames = [];
+  const isReceived = admission.filterFrame(2, CHANNELS.replica, FRAME);
   links.send(2, FRAME, CHANNELS.replica);
   return [isReceived, channelsTo(2).includes(CHANNELS.replica)];
 }
@@ -41,101 +48,101 @@ function exchangeFrames(): boolean[] {
 beforeEach(() => {
   nowMs = 1_000;
   rules = new RulesVersion(1);
-  sent = [];
+  sentFrames = [];
   disconnectedPeers = [];
   connectedPeers = [];
-  cluster = 0;
-  reachable = [2];
+  ownClusterId = 0;
+  reachableIds = [2];
   warnings = [];
   const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
-  createAdmission({ state: 'store', rules: () => rules, cluster: () => cluster, logger, nowMs: () => nowMs });
+  createAdmission({ state: 'store', rules: () => rules, cluster: () => ownClusterId, logger, nowMs: () => nowMs });
 });
 
 function createAdmission(options: ConstructorParameters<typeof Admission>[0]): void {
   admission = new Admission(options);
-  links = admission.over({
+  links = admission.wrapTransport({
     listen: async () => {},
-    send: (to, _, channel) => sent.push({ to, channel }),
-    reachable: () => reachable,
+    send: (to, _, channel) => sentFrames.push({ to, channel }),
+    reachable: () => reachableIds,
     setPeers: () => {},
     close: async () => {},
-    ask: async () => ({ ...hello(), to: ANYONE }),
-    hangUp: (peer) => disconnectedPeers.push(peer),
-    hears: (peer) => connectedPeers.includes(peer),
+    probe: async () => ({ ...hello(), to: ANY_MEMBER }),
+    disconnect: (peer) => disconnectedPeers.push(peer),
+    isConnectedFrom: (peer) => connectedPeers.includes(peer),
   });
 }
 
 describe('the admission of a peer', () => {
   it('drops frames in both directions until the peer has greeted', () => {
-    expect(admission.refusal(hello(), null)).toBeNull();
+    expect(admission.checkHandshake(hello(), null)).toBeNull();
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[false, false], null]);
     expect(channelsTo(2)).toEqual([CHANNELS.greetings, CHANNELS.relay]);
-    expect(admission.receives(2, CHANNELS.greetings, createGreeting('store', 1))).toBe(false);
+    expect(admission.filterFrame(2, CHANNELS.greetings, createGreeting('store', 1))).toBe(false);
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 1]);
   });
 
   it('detects a first-release peer by its relay response, and admits it until the cluster upgrades', () => {
-    admission.refusal(hello(), null);
-    admission.receives(2, CHANNELS.relay, utf8('{"answers":0,"error":{}}'));
+    admission.checkHandshake(hello(), null);
+    admission.filterFrame(2, CHANNELS.relay, utf8('{"answers":0,"error":{}}'));
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 0]);
     rules.adopt(1);
     expect(exchangeFrames()).toEqual([false, false]);
     expect(disconnectedPeers).toEqual([2]);
     expect(warnings).toEqual([expect.stringContaining('Start it with the version of Polder that the others run')]);
-    expect(admission.refusal(hello(), null)).toMatchObject({ code: 'VersionMismatch' });
+    expect(admission.checkHandshake(hello(), null)).toMatchObject({ code: 'VersionMismatch' });
     // The peer may have been upgraded meanwhile, so a new greeting is accepted.
-    expect(admission.refusal(hello(), createGreeting('store', 1))).toBeNull();
+    expect(admission.checkHandshake(hello(), createGreeting('store', 1))).toBeNull();
     expect(exchangeFrames()).toEqual([true, true]);
   });
 
   it('also probes the leader that is adding this member, although it is not a known peer yet', () => {
-    reachable = [];
-    admission.refusal(hello(), null);
+    reachableIds = [];
+    admission.checkHandshake(hello(), null);
     expect(exchangeFrames()).toEqual([false, false]);
     nowMs += 1_000;
-    expect([admission.receives(2, CHANNELS.replica, FRAME), channelsTo(2).includes(CHANNELS.relay)]).toEqual([
+    expect([admission.filterFrame(2, CHANNELS.replica, FRAME), channelsTo(2).includes(CHANNELS.relay)]).toEqual([
       false,
       true,
     ]);
   });
 
   it('rejects a pre-release peer that ignores all probes, and checks it again later', () => {
-    admission.refusal(hello(), null);
+    admission.checkHandshake(hello(), null);
     for (let round = 0; round < 45; round++, nowMs += 250) expect(exchangeFrames()).toEqual([false, false]);
     expect(warnings[0]).toContain('Run the same version of Polder on every member');
-    expect(admission.refusal(hello(), null)).toMatchObject({ code: 'VersionMismatch' });
+    expect(admission.checkHandshake(hello(), null)).toMatchObject({ code: 'VersionMismatch' });
     nowMs += 10_000;
-    expect(admission.refusal(hello(), null)).toBeNull();
+    expect(admission.checkHandshake(hello(), null)).toBeNull();
   });
 
   it('rejects a member with another kind of state when it connects', () => {
-    const machine = createGreeting('machine', 0);
-    expect(admission.refusal(hello(), machine)).toMatchObject({ code: 'WrongCluster' });
+    const machineGreeting = createGreeting('machine', 0);
+    expect(admission.checkHandshake(hello(), machineGreeting)).toMatchObject({ code: 'WrongCluster' });
     expect(exchangeFrames()).toEqual([false, false]);
-    expect(admission.refusal(hello(), null)?.message).toContain('replicates a state machine (startReplicated)');
+    expect(admission.checkHandshake(hello(), null)?.message).toContain('replicates a state machine (startReplicated)');
   });
 
   it('accepts a joining member of the first release, which cannot respond yet', () => {
-    admission.refusal(hello(true), null);
+    admission.checkHandshake(hello(true), null);
     expect(exchangeFrames()).toEqual([true, true]);
     rules.adopt(1);
     expect(exchangeFrames()).toEqual([false, false]);
   });
 
   it('rejects a joining member whose version is too old', async () => {
-    await expect(links.ask({ host: 'm2', port: 1 }, 1)).resolves.toMatchObject({ member: 2 });
+    await expect(links.probe({ host: 'm2', port: 1 }, 1)).resolves.toMatchObject({ member: 2 });
     rules.adopt(1);
-    await expect(links.ask({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
+    await expect(links.probe({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
   });
 
   it('rejects a member of a same-named cluster, even if the mismatch emerges after the handshake', () => {
-    cluster = 7;
-    expect(admission.refusal(hello(), createGreeting('store', 1, 8))).toMatchObject({ code: 'WrongCluster' });
-    expect(admission.refusal(hello(), createGreeting('store', 1, 7))).toBeNull();
-    cluster = 0;
-    expect(admission.refusal(hello(), createGreeting('store', 1, 8))).toBeNull();
+    ownClusterId = 7;
+    expect(admission.checkHandshake(hello(), createGreeting('store', 1, 8))).toMatchObject({ code: 'WrongCluster' });
+    expect(admission.checkHandshake(hello(), createGreeting('store', 1, 7))).toBeNull();
+    ownClusterId = 0;
+    expect(admission.checkHandshake(hello(), createGreeting('store', 1, 8))).toBeNull();
     expect(exchangeFrames()).toEqual([true, true]);
-    cluster = 7;
+    ownClusterId = 7;
     expect(exchangeFrames()).toEqual([false, false]);
     expect(channelsTo(2)).toContain(CHANNELS.greetings);
     expect(warnings).toEqual([expect.stringContaining('There are two clusters with this name')]);
@@ -143,13 +150,13 @@ describe('the admission of a peer', () => {
 
   it('rejects a second process with the same id as long as the first one runs', () => {
     const [first, second] = [createGreeting('store', 1), createGreeting('store', 1)];
-    expect(admission.refusal(hello(), first)).toBeNull();
+    expect(admission.checkHandshake(hello(), first)).toBeNull();
     connectedPeers = [2];
-    expect(admission.refusal(hello(), first)).toBeNull();
-    expect(admission.refusal(hello(), second)?.message).toContain('a copy of its data directory');
+    expect(admission.checkHandshake(hello(), first)).toBeNull();
+    expect(admission.checkHandshake(hello(), second)?.message).toContain('a copy of its data directory');
     expect(exchangeFrames()).toEqual([true, true]);
     connectedPeers = [];
-    expect(admission.refusal(hello(), second)).toBeNull();
+    expect(admission.checkHandshake(hello(), second)).toBeNull();
   });
 
   it('keeps a new PBFT member silent while a listed peer has another cluster id or has not greeted', () => {
@@ -166,17 +173,17 @@ describe('the admission of a peer', () => {
       ...commonOptions,
       state: 'store',
       rules: () => rules,
-      cluster: () => cluster,
+      cluster: () => ownClusterId,
       consensus: 'pbft',
     });
-    admission.refusal(hello(), createGreeting('store', 1));
+    admission.checkHandshake(hello(), createGreeting('store', 1));
     expect(exchangeFrames()).toEqual([false, false]);
     nowMs += 3_000;
     expect(exchangeFrames()).toEqual([true, true]);
-    admission.refusal({ ...hello(), member: 3 }, createGreeting('store', 1, 7));
+    admission.checkHandshake({ ...hello(), member: 3 }, createGreeting('store', 1, 7));
     expect(exchangeFrames()).toEqual([false, false]);
     expect(warnings).toEqual([expect.stringContaining('Member 3 belongs to a cluster')]);
-    cluster = 9;
+    ownClusterId = 9;
     expect(exchangeFrames()).toEqual([true, true]);
   });
 });

@@ -12,7 +12,6 @@ import {
   areDifferentClusters,
   ByteReader,
   ByteWriter,
-  CLUSTER_ID_UNREAD,
   type DriverStatus,
   describeOtherCluster,
   equalBytes,
@@ -24,11 +23,12 @@ import {
   type Rules,
   type RulesPeers,
   replacementNoticeCodec,
+  UNKNOWN_CLUSTER_ID,
   utf8,
 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
-import { areKindsCompatible, describeState, type StateKind } from '../../storage/disk/state-kind.ts';
-import { ANYONE, type HandshakeRejection, type Hello } from '../../transport/handshake.ts';
+import { areKindsCompatible, describeStateKind, type StateKind } from '../../storage/disk/state-kind.ts';
+import { ANY_MEMBER, type HandshakeRejection, type Hello } from '../../transport/handshake.ts';
 import { RateLimitedLogger, type TransportLogger } from '../../transport/logger.ts';
 import type { Address } from '../../transport/peer.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
@@ -45,30 +45,30 @@ const MAX_PEERS = 1_000;
 /** How long a rejection is cached. After that, the peer is checked again. */
 const REJECTION_TTL_MS = 5_000;
 /** Number of election timeouts for which a new PBFT member waits for the greetings of the others. */
-const GRACE_TIMEOUTS = 3;
+const GRACE_ELECTION_TIMEOUTS = 3;
 
-type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'> & {
-  /** Closes the connections to a peer. Connectionless transports omit `hangUp` and `hears`. */
-  hangUp?(peer: number): void;
+type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'probe' | 'setPeers'> & {
+  /** Closes the connections to a peer. Connectionless transports omit `disconnect` and `isConnectedFrom`. */
+  disconnect?(peer: number): void;
   /** Whether a live process is connected as this peer. */
-  hears?(peer: number): boolean;
+  isConnectedFrom?(peer: number): boolean;
 };
 
 interface Greeting {
   /** The kind of state that the peer replicates, or null if unknown. */
-  readonly state: string | null;
+  readonly stateKind: string | null;
   readonly supportedVersion: number;
   /** Indexes of log entries that the peer skips. */
-  readonly skips: readonly number[];
+  readonly skipEntries: readonly number[];
   /** The peer's cluster id. Earlier releases do not send it. */
-  readonly cluster: number | undefined;
+  readonly clusterId: number | undefined;
   /** A random id of the peer's incarnation. Earlier releases do not send it. */
   readonly incarnation: number | undefined;
   /**
    * If the peer is requesting a replacement, the id of the data directory that needs a new member id; otherwise 0.
    * Releases without replacement do not send it.
    */
-  readonly appliesFor?: number | undefined;
+  readonly newDirectoryId?: number | undefined;
   /** The leader's replacement notice, which names the member that it is addressed to. */
   readonly notice?: NamedNotice | undefined;
 }
@@ -78,9 +78,9 @@ type NamedNotice = ReplacementNotice & { readonly name: string };
 /** This member's own replacement, in which it rejoins under a new id after losing its data. */
 interface OwnReplacement {
   /** Whether this member has no id yet, and so must not talk to any peer. */
-  readonly isApplicant: boolean;
+  readonly isAwaitingId: boolean;
   /** The id of the data directory that needs a new member id, or 0 if no replacement is pending. */
-  readonly appliesFor: number;
+  readonly newDirectoryId: number;
   onNotice(notice: ReplacementNotice): void;
 }
 
@@ -126,7 +126,7 @@ export class Admission implements RulesPeers {
   readonly #warnings: RateLimitedLogger;
   readonly #nowMs: () => number;
   readonly #peers = new Map<number, Peer>();
-  readonly #startedMs: number;
+  readonly #startedAtMs: number;
   /**
    * A random incarnation id, which distinguishes this process from another that runs on a copy of its data directory.
    */
@@ -140,11 +140,11 @@ export class Admission implements RulesPeers {
     this.#options = options;
     this.#warnings = new RateLimitedLogger(options.logger);
     this.#nowMs = options.nowMs ?? (() => performance.now());
-    this.#startedMs = this.#nowMs();
+    this.#startedAtMs = this.#nowMs();
   }
 
   /** Wraps the transport so that it exchanges frames only with admitted peers. */
-  over(transport: Transport): Transport {
+  wrapTransport(transport: Transport): Transport {
     this.#transport = transport;
     return {
       listen: async () => {
@@ -156,13 +156,13 @@ export class Admission implements RulesPeers {
         if (this.#clusterId !== this.#lastGreetedClusterId) this.#greetAgain(transport);
         if (this.#isAdmitted(to)) transport.send(to, frame, channel);
       },
-      ask: async (address, timeoutMs) => {
-        const found = await transport.ask(address, timeoutMs);
+      probe: async (address, timeoutMs) => {
+        const hello = await transport.probe(address, timeoutMs);
         const greeting =
-          found.greeting === undefined ? this.#peers.get(found.member)?.greeting : decodeGreeting(found.greeting);
-        const rejection = this.#checkGreeting(found.member, greeting ?? this.#firstReleaseGreeting);
+          hello.greeting === undefined ? this.#peers.get(hello.member)?.greeting : decodeGreeting(hello.greeting);
+        const rejection = this.#checkGreeting(hello.member, greeting ?? this.#firstReleaseGreeting);
         if (rejection !== null) throw new PolderError(rejection.code, rejection.message);
-        return found;
+        return hello;
       },
       reachable: () => transport.reachable(),
       setPeers: (peers) => transport.setPeers(peers),
@@ -177,8 +177,8 @@ export class Admission implements RulesPeers {
   }
 
   /** Whether a peer's release understands the cluster id at the end of a frame. */
-  readsCluster(peer: number): boolean {
-    return this.#peers.get(peer)?.greeting?.cluster !== undefined;
+  supportsClusterId(peer: number): boolean {
+    return this.#peers.get(peer)?.greeting?.clusterId !== undefined;
   }
 
   get #clusterId(): number {
@@ -209,15 +209,15 @@ export class Admission implements RulesPeers {
   }
 
   /** Registers this member's own replacement, so that greetings report it and the leader's notices reach it. */
-  greetFor(ownReplacement: OwnReplacement): void {
+  setOwnReplacement(ownReplacement: OwnReplacement): void {
     this.#ownReplacement = ownReplacement;
   }
 
   /** Whether a peer is connected, has log entries, and is not requesting a replacement. */
-  isSettledMember(id: number): boolean {
-    const { cluster, appliesFor = 0 } = this.#peers.get(id)?.greeting ?? {};
-    const hasEntries = cluster !== 0 && cluster !== CLUSTER_ID_UNREAD;
-    return this.#transport?.reachable().includes(id) === true && hasEntries && appliesFor === 0;
+  isActiveMember(id: number): boolean {
+    const { clusterId, newDirectoryId = 0 } = this.#peers.get(id)?.greeting ?? {};
+    const hasEntries = clusterId !== 0 && clusterId !== UNKNOWN_CLUSTER_ID;
+    return this.#transport?.reachable().includes(id) === true && hasEntries && newDirectoryId === 0;
   }
 
   /**
@@ -230,7 +230,7 @@ export class Admission implements RulesPeers {
   }
 
   #isSameVersion(greeting: Greeting | null | undefined): boolean {
-    return greeting?.appliesFor !== undefined && greeting.supportedVersion === this.#rules.supported;
+    return greeting?.newDirectoryId !== undefined && greeting.supportedVersion === this.#rules.supported;
   }
 
   /**
@@ -238,16 +238,16 @@ export class Admission implements RulesPeers {
    * responded, or null.
    */
   async notify(address: Address, name: string, notice: ReplacementNotice, timeoutMs: number) {
-    const ownGreeting = this.greeting(false, { ...notice, name });
-    const found = await this.#transport?.ask(address, timeoutMs, ownGreeting).catch(() => undefined);
-    const greeting = found?.greeting === undefined ? undefined : decodeGreeting(found.greeting);
-    if (found === undefined || greeting === undefined) return null;
-    const isSameVersion = this.#isSameVersion(greeting) && this.#checkGreeting(found.member, greeting) === null;
-    return { about: found.about, appliesFor: greeting.appliesFor ?? 0, isSameVersion };
+    const ownGreeting = this.encodeGreeting(false, { ...notice, name });
+    const hello = await this.#transport?.probe(address, timeoutMs, ownGreeting).catch(() => undefined);
+    const greeting = hello?.greeting === undefined ? undefined : decodeGreeting(hello.greeting);
+    if (hello === undefined || greeting === undefined) return null;
+    const isSameVersion = this.#isSameVersion(greeting) && this.#checkGreeting(hello.member, greeting) === null;
+    return { about: hello.about, newDirectoryId: greeting.newDirectoryId ?? 0, isSameVersion };
   }
 
   /** Encodes this member's greeting. If `requestsReply` is true, the peer responds with its own greeting. */
-  greeting(requestsReply = false, notice?: NamedNotice): Uint8Array {
+  encodeGreeting(requestsReply = false, notice?: NamedNotice): Uint8Array {
     const writer = new ByteWriter();
     writer.bool(requestsReply);
     writer.string(this.#options.state);
@@ -257,7 +257,7 @@ export class Admission implements RulesPeers {
     for (const index of skips) writer.varint(index);
     writer.varint(this.#clusterId);
     writer.varint(this.#incarnation);
-    writer.varint(this.#ownReplacement?.appliesFor ?? 0);
+    writer.varint(this.#ownReplacement?.newDirectoryId ?? 0);
     writer.bool(notice !== undefined);
     if (notice !== undefined) {
       writer.string(notice.name);
@@ -270,15 +270,15 @@ export class Admission implements RulesPeers {
    * Checks a handshake, and returns why the connecting process is rejected, or null. The peer's earlier greeting is
    * discarded, because the peer may have been upgraded.
    */
-  refusal({ member, to, joins }: Hello, frame: Uint8Array | null): HandshakeRejection | null {
+  checkHandshake({ member, to, joins }: Hello, frame: Uint8Array | null): HandshakeRejection | null {
     const greeting = frame === null ? null : (decodeGreeting(frame) ?? null);
     const notice = greeting?.notice;
     if (notice !== undefined && notice.name === this.#options.self?.name) this.#ownReplacement?.onNotice(notice);
-    if (to === ANYONE) return null;
-    if (this.#ownReplacement?.isApplicant === true) return beingReplacedRejection(this.#options.self?.name);
+    if (to === ANY_MEMBER) return null;
+    if (this.#ownReplacement?.isAwaitingId === true) return beingReplacedRejection(this.#options.self?.name);
     const connectedIncarnation = this.#peers.get(member)?.greeting?.incarnation ?? greeting?.incarnation;
     // A second process must not displace the one that is connected.
-    if (connectedIncarnation !== greeting?.incarnation && this.#transport?.hears?.(member) === true)
+    if (connectedIncarnation !== greeting?.incarnation && this.#transport?.isConnectedFrom?.(member) === true)
       return secondProcessRejection(member);
     const rejection =
       greeting === null ? this.#cachedRejection(this.#peers.get(member)) : this.#checkGreeting(member, greeting);
@@ -294,12 +294,12 @@ export class Admission implements RulesPeers {
    * Returns a temporary rejection while this member is being replaced, or else null. Peers may learn the new id and
    * dial this member before the member itself has learned that id.
    */
-  renumbering(): HandshakeRejection | null {
-    return (this.#ownReplacement?.appliesFor ?? 0) === 0 ? null : beingReplacedRejection(this.#options.self?.name);
+  rejectionDuringReplacement(): HandshakeRejection | null {
+    return (this.#ownReplacement?.newDirectoryId ?? 0) === 0 ? null : beingReplacedRejection(this.#options.self?.name);
   }
 
   /** Handles greetings, and returns whether any other frame may be passed on to the rest of this member. */
-  receives(from: number, channel: number, frame: Uint8Array): boolean {
+  filterFrame(from: number, channel: number, frame: Uint8Array): boolean {
     if (channel === CHANNELS.greetings) {
       this.#onGreeting(from, frame);
       return false;
@@ -318,7 +318,7 @@ export class Admission implements RulesPeers {
     this.#peers.set(from, { ...newPeer(false), greeting, probedAtMs });
     // Reject a mismatched peer now rather than at its first proposal.
     this.#isAdmitted(from);
-    if (greeting.requestsReply) this.#transport?.send(from, this.greeting(), CHANNELS.greetings);
+    if (greeting.requestsReply) this.#transport?.send(from, this.encodeGreeting(), CHANNELS.greetings);
   }
 
   /**
@@ -348,14 +348,14 @@ export class Admission implements RulesPeers {
     const ownClusterId = fixedClusterId(members.map(({ id }) => id));
     const others = members.filter(({ id }) => id !== self?.id);
     const foreignMember = others.find(({ id }) =>
-      areDifferentClusters(this.#peers.get(id)?.greeting?.cluster ?? 0, ownClusterId),
+      areDifferentClusters(this.#peers.get(id)?.greeting?.clusterId ?? 0, ownClusterId),
     );
     if (foreignMember !== undefined) {
       this.#warnings.warn({ code: 'NotAdded', peer: foreignMember.id }, notAddedMessage(foreignMember.id));
       return true;
     }
     const isInGracePeriod =
-      this.#nowMs() < this.#startedMs + (GRACE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
+      this.#nowMs() < this.#startedAtMs + (GRACE_ELECTION_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
     return others.some(
       ({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#getPeer(id).greeting === null),
     );
@@ -364,7 +364,7 @@ export class Admission implements RulesPeers {
   /** Whether the peer is still loading its log, and so does not know its cluster yet. If so, greets it again. */
   #isStillLoading(id: number): boolean {
     const peer = this.#getPeer(id);
-    if (peer.greeting?.cluster !== CLUSTER_ID_UNREAD || this.#transport?.reachable().includes(id) !== true)
+    if (peer.greeting?.clusterId !== UNKNOWN_CLUSTER_ID || this.#transport?.reachable().includes(id) !== true)
       return false;
     const nowMs = this.#nowMs();
     if (nowMs >= peer.probedAtMs + PROBE_INTERVAL_MS) {
@@ -380,7 +380,13 @@ export class Admission implements RulesPeers {
 
   /** The greeting that is assumed for the first release, which sends none. */
   get #firstReleaseGreeting(): Greeting {
-    return { state: null, supportedVersion: this.#rules.first, skips: [], cluster: undefined, incarnation: undefined };
+    return {
+      stateKind: null,
+      supportedVersion: this.#rules.first,
+      skipEntries: [],
+      clusterId: undefined,
+      incarnation: undefined,
+    };
   }
 
   /** Asks a peer for its greeting. Frames from and to it are dropped meanwhile; the protocols retransmit them. */
@@ -403,16 +409,19 @@ export class Admission implements RulesPeers {
     const peer = this.#getPeer(id);
     if (this.#cachedRejection(peer) !== null || this.#transport?.reachable().includes(id) !== true) return;
     // The first release does not greet.
-    if (peer.greeting?.state === null) this.#transport.send(id, LEGACY_PROBE, CHANNELS.relay);
+    if (peer.greeting?.stateKind === null) this.#transport.send(id, LEGACY_PROBE, CHANNELS.relay);
     else this.#greet(id);
   }
 
   #greet(peer: number): void {
-    this.#transport?.send(peer, this.greeting(true), CHANNELS.greetings);
+    this.#transport?.send(peer, this.encodeGreeting(true), CHANNELS.greetings);
   }
 
-  #checkGreeting(id: number, { state, supportedVersion, skips, cluster = 0 }: Greeting): HandshakeRejection | null {
-    if (areDifferentClusters(cluster, this.#clusterId))
+  #checkGreeting(
+    id: number,
+    { stateKind, supportedVersion, skipEntries, clusterId = 0 }: Greeting,
+  ): HandshakeRejection | null {
+    if (areDifferentClusters(clusterId, this.#clusterId))
       return { code: 'WrongCluster', message: describeOtherCluster(id) };
     const { agreed } = this.#rules;
     if (supportedVersion < agreed) {
@@ -425,13 +434,15 @@ export class Admission implements RulesPeers {
       };
     }
     const { skips: ownSkips = [] } = this.#options;
-    const mismatch = [...ownSkips, ...skips].find((index) => ownSkips.includes(index) !== skips.includes(index));
+    const mismatch = [...ownSkips, ...skipEntries].find(
+      (index) => ownSkips.includes(index) !== skipEntries.includes(index),
+    );
     if (mismatch !== undefined) {
       const problem = `Member ${id} and this member disagree on skipping entry ${mismatch}, so their states would differ`;
       return { code: 'VersionMismatch', message: `${problem}. Start all members with the same skipEntries.` };
     }
-    if (state === null || areKindsCompatible(state, this.#options.state)) return null;
-    const what = `Member ${id} replicates ${describeState(state)}, but this cluster replicates ${describeState(this.#options.state)}`;
+    if (stateKind === null || areKindsCompatible(stateKind, this.#options.state)) return null;
+    const what = `Member ${id} replicates ${describeStateKind(stateKind)}, but this cluster replicates ${describeStateKind(this.#options.state)}`;
     return { code: 'WrongCluster', message: `${what}. Give it its own cluster name and data directory.` };
   }
 
@@ -440,7 +451,7 @@ export class Admission implements RulesPeers {
     peer.rejectedAtMs = this.#nowMs();
     peer.probeCount = 0;
     this.#warnings.warn({ code: rejection.code, peer: id }, `peer rejected: ${rejection.message}`);
-    this.#transport?.hangUp?.(id);
+    this.#transport?.disconnect?.(id);
   }
 
   #cachedRejection(peer: Peer | undefined): HandshakeRejection | null {
@@ -477,7 +488,7 @@ function secondProcessRejection(member: number): HandshakeRejection {
 
 /** Returns the cluster id that a member with this status puts in its greetings. */
 export function greetingClusterId({ phase, cluster = 0 }: Pick<DriverStatus, 'phase' | 'cluster'>): number {
-  return phase === 'opening' ? CLUSTER_ID_UNREAD : cluster;
+  return phase === 'opening' ? UNKNOWN_CLUSTER_ID : cluster;
 }
 
 function newPeer(isJoining: boolean): Peer {
@@ -495,14 +506,15 @@ function newPeer(isJoining: boolean): Peer {
 function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply: boolean }) | undefined {
   try {
     const reader = new ByteReader(frame);
-    const [requestsReply, state, supportedVersion] = [reader.bool(), reader.string(), reader.varint()];
+    const [requestsReply, stateKind, supportedVersion] = [reader.bool(), reader.string(), reader.varint()];
     const count = reader.remaining === 0 ? 0 : Math.min(reader.varint(), reader.remaining);
-    const skips = Array.from({ length: count }, () => reader.varint());
-    const [cluster, incarnation] = reader.remaining === 0 ? [] : [reader.varint(), reader.varint()];
-    if (reader.remaining === 0) return { requestsReply, state, supportedVersion, skips, cluster, incarnation };
-    const appliesFor = reader.varint();
+    const skipEntries = Array.from({ length: count }, () => reader.varint());
+    const [clusterId, incarnation] = reader.remaining === 0 ? [] : [reader.varint(), reader.varint()];
+    if (reader.remaining === 0)
+      return { requestsReply, stateKind, supportedVersion, skipEntries, clusterId, incarnation };
+    const newDirectoryId = reader.varint();
     const notice = reader.bool() ? { name: reader.string(), ...replacementNoticeCodec.decode(reader) } : undefined;
-    return { requestsReply, state, supportedVersion, skips, cluster, incarnation, appliesFor, notice };
+    return { requestsReply, stateKind, supportedVersion, skipEntries, clusterId, incarnation, newDirectoryId, notice };
   } catch (error) {
     if (error instanceof PolderError) return undefined;
     throw error;

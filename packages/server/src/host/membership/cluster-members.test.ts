@@ -10,7 +10,7 @@ import { LocalNetwork } from '../local-network.ts';
 import { ClusterMembers } from './cluster-members.ts';
 
 let directory = '';
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 
 beforeEach(() => {
   directory = temporaryDirectory();
@@ -20,36 +20,36 @@ afterEach(async () => {
 });
 
 async function start(members: readonly MemberAddresses[], options: (name: string) => MemberOptions): Promise<void> {
-  running = await Promise.all(members.map(({ name }) => startMember({ ...options(name), name, members })));
+  runningMembers = await Promise.all(members.map(({ name }) => startMember({ ...options(name), name, members })));
 }
 
 async function stop(): Promise<void> {
-  await Promise.all(running.splice(0).map((member) => member.close()));
+  await Promise.all(runningMembers.splice(0).map((member) => member.close()));
 }
 
 /** Returns the client ports that each member lists. */
-const listedPorts = () => running.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
+const listedPorts = () => runningMembers.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
 const getClientPort = ({ clientUrl }: Member): number => Number(new URL(clientUrl ?? '').port);
 
 it('all members may change their addresses together, and then list the new client addresses', async () => {
   const options = (name: string): MemberOptions => ({ dataDirectory: join(directory, name) });
   await start(await loopbackMembers(3), options);
-  await running[0]?.put('a', '1');
+  await runningMembers[0]?.put('a', '1');
   await stop();
-  const moved = await loopbackMembers(3);
-  await start(moved, options);
-  const ports = moved.map(({ clientPort }) => clientPort);
+  const movedMembers = await loopbackMembers(3);
+  await start(movedMembers, options);
+  const ports = movedMembers.map(({ clientPort }) => clientPort);
   await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 
 it('members with an ephemeral client port list the assigned port', async () => {
   await start([{ name: 'alone', id: 1, clientPort: 0 }], () => ({}));
-  expect(listedPorts()).toEqual([running.map(getClientPort)]);
+  expect(listedPorts()).toEqual([runningMembers.map(getClientPort)]);
   await stop();
   const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, clientPort: 0 }));
   const network = new LocalNetwork();
   await start(members, () => ({ network }));
-  const ports = running.map(getClientPort);
+  const ports = runningMembers.map(getClientPort);
   await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 
@@ -95,8 +95,8 @@ it('a waiting member prints a command that is safely quoted for the shell, whate
     isFixed: false,
     onPeers: () => {},
   });
-  const printed = / Run: polder (.*) \(/.exec(members.adviseToAdd(1, 2))?.[1];
-  const words = execFileSync('sh', ['-c', `printf '%s\\n' ${printed}`], { encoding: 'utf8' })
+  const printedCommand = / Run: polder (.*) \(/.exec(members.adviseToAdd(1, 2))?.[1];
+  const words = execFileSync('sh', ['-c', `printf '%s\\n' ${printedCommand}`], { encoding: 'utf8' })
     .trim()
     .split('\n');
   expect(words).toEqual(['member', 'add', "new'; echo $(id)", '--endpoints', 'c:1', '--peer-url', 'http://h:2']);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { shellWord } from '@polder/client/membership';
+import { shellQuote } from '@polder/client/membership';
 import { type Configuration, type ConfiguredMember, defined, isUnclaimed, PolderError } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
 import type { Identity } from '../../storage/disk/identity.ts';
@@ -8,7 +8,7 @@ import { decodeMemberContext, encodeMemberContext, type MemberContext } from '..
 import type { PeerAddress } from '../../transport/peer-transport.ts';
 import type { ResolvedOptions } from '../options.ts';
 
-export interface NumberedMember extends MemberContext {
+export interface MemberWithId extends MemberContext {
   readonly id: number;
 }
 
@@ -22,7 +22,7 @@ export interface StoreMember {
   readonly isLearner: boolean;
 }
 
-export interface ClusterMember extends NumberedMember {
+export interface ClusterMember extends MemberWithId {
   readonly directory: number;
   /** False for a learner. During joint consensus, this describes the new configuration. */
   readonly votes: boolean;
@@ -39,7 +39,7 @@ export interface ClientAddress {
 /** Listen addresses that mean "all interfaces". Clients cannot connect to them. */
 const WILDCARD_HOSTS: readonly string[] = ['0.0.0.0', '::', ''];
 
-const NOT_ADDED =
+const NOT_ADDED_MESSAGE =
   'This member waits to be added to a cluster, so nothing was read or changed. Add it with "polder member add", or ask another member.';
 
 /** Scheme of a URL as etcd uses it. */
@@ -55,13 +55,13 @@ export interface ClusterMembersOptions {
   /** URL schemes of this member, which all members share: they all use TLS, or none does. */
   readonly schemes: { readonly clients: Scheme; readonly peers: Scheme };
   /** The members from this process's options, used until a configuration is known. */
-  readonly listedMembers: readonly NumberedMember[];
+  readonly listedMembers: readonly MemberWithId[];
   /** Whether the membership is fixed. All client addresses then come from the options. Default: false. */
   readonly isFixed?: boolean;
   /**
    * Called once with this member's id, as soon as it belongs to a cluster. Its data is bound to that id from then on.
    */
-  readonly onIdAssigned?: (number: number) => void;
+  readonly onIdAssigned?: (id: number) => void;
   /** Called with the addresses of the other members. */
   readonly onPeers: (peers: readonly PeerAddress[]) => void;
 }
@@ -84,7 +84,7 @@ export class ClusterMembers {
    */
   #isJoiner: boolean;
   /** Instructions for adding this member. Set once the member discovers that the cluster already exists without it. */
-  #advice: string | null = null;
+  #joinInstructions: string | null = null;
 
   constructor(options: ClusterMembersOptions) {
     this.#options = options;
@@ -112,18 +112,18 @@ export class ClusterMembers {
   nameOf(id: number): string {
     const known = this.byId(id);
     // A member that has not started yet has no name.
-    return known === undefined || known.name === '' ? (this.given(id)?.name ?? `member ${id}`) : known.name;
+    return known === undefined || known.name === '' ? (this.findInOptions(id)?.name ?? `member ${id}`) : known.name;
   }
 
   /** Whether this member is waiting to be added to a running cluster. */
-  get waits(): boolean {
+  get isWaitingToJoin(): boolean {
     return this.#configuration === null ? this.#options.joins === true : this.#members.length === 0;
   }
 
   /** The handshake data that a `LocalNetwork` shows to other members. `joins` is evaluated on each access. */
-  get introduction(): Pick<Hello, 'member' | 'about' | 'joins'> {
+  get handshake(): Pick<Hello, 'member' | 'about' | 'joins'> {
     const { member, listedMembers } = this.#options;
-    const isWaiting = (): boolean => this.waits;
+    const isWaiting = (): boolean => this.isWaitingToJoin;
     return {
       member,
       about: defined(
@@ -139,56 +139,56 @@ export class ClusterMembers {
   /** Replaces the message of a no-leader error if the real cause is that this member has not been added yet. */
   explainError(error: OperationError): OperationError {
     const isUnanswered = ['NoLeader', 'Timeout', 'Unknown'].includes(error.code) && error.outcome === 'notApplied';
-    if (!isUnanswered || !this.waits) return error;
-    return new OperationError(error.code, error.outcome, this.#advice ?? NOT_ADDED);
+    if (!isUnanswered || !this.isWaitingToJoin) return error;
+    return new OperationError(error.code, error.outcome, this.#joinInstructions ?? NOT_ADDED_MESSAGE);
   }
 
   /** Applies `explainError` to the failure of a read, such as the one that precedes a write at a new member. */
   withExplainedFailure<Value>(outcome: Promise<Value>): Promise<Value> {
-    if (!this.waits) return outcome;
+    if (!this.isWaitingToJoin) return outcome;
     return outcome.catch((error: unknown) => {
       throw error instanceof OperationError ? this.explainError(error) : error;
     });
   }
 
   /** Sets the error message that callers get while this member waits to be added. */
-  explainWaiting(advice: string): void {
-    this.#advice = advice;
+  setWaitingMessage(advice: string): void {
+    this.#joinInstructions = advice;
   }
 
   /**
    * Returns a message that explains why this member is waiting and how to add it. `reporter` is the peer that reported
    * the existing cluster. `nextId` is the lowest free member id, or 0 if unknown.
    */
-  adviseToAdd(reporter: number, number: number): string {
-    this.#advice = this.#formatAdvice(reporter, number);
-    return this.#advice;
+  adviseToAdd(reporter: number, nextId: number): string {
+    this.#joinInstructions = this.#formatAdvice(reporter, nextId);
+    return this.#joinInstructions;
   }
 
-  #formatAdvice(reporter: number, number: number): string {
+  #formatAdvice(reporter: number, nextId: number): string {
     const { listedMembers, member } = this.#options;
     const reportingMember = listedMembers.find(({ id }) => id === reporter);
     const [name, reporterName] = [this.nameOf(member), reportingMember?.name ?? 'another member of its list'];
     const problem = `${name} will not bootstrap a cluster, because ${reporterName} already belongs to one. It waits to be added.`;
     const alternative =
       'To bootstrap a new cluster instead, start all its members with a different cluster name and empty data directories.';
-    if (number > member) {
-      const remedy = `Its number ${member} was used before: start it on an empty directory with join and the number ${number}.`;
+    if (nextId > member) {
+      const remedy = `Its number ${member} was used before: start it on an empty directory with join and the number ${nextId}.`;
       return `${problem} ${remedy} ${alternative}`;
     }
     // Member ids are assigned in ascending order.
-    const membersToAdd = listedMembers.filter(({ id }) => id >= (number || member) && id <= member);
+    const membersToAdd = listedMembers.filter(({ id }) => id >= (nextId || member) && id <= member);
     const commands = listedMembers.some(({ clientPort }) => clientPort !== 0)
       ? membersToAdd.map((each) => this.#formatAddCommand(each, reportingMember)).join(' && ')
       : membersToAdd.map((each) => formatAddCalls(each, reportingMember?.name ?? 'member')).join(' ');
     return `${problem} Run: ${commands} (${alternative})`;
   }
 
-  #formatAddCommand({ name, peerHost, peerPort }: NumberedMember, existingMember: NumberedMember | undefined): string {
+  #formatAddCommand({ name, peerHost, peerPort }: MemberWithId, existingMember: MemberWithId | undefined): string {
     const endpoint =
       existingMember === undefined ? 'HOST:PORT' : hostAndPort(existingMember.clientHost, existingMember.clientPort);
     const url = `${this.#options.schemes.peers}://${hostAndPort(peerHost, peerPort)}`;
-    return `polder member add ${shellWord(name)} --endpoints ${shellWord(endpoint)} --peer-url ${shellWord(url)}`;
+    return `polder member add ${shellQuote(name)} --endpoints ${shellQuote(endpoint)} --peer-url ${shellQuote(url)}`;
   }
 
   /**
@@ -198,7 +198,7 @@ export class ClusterMembers {
    */
   observe(configuration: Configuration, isFromLog = false): boolean {
     const isChanged = this.#applyConfiguration(configuration);
-    this.#isJoiner ||= this.waits;
+    this.#isJoiner ||= this.isWaitingToJoin;
     if (isFromLog && !this.#isIdRecorded) this.#recordMemberId();
     return isChanged;
   }
@@ -206,21 +206,21 @@ export class ClusterMembers {
   #recordMemberId(): void {
     this.#isIdRecorded = true;
     const { member, directory, onIdAssigned } = this.#options;
-    const self = this.given(member);
+    const self = this.findInOptions(member);
     // The configuration has the directory ids of added members. Initial members are known only by name and address.
-    const isOwn = (each: ClusterMember): boolean =>
+    const isSelf = (each: ClusterMember): boolean =>
       each.directory === 0
         ? !this.#isJoiner && each.name === self?.name && this.#hasOwnAddress(each)
         : each.directory === directory;
-    const number = this.#members.find(isOwn)?.id ?? member;
-    onIdAssigned?.(number);
-    if (number === member) return;
-    const problem = `${self?.name} is member ${number} of its cluster, but the list gives it the number ${member}`;
+    const actualId = this.#members.find(isSelf)?.id ?? member;
+    onIdAssigned?.(actualId);
+    if (actualId === member) return;
+    const problem = `${self?.name} is member ${actualId} of its cluster, but the list gives it the number ${member}`;
     throw new PolderError('OtherNumber', `${problem}. Nothing is lost. Start it again: it then keeps its number.`);
   }
 
-  #hasOwnAddress({ peerHost, peerPort }: NumberedMember): boolean {
-    const self = this.given(this.#options.member);
+  #hasOwnAddress({ peerHost, peerPort }: MemberWithId): boolean {
+    const self = this.findInOptions(this.#options.member);
     return peerPort !== 0 && peerPort === self?.peerPort && peerHost === self.peerHost;
   }
 
@@ -241,20 +241,20 @@ export class ClusterMembers {
   /**
    * Returns this member's actual client address if the configuration advertises a different one, and null otherwise.
    */
-  unannounced(): ClientAddress | null {
-    const own = this.#clientAddress(this.#options.member);
-    const listed = this.#configuration?.members.find(({ id }) => id === this.#options.member);
-    if (own === null || listed === undefined) return null;
-    const { clientHost, clientPort } = this.#decodeContext(listed.id, listed.context);
-    return clientHost === own.host && clientPort === own.port ? null : own;
+  findChangedClientAddress(): ClientAddress | null {
+    const actualAddress = this.#clientAddress(this.#options.member);
+    const configuredMember = this.#configuration?.members.find(({ id }) => id === this.#options.member);
+    if (actualAddress === null || configuredMember === undefined) return null;
+    const { clientHost, clientPort } = this.#decodeContext(configuredMember.id, configuredMember.context);
+    return clientHost === actualAddress.host && clientPort === actualAddress.port ? null : actualAddress;
   }
 
   /**
    * If the configuration advertises a different peer address for this member, returns the actual one as `own`, and the
    * advertised one as `listed` (null if there is none).
    */
-  unannouncedPeer(): { readonly own: ClientAddress; readonly listed: ClientAddress | null } | null {
-    const { peerHost: host = '', peerPort: port = 0 } = this.given(this.#options.member) ?? {};
+  findChangedPeerAddress(): { readonly own: ClientAddress; readonly listed: ClientAddress | null } | null {
+    const { peerHost: host = '', peerPort: port = 0 } = this.findInOptions(this.#options.member) ?? {};
     const known = this.byId(this.#options.member);
     if (port === 0 || WILDCARD_HOSTS.includes(host) || known === undefined) return null;
     if (known.peerHost === host && known.peerPort === port) return null;
@@ -266,7 +266,7 @@ export class ClusterMembers {
 
   /** Returns a member's client address from the options, or null if they give no usable one. */
   #clientAddress(id: number): ClientAddress | null {
-    const { clientHost: host = '', clientPort: port = 0 } = this.given(id) ?? {};
+    const { clientHost: host = '', clientPort: port = 0 } = this.findInOptions(id) ?? {};
     return port === 0 || WILDCARD_HOSTS.includes(host) ? null : { host, port };
   }
 
@@ -279,11 +279,11 @@ export class ClusterMembers {
   peers(): PeerAddress[] {
     // Exclude reserved slots: a process may talk to the members only after it has claimed its slot.
     const members = this.#members.filter((member) => !isUnclaimed(member));
-    const known: readonly NumberedMember[] = this.#members.length > 0 ? members : this.#options.listedMembers;
+    const known: readonly MemberWithId[] = this.#members.length > 0 ? members : this.#options.listedMembers;
     return known
       .filter((member) => member.id !== this.#options.member && member.peerPort !== 0 && !this.#hasOwnAddress(member))
       .map(({ id, peerHost, peerPort }) => {
-        const listedMember = this.given(id);
+        const listedMember = this.findInOptions(id);
         const others = listedMember === undefined ? [] : [{ host: listedMember.peerHost, port: listedMember.peerPort }];
         return { id, host: peerHost, port: peerPort, others };
       });
@@ -300,7 +300,7 @@ export class ClusterMembers {
       return decodeMemberContext(context);
     } catch {
       const placeholder = { name: `member-${id}`, peerHost: '', peerPort: 0, clientHost: '', clientPort: 0 };
-      return this.given(id) ?? placeholder;
+      return this.findInOptions(id) ?? placeholder;
     }
   }
 
@@ -308,7 +308,7 @@ export class ClusterMembers {
    * Returns a member from this process's options. For this member, the client port is the one that it actually listens
    * on.
    */
-  given(id: number): NumberedMember | undefined {
+  findInOptions(id: number): MemberWithId | undefined {
     const listedMember = this.#options.listedMembers.find((member) => member.id === id);
     if (listedMember === undefined || id !== this.#options.member || this.#clientPort === null) return listedMember;
     return { ...listedMember, clientPort: this.#clientPort };
@@ -316,7 +316,7 @@ export class ClusterMembers {
 }
 
 /** Formats the API calls that add a member. `variableName` names a variable that holds an existing member. */
-function formatAddCalls({ name, peerHost, peerPort }: NumberedMember, variableName: string): string {
+function formatAddCalls({ name, peerHost, peerPort }: MemberWithId, variableName: string): string {
   const joiner = peerPort === 0 ? `{ name: '${name}' }` : `{ peerHost: '${peerHost}', peerPort: ${peerPort} }`;
   return `await ${variableName}.membership.add(${joiner}); await ${variableName}.membership.promote('${name}');`;
 }
@@ -331,17 +331,17 @@ export function withRecordedId<Options extends Pick<ResolvedOptions, 'self' | 'm
   { number = options.self.id, replaces = false }: Pick<Identity, 'directory' | 'number' | 'replaces'>,
 ): Options {
   const { self, logger } = options;
-  const own = { ...self, id: number };
+  const selfWithId = { ...self, id: number };
   // After a replacement the list still has the original ids, and need not be edited.
-  if (replaces) return { ...options, self: own, members: [own] };
+  if (replaces) return { ...options, self: selfWithId, members: [selfWithId] };
   if (number === self.id) return options;
   const problem = `${self.name} is member ${number} of its cluster, but the list gives it the number ${self.id}`;
   logger.warn({ code: 'OtherNumber' }, `${problem}. It keeps its number and ignores the list. Correct the list.`);
-  return { ...options, self: own, members: [own] };
+  return { ...options, self: selfWithId, members: [selfWithId] };
 }
 
 /** Returns a function that encodes the addresses of an initial member for the first configuration. */
-export function initialContextEncoder(listedMembers: readonly NumberedMember[]): (id: number) => Uint8Array {
+export function initialContextEncoder(listedMembers: readonly MemberWithId[]): (id: number) => Uint8Array {
   return (id) => {
     const member = listedMembers.find((each) => each.id === id);
     return member === undefined ? new Uint8Array(0) : encodeMemberContext(member);

@@ -59,7 +59,7 @@ function createLeader(responder: Hello | null, options: Partial<MembershipServic
     onPeers: () => {},
   });
   clusterMembers.observe(CONFIGURATION);
-  const ask = async (): Promise<Hello> => {
+  const probe = async (): Promise<Hello> => {
     if (responder === null) throw new PolderError('NotReachable', 'Nobody listens');
     return responder;
   };
@@ -67,7 +67,7 @@ function createLeader(responder: Hello | null, options: Partial<MembershipServic
     clusterMembers,
     member: 1,
     schedule: () => undefined,
-    transport: { ask, reachable: () => [3] },
+    transport: { probe, reachable: () => [3] },
     openChannel: () => ({ send: () => undefined }),
     driver: () => ({
       status: () => ({ role: 'leader', leader: 1, configuration: CONFIGURATION }) as unknown as DriverStatus,
@@ -84,7 +84,7 @@ function createLeader(responder: Hello | null, options: Partial<MembershipServic
   return { changes, perform: (request: MembershipRequest, signal = NEVER_ABORTED) => service.perform(request, signal) };
 }
 
-const add = (port: number): MembershipRequest => ({ type: 'add', host: 'h', port });
+const addRequest = (port: number): MembershipRequest => ({ type: 'add', host: 'h', port });
 
 describe('a leader', () => {
   test.each([
@@ -95,40 +95,40 @@ describe('a leader', () => {
     ['has a reserved id but the name of an existing member', helloFrom(4, 'c'), 'InvalidChange'],
   ])('does not add a process that %s', async (_, responder, code) => {
     const { perform, changes } = createLeader(responder);
-    await expect(perform(add(responder.member))).rejects.toMatchObject({ code });
+    await expect(perform(addRequest(responder.member))).rejects.toMatchObject({ code });
     expect(changes).toEqual([]);
   });
 
   test('binds a reserved id to the data directory of the process that claims it', async () => {
     const { perform, changes } = createLeader(helloFrom(4, 'd'));
-    expect(await perform(add(4))).toBe(4);
+    expect(await perform(addRequest(4))).toBe(4);
     expect(changes).toEqual([
       { type: 'claim', id: 4, directory: 99, context: encodeMemberContext(createContext('d', 4)) },
     ]);
   });
 
   test('changes nothing when an addition or a reservation is retried', async () => {
-    const running = createLeader(helloFrom(3, 'c', { directory: 30 }));
-    const absent = createLeader(null);
-    expect(await running.perform(add(3))).toBe(3);
-    expect(await absent.perform({ type: 'add', host: 'h', port: 4, keepsPlaceFor: 'learner' })).toBe(4);
-    expect([...running.changes, ...absent.changes]).toEqual([]);
+    const withRunningJoiner = createLeader(helloFrom(3, 'c', { directory: 30 }));
+    const withAbsentJoiner = createLeader(null);
+    expect(await withRunningJoiner.perform(addRequest(3))).toBe(3);
+    expect(await withAbsentJoiner.perform({ type: 'add', host: 'h', port: 4, keepsPlaceFor: 'learner' })).toBe(4);
+    expect([...withRunningJoiner.changes, ...withAbsentJoiner.changes]).toEqual([]);
   });
 
   test('changes nothing while some member might run a release without membership changes', async () => {
-    const stop = new AbortController();
+    const abortController = new AbortController();
     const mayChange = (): boolean => {
-      stop.abort();
+      abortController.abort();
       return false;
     };
     const { perform, changes } = createLeader(helloFrom(5, 'e'), { mayChange });
-    await expect(perform(add(5), stop.signal)).rejects.toMatchObject({ code: 'ChangeUnderWay' });
+    await expect(perform(addRequest(5), abortController.signal)).rejects.toMatchObject({ code: 'ChangeUnderWay' });
     expect(changes).toEqual([]);
   });
 
   test('does not update the address of a removed member', async () => {
-    const moved = createLeader(null).perform({ type: 'readdress', member: 2, host: 'h', port: 7 });
-    await expect(moved).rejects.toMatchObject({ code: 'MemberNotFound' });
+    const addressChange = createLeader(null).perform({ type: 'readdress', member: 2, host: 'h', port: 7 });
+    await expect(addressChange).rejects.toMatchObject({ code: 'MemberNotFound' });
   });
 
   test('does not pick a learner as its successor', async () => {

@@ -4,7 +4,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../../index.ts';
-import { NAMES, pbftOptions, publicKeys } from '../../testing/pbft.test-support.ts';
+import { MEMBER_NAMES, pbftOptions, publicKeys } from '../../testing/pbft.test-support.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 25_000, proposalTimeoutUs: 5_000_000 };
 
@@ -15,18 +15,18 @@ interface ListedMember {
 }
 
 let directory = '';
-const running = new Map<string, Member>();
+const runningMembers = new Map<string, Member>();
 
 beforeEach(() => {
   directory = temporaryDirectory();
 });
 
 afterEach(async () => {
-  await stop(...running.keys());
+  await stop(...runningMembers.keys());
 });
 
 async function createMemberList(count: number): Promise<ListedMember[]> {
-  const names = NAMES.slice(0, count);
+  const names = MEMBER_NAMES.slice(0, count);
   return Promise.all(names.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })));
 }
 
@@ -37,13 +37,13 @@ async function start(
 ): Promise<Member> {
   const common = { timing: TIMING, ...options, dataDirectory: join(directory, name) };
   const member = await startMember({ ...common, name, members });
-  running.set(name, member);
+  runningMembers.set(name, member);
   return member;
 }
 
 async function stop(...names: readonly string[]): Promise<void> {
-  await Promise.all(names.map((name) => running.get(name)?.close({ handOver: false })));
-  for (const name of names) running.delete(name);
+  await Promise.all(names.map((name) => runningMembers.get(name)?.close({ handOver: false })));
+  for (const name of names) runningMembers.delete(name);
 }
 
 const asText = (value: Uint8Array | null | undefined): string => new TextDecoder().decode(value ?? new Uint8Array(0));
@@ -116,15 +116,15 @@ describe.each(['raft', 'paxos'] as const)(
 
 it('when a PBFT member list grows, data is kept and no second cluster is bootstrapped', async () => {
   const list = await createMemberList(4);
-  const pbft = (name: string, names: readonly string[]) => {
+  const pbftOptionsFor = (name: string, names: readonly string[]) => {
     const { signing, consensus } = pbftOptions(name);
     const listedKeys = Object.fromEntries(names.map((each) => [each, publicKeys[each] ?? '']));
     return { consensus, signing: { ...signing, publicKeys: listedKeys } };
   };
-  const soleMember = await start('a', list.slice(0, 1), pbft('a', ['a']));
+  const soleMember = await start('a', list.slice(0, 1), pbftOptionsFor('a', ['a']));
   await soleMember.put('key', 'old');
   await stop('a');
-  const [a, b] = await Promise.all(list.map(({ name }) => start(name, list, pbft(name, NAMES))));
+  const [a, b] = await Promise.all(list.map(({ name }) => start(name, list, pbftOptionsFor(name, MEMBER_NAMES))));
   expect(await readValue(a, 'key')).toBe('old');
   await expect(b?.put('key', 'new', { timeoutMs: 2_500 })).rejects.toThrow();
   await a?.put('more', 'old');

@@ -6,7 +6,7 @@ import { ClusterMembers } from './cluster-members.ts';
 import { MembershipService } from './membership-service.ts';
 import type { MembershipRequest } from './request.ts';
 
-const member = (id: number) => ({
+const createVoter = (id: number) => ({
   id,
   directory: 0,
   context: encodeMemberContext({ name: `m${id}`, peerHost: 'h', peerPort: id, clientHost: 'h', clientPort: 0 }),
@@ -24,13 +24,13 @@ const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', 
 function createLeader(
   outcomes: (Rejection | 'changed' | null)[],
   role: DriverStatus['role'] = 'leader',
-  ask = (): Promise<Hello> => Promise.reject(new Error('unexpected probe')),
+  probe = (): Promise<Hello> => Promise.reject(new Error('unexpected probe')),
   learners: readonly number[] = [],
 ) {
-  const requested: (readonly MembershipChange[])[] = [];
-  const added = learners.map((id) => ({ ...member(id), votes: false }));
+  const proposedChanges: (readonly MembershipChange[])[] = [];
+  const learnerMembers = learners.map((id) => ({ ...createVoter(id), votes: false }));
   const configuration = {
-    members: [...[1, 2, 3].map(member), ...added],
+    members: [...[1, 2, 3].map(createVoter), ...learnerMembers],
     joint: false,
     nextMember: 4 + learners.length,
   };
@@ -47,14 +47,14 @@ function createLeader(
     clusterMembers,
     member: 1,
     schedule: () => undefined,
-    transport: { ask, reachable: () => (role === 'leader' ? [2, 3, ...learners] : [3]) },
+    transport: { probe, reachable: () => (role === 'leader' ? [2, 3, ...learners] : [3]) },
     openChannel: () => ({ send: () => undefined }),
     driver: () => ({
       status: () => status,
       transferLeadership: () => undefined,
       changeMembership: (changes) => {
-        requested.push(changes);
-        const [id, next] = [requested.length, outcomes[requested.length - 1] ?? null];
+        proposedChanges.push(changes);
+        const [id, next] = [proposedChanges.length, outcomes[proposedChanges.length - 1] ?? null];
         const outcome = next === 'changed' ? ({ type: 'changed', index: 9 } as const) : null;
         if (outcome !== null) queueMicrotask(() => service.onChanged(id, outcome));
         else if (next !== null && next !== 'changed') {
@@ -64,16 +64,16 @@ function createLeader(
       },
     }),
   });
-  return { service, requested };
+  return { service, requested: proposedChanges };
 }
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
 describe('a membership change at the leader', () => {
   it('waits until an earlier change is complete', async () => {
-    const { service, requested } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
+    const { service, requested: proposedChanges } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
     expect(await service.perform(REMOVE, AbortSignal.timeout(5_000))).toBe(3);
-    expect(requested).toHaveLength(3);
+    expect(proposedChanges).toHaveLength(3);
   });
 
   it('waits for a learner to catch up only if requested', async () => {
@@ -83,9 +83,9 @@ describe('a membership change at the leader', () => {
   });
 
   it('delays removals until the guard allows them, but promotes learners meanwhile', async () => {
-    const { service, requested } = createLeader(['changed', 'changed'], 'leader', undefined, [4]);
+    const { service, requested: proposedChanges } = createLeader(['changed', 'changed'], 'leader', undefined, [4]);
     const guardResults = ['not yet', null];
-    service.guardWith((remainingIds) =>
+    service.setRemovalGuard((remainingIds) =>
       remainingIds.join() === '1,2,4' ? (guardResults.shift() ?? null) : 'wrong members',
     );
     const changes = [
@@ -94,13 +94,13 @@ describe('a membership change at the leader', () => {
     ] as const;
     await service.perform({ type: 'change', changes, waits: false }, AbortSignal.timeout(5_000));
     const promote = { type: 'promote', id: 4 };
-    expect(requested).toEqual([[promote], [promote, { type: 'remove', id: 3 }]]);
+    expect(proposedChanges).toEqual([[promote], [promote, { type: 'remove', id: 3 }]]);
   });
 
   it('is never retried if its outcome is unknown (R23)', async () => {
-    const { service, requested } = createLeader(['Unknown', 'changed']);
+    const { service, requested: proposedChanges } = createLeader(['Unknown', 'changed']);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Unknown' });
-    expect(requested).toHaveLength(1);
+    expect(proposedChanges).toHaveLength(1);
   });
 
   it('has an unknown outcome if it times out (Timeout) or the member stops (Unknown) (R23)', async () => {
@@ -121,16 +121,16 @@ describe('a membership change at the leader', () => {
   });
 
   it('has no effect if it times out before it starts', async () => {
-    const { service, requested } = createLeader(['changed', 'changed']);
+    const { service, requested: proposedChanges } = createLeader(['changed', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
     const controller = new AbortController();
-    const adding = createLeader(['changed'], 'leader', async () => {
+    const abortingLeader = createLeader(['changed'], 'leader', async () => {
       controller.abort();
       return hello(4);
     });
     const add: MembershipRequest = { type: 'add', host: 'h', port: 4 };
-    await expect(adding.service.perform(add, controller.signal)).rejects.toMatchObject({ code: 'Aborted' });
-    expect([requested, adding.requested]).toEqual([[], []]);
+    await expect(abortingLeader.service.perform(add, controller.signal)).rejects.toMatchObject({ code: 'Aborted' });
+    expect([proposedChanges, abortingLeader.requested]).toEqual([[], []]);
   });
 
   it('reports which id to use if the new member is not running yet', async () => {
@@ -143,9 +143,9 @@ describe('a membership change at the leader', () => {
   });
 
   it('fails with an error naming the leader if a follower cannot forward the request', async () => {
-    const { service, requested } = createLeader([], 'follower');
+    const { service, requested: proposedChanges } = createLeader([], 'follower');
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toThrow('member 2, is not connected');
     await expect(service.perform(REMOVE, shortTimeout(), true)).rejects.toThrow('Only the leader (m2)');
-    expect(requested).toEqual([]);
+    expect(proposedChanges).toEqual([]);
   });
 });

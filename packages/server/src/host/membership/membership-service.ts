@@ -4,10 +4,10 @@ import {
   type ChangeOutcome,
   type Configuration,
   type DriverStatus,
+  findConfiguredMember,
   isUnclaimed,
   type MembershipChange,
   mayVote,
-  memberOf,
   PolderError,
   RESERVED_FOR_LEARNER,
   RESERVED_FOR_VOTER,
@@ -22,9 +22,9 @@ import type { PeerTransport } from '../../transport/peer-transport.ts';
 import { type ClusterMember, type ClusterMembers, hostAndPort } from './cluster-members.ts';
 import { MembershipReconciler } from './reconciler.ts';
 import { Relay, type RelayOptions } from './relay.ts';
-import type { MembershipRequest, NumberedChange } from './request.ts';
+import type { MemberChangeById, MembershipRequest } from './request.ts';
 
-const RETRY_MS = 25;
+const RETRY_DELAY_MS = 25;
 const PROBE_TIMEOUT_MS = 2_000;
 
 type AddRequest = Extract<MembershipRequest, { type: 'add' }>;
@@ -45,7 +45,7 @@ export interface MembershipServiceOptions {
   /** Schedules a tick of the member. */
   readonly schedule: () => void;
   readonly clusterMembers: ClusterMembers;
-  readonly transport: Pick<PeerTransport, 'ask' | 'reachable'>;
+  readonly transport: Pick<PeerTransport, 'probe' | 'reachable'>;
   readonly openChannel: RelayOptions['openChannel'];
   readonly member: number;
   /** Default: nothing is logged. */
@@ -98,7 +98,7 @@ export class MembershipService {
    * Sets a guard for removals. The guard receives the members that would remain, and returns why the removal must wait,
    * or null.
    */
-  guardWith(guard: (members: readonly number[]) => string | null): void {
+  setRemovalGuard(guard: (members: readonly number[]) => string | null): void {
     this.#removalGuard = guard;
   }
 
@@ -114,7 +114,11 @@ export class MembershipService {
         const code = error instanceof PolderError ? error.code : '';
         const isRetryable = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !isForwarded);
         const waitsForLearner = code === 'LearnerBehind' && request.type === 'change' && request.waits;
-        if ((!isRetryable && !waitsForLearner) || this.#isStopped || !(await sleepUnlessAborted(RETRY_MS, signal)))
+        if (
+          (!isRetryable && !waitsForLearner) ||
+          this.#isStopped ||
+          !(await sleepUnlessAborted(RETRY_DELAY_MS, signal))
+        )
           throw error;
       }
     }
@@ -165,12 +169,12 @@ export class MembershipService {
     const raceController = new AbortController();
     const isDone = (): boolean => {
       const { configuration, configurationIndex, commitIndex } = this.#options.driver().status();
-      const isRemoved = removals.every(({ member }) => memberOf(configuration, member) === undefined);
+      const isRemoved = removals.every(({ member }) => findConfiguredMember(configuration, member) === undefined);
       return isRemoved && !configuration.joint && configurationIndex <= commitIndex;
     };
     const removalSeen = (async () => {
       while (!isDone())
-        if (!(await sleepUnlessAborted(RETRY_MS, raceController.signal))) return new Promise<never>(() => {});
+        if (!(await sleepUnlessAborted(RETRY_DELAY_MS, raceController.signal))) return new Promise<never>(() => {});
       return leader;
     })();
     const relaySignal = AbortSignal.any([signal, raceController.signal]);
@@ -210,16 +214,16 @@ export class MembershipService {
     );
     this.#validateChanges(outstandingChanges);
     const waitReason = this.#removalGuard(remainingMembers.map(({ id }) => id));
-    const allowed =
+    const allowedChanges =
       waitReason === null ? outstandingChanges : outstandingChanges.filter(({ type }) => type === 'promote');
-    if (allowed.length > 0) await this.#change(allowed, signal);
+    if (allowedChanges.length > 0) await this.#change(allowedChanges, signal);
     if (waitReason !== null) throw new PolderError('ChangeUnderWay', waitReason);
   }
 
   // ── changes ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   async #add({ host, port, keepsPlaceFor }: AddRequest, signal: AbortSignal): Promise<number> {
-    const hello = await this.#options.transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
+    const hello = await this.#options.transport.probe({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
       if (!(error instanceof PolderError && error.code === 'NotReachable')) throw error;
       if (keepsPlaceFor !== undefined) return null;
       const remedy = `If it is not running yet, start it with --join and the number ${this.#configuration().nextMember}.`;
@@ -277,14 +281,14 @@ export class MembershipService {
    */
   async #claim(slot: ClusterMember, { member, directory, joins, about }: Hello, signal: AbortSignal): Promise<void> {
     const { id, peerHost, peerPort } = slot;
-    const where = hostAndPort(peerHost, peerPort);
+    const address = hostAndPort(peerHost, peerPort);
     if (!joins)
-      throw new PolderError('NotJoining', `The process at ${where} was not started to join. Start it with --join.`);
+      throw new PolderError('NotJoining', `The process at ${address} was not started to join. Start it with --join.`);
     if (member !== id) {
       const remedy = `Start it on an empty directory with --members ${about.name}=${id}@…`;
       throw new PolderError(
         'NotJoining',
-        `The process at ${where} has the number ${member} instead of ${id}. ${remedy}`,
+        `The process at ${address} has the number ${member} instead of ${id}. ${remedy}`,
       );
     }
     if (this.#options.clusterMembers.members.some(({ name }) => name === about.name)) {
@@ -302,12 +306,12 @@ export class MembershipService {
     const currentMember = clusterMembers.byId(id);
     if (currentMember === undefined) throw memberNotFoundError(id);
     // If the member is already running at the new address, ask it for its client address.
-    const about =
+    const memberInfo =
       client === undefined
         ? ((await this.#probeAddress(id, host, port)) ?? currentMember)
         : { ...currentMember, clientHost: client.host, clientPort: client.port };
-    const addresses = encodeMemberContext({ ...about, name: currentMember.name, peerHost: host, peerPort: port });
-    const existing = memberOf(this.#configuration(), id);
+    const addresses = encodeMemberContext({ ...memberInfo, name: currentMember.name, peerHost: host, peerPort: port });
+    const existing = findConfiguredMember(this.#configuration(), id);
     const context = withReplacementStage(
       addresses,
       existing === undefined ? null : replacementStageOf(existing.context),
@@ -319,8 +323,8 @@ export class MembershipService {
   /** Returns what the member at this address reports about itself, or null if it does not run there. */
   async #probeAddress(id: number, host: string, port: number): Promise<MemberContext | null> {
     const { member, clusterMembers, transport } = this.#options;
-    if (id === member) return clusterMembers.given(id) ?? null;
-    const hello = await transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch(() => null);
+    if (id === member) return clusterMembers.findInOptions(id) ?? null;
+    const hello = await transport.probe({ host, port }, PROBE_TIMEOUT_MS).catch(() => null);
     return hello?.member === id ? hello.about : null;
   }
 
@@ -346,7 +350,7 @@ export class MembershipService {
     if (configuration.joint)
       throw new PolderError('ChangeUnderWay', 'An earlier change is still in progress. Try again.');
     for (const { type, id } of changes) {
-      if (type !== 'addLearner' && memberOf(configuration, id) === undefined) throw memberNotFoundError(id);
+      if (type !== 'addLearner' && findConfiguredMember(configuration, id) === undefined) throw memberNotFoundError(id);
     }
     const next = applyChanges(configuration, changes);
     if (!next.joint) return;
@@ -410,7 +414,7 @@ export class MembershipService {
       if (role !== 'leader' && leader !== 0) return leader;
       if (role === 'leader' && attempt % 10 === 0) driver().transferLeadership(target);
       schedule();
-      if (!(await sleepUnlessAborted(RETRY_MS, signal))) {
+      if (!(await sleepUnlessAborted(RETRY_DELAY_MS, signal))) {
         throw new PolderError(
           'Timeout',
           `${clusterMembers.nameOf(target)} did not become leader in time. Run "polder status" to see the leader.`,
@@ -432,7 +436,7 @@ function throwIfTimedOut(signal: AbortSignal): void {
     throw new PolderError('Aborted', 'The request timed out before it began, so nothing was changed.');
 }
 
-function toChange({ type, member: id }: NumberedChange): MembershipChange {
+function toChange({ type, member: id }: MemberChangeById): MembershipChange {
   return { type, id };
 }
 
@@ -444,13 +448,13 @@ function memberNotFoundError(id: number): PolderError {
 function sleepUnlessAborted(delayMs: number, signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {
-    const done = (value: boolean): void => {
+    const settle = (value: boolean): void => {
       clearTimeout(timer);
       signal.removeEventListener('abort', onAbort);
       resolve(value);
     };
-    const onAbort = (): void => done(false);
-    const timer = setTimeout(() => done(true), delayMs);
+    const onAbort = (): void => settle(false);
+    const timer = setTimeout(() => settle(true), delayMs);
     signal.addEventListener('abort', onAbort, { once: true });
   });
 }

@@ -23,7 +23,7 @@ import { freePort } from '@polder/test-support/ports';
 import { retryOnUnknownOutcome } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type Member } from '../../embed/member/member.ts';
-import type { NumberedMember } from './cluster-members.ts';
+import type { MemberWithId } from './cluster-members.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './request.ts';
 
 let directory = '';
@@ -46,7 +46,7 @@ function it(title: string, body: () => Promise<void>): void {
   test(title, () => retryOnUnknownOutcome(body, () => tearDown().then(setUp)));
 }
 
-async function allocateAddresses(id: number, name = `m${id}`): Promise<NumberedMember> {
+async function allocateAddresses(id: number, name = `m${id}`): Promise<MemberWithId> {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   return { name, id, peerHost: '127.0.0.1', peerPort, clientHost: '127.0.0.1', clientPort };
 }
@@ -54,7 +54,7 @@ async function allocateAddresses(id: number, name = `m${id}`): Promise<NumberedM
 /** The log is short, so a late member needs a snapshot. */
 const SIZES = { snapshotEntries: 8, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
 
-function start(self: NumberedMember, members: NumberedMember[], isJoining: boolean): Promise<Member> {
+function start(self: MemberWithId, members: MemberWithId[], isJoining: boolean): Promise<Member> {
   const options = {
     name: self.name,
     cluster: 'test',
@@ -69,14 +69,14 @@ function start(self: NumberedMember, members: NumberedMember[], isJoining: boole
 }
 
 /** Bootstraps a single-member cluster, and waits until it serves requests. */
-async function bootstrap(): Promise<{ self: NumberedMember; member: Member }> {
+async function bootstrap(): Promise<{ self: MemberWithId; member: Member }> {
   const self = await allocateAddresses(1);
   const member = await start(self, [self], false);
   await put(member, 'first', '1');
   return { self, member };
 }
 
-async function startJoiner(id: number, name?: string): Promise<{ self: NumberedMember; member: Member }> {
+async function startJoiner(id: number, name?: string): Promise<{ self: MemberWithId; member: Member }> {
   const self = await allocateAddresses(id, name);
   return { self, member: await start(self, [self], true) };
 }
@@ -108,20 +108,24 @@ async function get(member: Member, key: string): Promise<string | undefined> {
   return found === undefined ? undefined : Buffer.from(found.value).toString();
 }
 
-async function list(member: Member): Promise<MemberListResponse['members']> {
-  const decoded = await call(member, 'Cluster/MemberList', MemberListRequest.encode({ linearizable: true }).finish());
-  return MemberListResponse.decode(decoded).members;
+async function listMembers(member: Member): Promise<MemberListResponse['members']> {
+  const responseBytes = await call(
+    member,
+    'Cluster/MemberList',
+    MemberListRequest.encode({ linearizable: true }).finish(),
+  );
+  return MemberListResponse.decode(responseBytes).members;
 }
 
-const peerUrl = ({ peerPort }: NumberedMember): string => `http://127.0.0.1:${peerPort}`;
+const peerUrl = ({ peerPort }: MemberWithId): string => `http://127.0.0.1:${peerPort}`;
 
-async function add(viaMember: Member, self: NumberedMember, isLearner: boolean) {
+async function add(viaMember: Member, self: MemberWithId, isLearner: boolean) {
   const request = MemberAddRequest.encode({ peerURLs: [peerUrl(self)], isLearner }).finish();
   return MemberAddResponse.decode(await call(viaMember, 'Cluster/MemberAdd', request));
 }
 
 async function findId(viaMember: Member, name: string): Promise<bigint> {
-  const found = (await list(viaMember)).find((each) => each.name === name);
+  const found = (await listMembers(viaMember)).find((each) => each.name === name);
   if (found === undefined) throw new Error(`no member ${name}`);
   return found.ID;
 }
@@ -134,7 +138,7 @@ async function remove(viaMember: Member, name: string): Promise<void> {
   );
 }
 
-async function perform(viaMember: Member, request: MembershipRequest) {
+async function postMembershipRequest(viaMember: Member, request: MembershipRequest) {
   const response = await fetch(`${getClientUrl(viaMember)}${MEMBERSHIP_PATH}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -145,7 +149,7 @@ async function perform(viaMember: Member, request: MembershipRequest) {
   return decoded;
 }
 
-async function status(viaMember: Member): Promise<{ peersReachable: string[] }> {
+async function fetchStatus(viaMember: Member): Promise<{ peersReachable: string[] }> {
   return (await (await fetch(`${getClientUrl(viaMember)}/polder/status`)).json()) as { peersReachable: string[] };
 }
 
@@ -160,10 +164,12 @@ describe('a cluster that grows and shrinks', () => {
     expect(files, 'the store was installed from a snapshot').toContainEqual(
       expect.stringMatching(/^store-[1-9]\d+-\d+$/),
     );
-    expect(await perform(two, { type: 'change', changes: [{ type: 'promote', member: 2 }], waits: true })).toEqual({
+    expect(
+      await postMembershipRequest(two, { type: 'change', changes: [{ type: 'promote', member: 2 }], waits: true }),
+    ).toEqual({
       member: 2,
     });
-    expect((await list(two)).map(({ name, isLearner }) => [name, isLearner])).toEqual([
+    expect((await listMembers(two)).map(({ name, isLearner }) => [name, isLearner])).toEqual([
       ['m1', false],
       ['m2', false],
     ]);
@@ -181,7 +187,7 @@ describe('a cluster that grows and shrinks', () => {
     await remove(two.member, 'm2');
     expect(await two.member.stopped).toMatchObject({ code: 'Removed' });
     expect(await get(three.member, 'second')).toBe('2');
-    expect((await list(three.member)).map(({ name }) => name)).toEqual(['m3']);
+    expect((await listMembers(three.member)).map(({ name }) => name)).toEqual(['m3']);
   });
 
   it('knows its members after a restart, even if all initial members were replaced', async () => {
@@ -206,7 +212,7 @@ describe('a cluster that grows and shrinks', () => {
       { type: 'promote', member: 2 },
       { type: 'remove', member: 1 },
     ] as const;
-    expect(await perform(one, { type: 'change', changes, waits: true })).toEqual({ member: 2 });
+    expect(await postMembershipRequest(one, { type: 'change', changes, waits: true })).toEqual({ member: 2 });
     await one.stopped;
     const rejoined = await startJoiner(3, 'm1');
     await add(two.member, rejoined.self, false);
@@ -226,24 +232,24 @@ describe('a cluster that grows and shrinks', () => {
 
   it('reserves a non-voting slot for a member that starts later, and binds it to one directory (R26)', async () => {
     const { member: one } = await bootstrap();
-    const late = await allocateAddresses(2);
-    const { member: slot } = await add(one, late, false);
-    expect(slot).toMatchObject({ name: '', isLearner: true, peerURLs: [peerUrl(late)], clientURLs: [] });
+    const lateMember = await allocateAddresses(2);
+    const { member: slot } = await add(one, lateMember, false);
+    expect(slot).toMatchObject({ name: '', isLearner: true, peerURLs: [peerUrl(lateMember)], clientURLs: [] });
     await put(one, 'meanwhile', '1');
     expect(
-      await perform(one, { type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }),
+      await postMembershipRequest(one, { type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }),
     ).toMatchObject({
       error: { code: 'InvalidChange', message: expect.stringContaining('start it first') },
     });
 
-    const two = await start(late, [late], true);
-    const findSlotMember = async () => (await list(one)).find(({ ID }) => ID === slot?.ID);
+    const two = await start(lateMember, [lateMember], true);
+    const findSlotMember = async () => (await listMembers(one)).find(({ ID }) => ID === slot?.ID);
     await expect.poll(findSlotMember).toMatchObject({ name: 'm2', isLearner: false });
     expect(await get(two, 'meanwhile')).toBe('1');
 
     await two.close();
     await rm(join(directory, 'm2-2'), { recursive: true });
-    expect(await (await start(late, [late], true)).stopped).toMatchObject({ code: 'DirectoryReplaced' });
+    expect(await (await start(lateMember, [lateMember], true)).stopped).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
   it('adds a member that is down, which then starts without the join option', async () => {
@@ -260,7 +266,7 @@ describe('a cluster that grows and shrinks', () => {
     const { member: one } = await bootstrap();
     const { member: slot } = await add(one, await allocateAddresses(2), true);
     await call(one, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: slot?.ID ?? 0n }).finish());
-    expect(await list(one)).toHaveLength(1);
+    expect(await listMembers(one)).toHaveLength(1);
   });
 
   it('lists the members’ actual client addresses, even after they have changed', async () => {
@@ -270,7 +276,7 @@ describe('a cluster that grows and shrinks', () => {
     const { clientPort } = await allocateAddresses(2);
     await two.member.close();
     await start({ ...two.self, clientPort }, [{ ...two.self, clientPort }], true);
-    const listClientUrls = async () => (await list(one)).map(({ clientURLs }) => clientURLs);
+    const listClientUrls = async () => (await listMembers(one)).map(({ clientURLs }) => clientURLs);
     const urls = [first.clientPort, clientPort].map((port) => [`http://127.0.0.1:${port}`]);
     await expect.poll(listClientUrls).toEqual(urls);
   });
@@ -279,14 +285,14 @@ describe('a cluster that grows and shrinks', () => {
     const { self: first, member: one } = await bootstrap();
     const two = await startJoiner(2);
     await add(one, two.self, false);
-    const moved = await allocateAddresses(2);
-    const request = { ID: await findId(one, 'm2'), peerURLs: [peerUrl(moved)] };
+    const newAddresses = await allocateAddresses(2);
+    const request = { ID: await findId(one, 'm2'), peerURLs: [peerUrl(newAddresses)] };
     await call(one, 'Cluster/MemberUpdate', MemberUpdateRequest.encode(request).finish());
     await two.member.close();
-    const restarted = await start(moved, [moved, first], true);
+    const restarted = await start(newAddresses, [newAddresses, first], true);
     await put(one, 'second', '2');
     expect(await get(restarted, 'second')).toBe('2');
-    expect((await list(restarted)).find(({ name }) => name === 'm2')?.peerURLs).toEqual([peerUrl(moved)]);
+    expect((await listMembers(restarted)).find(({ name }) => name === 'm2')?.peerURLs).toEqual([peerUrl(newAddresses)]);
   });
 });
 
@@ -295,7 +301,7 @@ describe('a membership change', () => {
     const { member: one } = await bootstrap();
     const unstartedMember = await allocateAddresses(2);
     const addRequest = { type: 'add', host: '127.0.0.1', port: unstartedMember.peerPort } as const;
-    expect(await perform(one, addRequest)).toMatchObject({ error: { code: 'NotReachable' } });
+    expect(await postMembershipRequest(one, addRequest)).toMatchObject({ error: { code: 'NotReachable' } });
     const otherClusterMember = await allocateAddresses(2);
     await put(await start(otherClusterMember, [otherClusterMember], false), 'own', 'data');
     await expect(add(one, otherClusterMember, true)).rejects.toMatchObject({
@@ -306,7 +312,7 @@ describe('a membership change', () => {
       message: expect.stringContaining('another name'),
     });
     expect(
-      await perform(one, { type: 'change', changes: [{ type: 'remove', member: 9 }], waits: false }),
+      await postMembershipRequest(one, { type: 'change', changes: [{ type: 'remove', member: 9 }], waits: false }),
     ).toMatchObject({
       error: { code: 'MemberNotFound' },
     });
@@ -346,10 +352,10 @@ describe('a membership change', () => {
     for (const { self } of [two, three]) await add(one, self, false);
     expect(await get(three.member, 'first'), 'm3 has learned that it is a member').toBe('1');
     await three.member.close();
-    await expect.poll(async () => (await status(one)).peersReachable).toEqual(['m2']);
+    await expect.poll(async () => (await fetchStatus(one)).peersReachable).toEqual(['m2']);
     await expect(remove(one, 'm2')).rejects.toThrow('etcdserver: unhealthy cluster');
     await remove(one, 'm3');
-    expect((await list(two.member)).map(({ name }) => name)).toEqual(['m1', 'm2']);
+    expect((await listMembers(two.member)).map(({ name }) => name)).toEqual(['m1', 'm2']);
     const restarted = await start(three.self, [three.self], true);
     expect(await restarted.stopped, 'm3 learns of its removal from a peer').toMatchObject({ code: 'Removed' });
   });
@@ -359,7 +365,7 @@ describe('a membership change', () => {
     const two = await startJoiner(2);
     await add(one, two.self, false);
     await call(one, 'Maintenance/MoveLeader', MoveLeaderRequest.encode({ targetID: await findId(one, 'm2') }).finish());
-    expect(await perform(one, { type: 'transfer', to: 1 })).toEqual({ member: 1 });
-    expect(await perform(two.member, { type: 'transfer', to: 0 })).toEqual({ member: 2 });
+    expect(await postMembershipRequest(one, { type: 'transfer', to: 1 })).toEqual({ member: 1 });
+    expect(await postMembershipRequest(two.member, { type: 'transfer', to: 0 })).toEqual({ member: 2 });
   });
 });

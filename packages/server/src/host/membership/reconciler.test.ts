@@ -13,7 +13,7 @@ import type { MembershipRequest } from './request.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
 
-function member(id: number, directory: number, votes: boolean, clientPort = 0): ConfiguredMember {
+function createMember(id: number, directory: number, votes: boolean, clientPort = 0): ConfiguredMember {
   const about = { name: directory < RESERVED_FOR_VOTER ? `m${id}` : '', clientHost: 'h', clientPort };
   const context = encodeMemberContext({ ...about, peerHost: 'h', peerPort: id });
   return { id, directory, context, votes, voted: false, leaves: false };
@@ -34,7 +34,7 @@ function createReconciler() {
   const reconciler = new MembershipReconciler({
     member: 1,
     clusterMembers,
-    transport: { ask: () => Promise.reject(new PolderError('NotReachable', 'nobody')) },
+    transport: { probe: () => Promise.reject(new PolderError('NotReachable', 'nobody')) },
     logger: { debug: () => {}, info: () => {}, warn: () => {} },
     status: () => ({ leader, role }) as DriverStatus,
     perform: async (request) => requests.push(request),
@@ -45,7 +45,7 @@ function createReconciler() {
     ...others: readonly ConfiguredMember[]
   ): Promise<void> => {
     role = newRole;
-    clusterMembers.observe({ members: [member(1, 5, true), ...others], joint: false, nextMember: 9 });
+    clusterMembers.observe({ members: [createMember(1, 5, true), ...others], joint: false, nextMember: 9 });
     await vi.advanceTimersByTimeAsync(CHECK_INTERVAL_MS);
   };
   const checkWithLeader = async (newLeader: number, ...members: readonly ConfiguredMember[]): Promise<void> => {
@@ -53,35 +53,35 @@ function createReconciler() {
     clusterMembers.observe({ members, joint: false, nextMember: 9 });
     await vi.advanceTimersByTimeAsync(10 * CHECK_INTERVAL_MS);
   };
-  return { upkeep: reconciler, clusterMembers, asked: requests, next: checkWithRole, follow: checkWithLeader };
+  return { reconciler, clusterMembers, requests, checkWithRole, checkWithLeader };
 }
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 it('a new leader promotes a member whose slot was reserved for a voter, and no other learner', async () => {
-  const { upkeep: reconciler, asked: requests, next: checkWithRole } = createReconciler();
+  const { reconciler, requests, checkWithRole } = createReconciler();
   await checkWithRole(
     'follower',
-    member(2, RESERVED_FOR_VOTER, false),
-    member(3, RESERVED_FOR_LEARNER, false),
-    member(4, 7, false),
+    createMember(2, RESERVED_FOR_VOTER, false),
+    createMember(3, RESERVED_FOR_LEARNER, false),
+    createMember(4, 7, false),
   );
-  const learners = [member(2, 8, false), member(3, 9, false), member(4, 7, false)];
+  const learners = [createMember(2, 8, false), createMember(3, 9, false), createMember(4, 7, false)];
   await checkWithRole('follower', ...learners);
   expect(requests).toEqual([]);
   await checkWithRole('leader', ...learners);
   expect(requests).toEqual([{ type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }]);
   // If an operator demotes the member later, it is not promoted again.
-  await checkWithRole('leader', member(2, 8, true));
-  await checkWithRole('leader', member(2, 8, false));
+  await checkWithRole('leader', createMember(2, 8, true));
+  await checkWithRole('leader', createMember(2, 8, false));
   expect(requests).toHaveLength(1);
   reconciler.stop();
 });
 
 it('a member announces its client port to each leader a few times, until the configuration has it', async () => {
-  const { upkeep: reconciler, clusterMembers, asked: requests, follow: checkWithLeader } = createReconciler();
-  const [self, other] = [member(1, 5, true), member(2, 6, true)];
+  const { reconciler, clusterMembers, requests, checkWithLeader } = createReconciler();
+  const [self, other] = [createMember(1, 5, true), createMember(2, 6, true)];
   await checkWithLeader(2, self, other);
   expect(requests, 'the member is not listening yet').toEqual([]);
   clusterMembers.servesClientsOn(77);
@@ -94,22 +94,22 @@ it('a member announces its client port to each leader a few times, until the con
   expect(requests.splice(0)).toEqual([request, request, request]);
   await checkWithLeader(3, self, other);
   expect(requests.splice(0)).toEqual([request, request, request]);
-  await checkWithLeader(3, member(1, 5, true, 77), other);
-  await checkWithLeader(2, member(1, 5, true, 77), other);
+  await checkWithLeader(3, createMember(1, 5, true, 77), other);
+  await checkWithLeader(2, createMember(1, 5, true, 77), other);
   expect(requests).toEqual([]);
   reconciler.stop();
 });
 
 it('a member announces its new peer address once nothing responds at the old one', async () => {
-  const { upkeep: reconciler, asked: requests, follow: checkWithLeader } = createReconciler();
-  const moved = {
-    ...member(1, 5, true),
+  const { reconciler, requests, checkWithLeader } = createReconciler();
+  const selfAtOldAddress = {
+    ...createMember(1, 5, true),
     context: encodeMemberContext({ name: 'm1', peerHost: 'old', peerPort: 9, clientHost: 'h', clientPort: 0 }),
   };
-  await checkWithLeader(2, moved, member(2, 6, true));
+  await checkWithLeader(2, selfAtOldAddress, createMember(2, 6, true));
   expect(requests[0]).toEqual({ type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 0 } });
   requests.length = 0;
-  await checkWithLeader(2, member(1, 5, true), member(2, 6, true));
+  await checkWithLeader(2, createMember(1, 5, true), createMember(2, 6, true));
   expect(requests).toEqual([]);
   reconciler.stop();
 });

@@ -14,7 +14,7 @@ import type { PeerTransport } from '../../transport/peer-transport.ts';
 import type { ClusterMember, ClusterMembers } from './cluster-members.ts';
 import type { MembershipRequest } from './request.ts';
 
-const CHECK_EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 const PROBE_TIMEOUT_MS = 2_000;
 const STEP_TIMEOUT_MS = 30_000;
 const READDRESS_INTERVAL_MS = 5_000;
@@ -27,7 +27,7 @@ const MAX_ANNOUNCEMENTS = 3;
 export interface MembershipReconcilerOptions {
   readonly member: number;
   readonly clusterMembers: ClusterMembers;
-  readonly transport: Pick<PeerTransport, 'ask'>;
+  readonly transport: Pick<PeerTransport, 'probe'>;
   readonly logger: TransportLogger;
   readonly status: () => DriverStatus;
   readonly perform: (request: MembershipRequest, signal: AbortSignal) => Promise<number>;
@@ -40,7 +40,7 @@ export class MembershipReconciler {
   readonly #timer: NodeJS.Timeout;
   readonly #stopController = new AbortController();
   #isChecking = false;
-  #nextReaddressMs = 0;
+  #nextReaddressAtMs = 0;
   /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
   #announcedToLeader = 0;
   #announcementsLeft = 0;
@@ -54,7 +54,7 @@ export class MembershipReconciler {
 
   constructor(options: MembershipReconcilerOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#check(), CHECK_EVERY_MS);
+    this.#timer = setInterval(() => void this.#check(), CHECK_INTERVAL_MS);
     this.#timer.unref();
   }
 
@@ -84,8 +84,8 @@ export class MembershipReconciler {
   /** Updates this member's client address in the configuration, as etcd's members do when they start. */
   async #announceClientAddress(leader: number): Promise<void> {
     const { member, clusterMembers, perform, logger } = this.#options;
-    const [configured, client] = [clusterMembers.byId(member), clusterMembers.unannounced()];
-    if (client === null) {
+    const [configured, clientAddress] = [clusterMembers.byId(member), clusterMembers.findChangedClientAddress()];
+    if (clientAddress === null) {
       if (this.#announcedToLeader !== 0) logger.info({}, "updated this member's client address in the configuration");
       this.#announcedToLeader = 0;
       return;
@@ -101,7 +101,7 @@ export class MembershipReconciler {
       member,
       host: configured.peerHost,
       port: configured.peerPort,
-      client,
+      client: clientAddress,
     } as const;
     try {
       await perform(request, this.#stepSignal());
@@ -117,14 +117,14 @@ export class MembershipReconciler {
    */
   async #updatePeerAddress(): Promise<void> {
     const { member, clusterMembers, transport, perform, logger } = this.#options;
-    const addressMismatch = clusterMembers.unannouncedPeer();
+    const addressMismatch = clusterMembers.findChangedPeerAddress();
     const configured = clusterMembers.byId(member);
-    if (addressMismatch === null || configured === undefined || performance.now() < this.#nextReaddressMs) return;
-    this.#nextReaddressMs = performance.now() + READDRESS_INTERVAL_MS;
+    if (addressMismatch === null || configured === undefined || performance.now() < this.#nextReaddressAtMs) return;
+    this.#nextReaddressAtMs = performance.now() + READDRESS_INTERVAL_MS;
     const { own, listed } = addressMismatch;
     // Do not replace a routable address with a loopback address, which peers could not reach.
     if (listed !== null && isLoopback(own.host) && !isLoopback(listed.host)) return;
-    const hello = listed === null ? null : await transport.ask(listed, PROBE_TIMEOUT_MS).catch(() => null);
+    const hello = listed === null ? null : await transport.probe(listed, PROBE_TIMEOUT_MS).catch(() => null);
     if (hello?.member === member) return;
     const client = { host: configured.clientHost || own.host, port: configured.clientPort };
     try {
@@ -139,16 +139,16 @@ export class MembershipReconciler {
     const { transport, claim, logger } = this.#options;
     const { id, peerHost: host, peerPort: port } = slot;
     try {
-      const hello = await transport.ask({ host, port }, PROBE_TIMEOUT_MS);
+      const hello = await transport.probe({ host, port }, PROBE_TIMEOUT_MS);
       await claim(slot, hello, this.#stepSignal());
       logger.info({ peer: id }, `${hello.about.name} has started and claimed the slot reserved for member ${id}`);
     } catch (error) {
-      const why = errorMessage(error);
+      const reason = errorMessage(error);
       // This is expected while the process for the slot has not started.
       const isNotStarted = error instanceof PolderError && error.code === 'NotReachable';
-      if (!isNotStarted && this.#lastLoggedBySlot.get(id) !== why)
-        logger.warn({ peer: id }, `the slot reserved for member ${id} is still unclaimed: ${why}`);
-      this.#lastLoggedBySlot.set(id, why);
+      if (!isNotStarted && this.#lastLoggedBySlot.get(id) !== reason)
+        logger.warn({ peer: id }, `the slot reserved for member ${id} is still unclaimed: ${reason}`);
+      this.#lastLoggedBySlot.set(id, reason);
     }
   }
 

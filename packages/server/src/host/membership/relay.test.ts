@@ -10,7 +10,7 @@ function connectRelays(perform: (request: MembershipRequest) => Promise<number>)
   const frameHandlers = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
   const members = new Set([1, 2]);
   const reachable = new Set([1, 2]);
-  const relay = (id: number): Relay =>
+  const createRelay = (id: number): Relay =>
     new Relay({
       openChannel: (_, onFrame) => {
         frameHandlers.set(id, onFrame);
@@ -20,8 +20,8 @@ function connectRelays(perform: (request: MembershipRequest) => Promise<number>)
       isMember: (member) => members.has(member),
       perform,
     });
-  relay(1);
-  return { follower: relay(2), members, reachable, receive: frameHandlers };
+  createRelay(1);
+  return { follower: createRelay(2), members, reachable, frameHandlers };
 }
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
@@ -56,7 +56,7 @@ test('a request fails if not connected; its outcome is unknown after a disconnec
 });
 
 test('invalid UTF-8 is ignored', () => {
-  const { receive: frameHandlers } = connectRelays(async () => 1);
+  const { frameHandlers } = connectRelays(async () => 1);
   expect(() => frameHandlers.get(1)?.(2, 0, Uint8Array.of(0xff))).not.toThrow();
 });
 

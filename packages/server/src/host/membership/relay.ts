@@ -10,7 +10,7 @@ import { type MembershipRequest, parseMembershipCall } from './request.ts';
 
 /** Maximum time that the leader gets for one attempt. */
 const ATTEMPT_TIMEOUT_MS = 10_000;
-const CHECK_EVERY_MS = 500;
+const CHECK_INTERVAL_MS = 500;
 /**
  * If the leader is disconnected for this many consecutive checks, its response counts as lost. The delay is needed
  * because a removed leader disconnects around the time of its last response.
@@ -72,7 +72,7 @@ export class Relay {
         disconnectedChecks = isConnected() ? 0 : disconnectedChecks + 1;
         // A response that was lost with its connection is not retransmitted.
         if (disconnectedChecks === MAX_DISCONNECTED_CHECKS) settle(noResponse('Unknown'));
-      }, CHECK_EVERY_MS);
+      }, CHECK_INTERVAL_MS);
       signal.addEventListener('abort', onAbort, { once: true });
       this.#pendingRequests.set(requestId, settle);
       this.#send(leader, { asks: requestId, request, timeoutMs: ATTEMPT_TIMEOUT_MS });

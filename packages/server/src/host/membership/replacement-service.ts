@@ -3,9 +3,9 @@
  * a notice with that member's configuration entry, and admits the process under a new id if it requests a replacement.
  */
 import {
+  findConfiguredMember,
   isCatchingUp,
   type MembershipChange,
-  memberOf,
   PolderError,
   REPLACEMENT_RULES,
   type ReplacementRejection,
@@ -25,16 +25,16 @@ import {
   isUnusableDirectory,
   mayReplaceItself,
   type ReplacedHost,
-  ReplacementStop,
+  ReplacementStopError,
   SelfReplacement,
 } from './self-replacement.ts';
 
-const CHECK_EVERY_MS = 250;
-const PROBE_EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 250;
+const PROBE_INTERVAL_MS = 1_000;
 const PROBE_TIMEOUT_MS = 2_000;
 const CHANGE_TIMEOUT_MS = 10_000;
 
-const REJECTIONS: Readonly<Record<ReplacementRejection, string>> = {
+const REJECTION_MESSAGES: Readonly<Record<ReplacementRejection, string>> = {
   NotLeader: 'this member is no longer the leader',
   ChangeUnderWay: 'another membership change is in progress',
   MixedVersions: 'the members may run different versions. Run the same version of Polder on every member',
@@ -54,10 +54,10 @@ export class ReplacementService {
   readonly #warnings: RateLimitedLogger;
   readonly #closeController = new AbortController();
   /** When each member may be probed again. Infinite while a probe is in flight. */
-  readonly #nextProbeMs = new Map<number, number>();
+  readonly #nextProbeAtMs = new Map<number, number>();
   readonly #stepCounts = { admitted: 0, promoted: 0 };
   readonly #rejectionCounts = new Map<string, number>();
-  #isStepping = false;
+  #isChangeInFlight = false;
   #getRegistersFailure: () => Error | null = () => null;
 
   constructor(host: ServiceHost, disk: FileDisk | MemoryDisk, admission: Admission, environment: MemberEnvironment) {
@@ -67,9 +67,9 @@ export class ReplacementService {
     this.#replacements = new Replacements({ intervalUs: intervalMs === undefined ? undefined : intervalMs * 1_000 });
     this.#warnings = new RateLimitedLogger(host.options.logger);
     this.#selfReplacement = disk instanceof FileDisk ? new SelfReplacement(host, disk) : null;
-    if (this.#selfReplacement !== null) admission.greetFor(this.#selfReplacement);
+    if (this.#selfReplacement !== null) admission.setOwnReplacement(this.#selfReplacement);
     if (host.tcp === null || host.clusterMembers.isFixed) return;
-    const timer = setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
+    const timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();
     host.onClose(async () => {
       clearInterval(timer);
       this.#closeController.abort();
@@ -77,7 +77,7 @@ export class ReplacementService {
   }
 
   /** Returns whether this member must wait for a listed peer's response before it bootstraps a cluster. */
-  awaits(isConnected: boolean): boolean {
+  mustWaitForPeer(isConnected: boolean): boolean {
     return mayReplaceItself(this.#host.options) ? REPLACEMENT_RULES.awaits(isConnected) : isConnected;
   }
 
@@ -86,26 +86,26 @@ export class ReplacementService {
     const error = this.#selfReplacement?.onFailure(cause) ?? cause;
     const { options } = this.#host;
     this.#closeController.abort();
-    if (error instanceof ReplacementStop && error.shouldRestart) this.#logRestart(error);
+    if (error instanceof ReplacementStopError && error.shouldRestart) this.#logRestart(error);
     else options.logger.fatal({ err: cause }, 'stopped');
     return error;
   }
 
-  #logRestart({ code, summary }: ReplacementStop): void {
+  #logRestart({ code, summary }: ReplacementStopError): void {
     const level = code === 'Admitted' ? 'info' : 'warn';
     this.#host.options.logger[level]({ code }, `replacement: ${summary}. The next start continues by itself.`);
   }
 
   /** Sets a callback that reports the registers' fatal error, or null while they are healthy. */
-  watchRegisters(failure: () => Error | null): void {
-    this.#getRegistersFailure = failure;
+  setRegistersFailureSource(getFailure: () => Error | null): void {
+    this.#getRegistersFailure = getFailure;
   }
 
   /**
    * Waits briefly for the leader to accept or reject an empty directory. Throws `Stopped` if the member has stopped by
    * then.
    */
-  async untilSettled(): Promise<void> {
+  async waitForDirectoryVerdict(): Promise<void> {
     await this.#selfReplacement?.waitForVerdict();
     await this.#host.until(() => true);
   }
@@ -115,18 +115,18 @@ export class ReplacementService {
     if (this.#closeController.signal.aborted || status.phase === 'opening') return;
     this.#replacements.observe(this.#host.nowUs(), status);
     this.#checkRegisters();
-    this.#warnIfListedAlone();
+    this.#warnIfOnlySelfIsListed();
     // While there is no leader, every member sends notices, so that a superseded member does not conclude that it was
     // removed.
     if (status.role !== 'leader' && status.leader !== 0) return;
     const { members } = this.#host.clusterMembers;
-    for (const id of this.#nextProbeMs.keys())
-      if (!members.some((each) => each.id === id)) this.#nextProbeMs.delete(id);
+    for (const id of this.#nextProbeAtMs.keys())
+      if (!members.some((each) => each.id === id)) this.#nextProbeAtMs.delete(id);
     for (const member of members) if (this.#isProbeDue(member)) void this.#probe(member);
-    if (!this.#isStepping) void this.#step();
+    if (!this.#isChangeInFlight) void this.#applyNextChange();
   }
 
-  #warnIfListedAlone(): void {
+  #warnIfOnlySelfIsListed(): void {
     const { options, clusterMembers } = this.#host;
     const isListedAlone = options.autoReplace === true && options.join !== true && options.members.length === 1;
     if (!isListedAlone || clusterMembers.members.length < 2) return;
@@ -144,57 +144,57 @@ export class ReplacementService {
 
   #isProbeDue({ id, peerPort }: ClusterMember): boolean {
     if (id === this.#host.options.self.id || peerPort === 0) return false;
-    return performance.now() >= (this.#nextProbeMs.get(id) ?? 0) && !this.#admission.isSettledMember(id);
+    return performance.now() >= (this.#nextProbeAtMs.get(id) ?? 0) && !this.#admission.isActiveMember(id);
   }
 
   async #probe(member: ClusterMember): Promise<void> {
     const { id, name, peerHost, peerPort } = member;
     const notice = this.#replacements.noticeFor(this.#host.status(), id);
     if (notice === null) return;
-    this.#nextProbeMs.set(id, Number.POSITIVE_INFINITY);
+    this.#nextProbeAtMs.set(id, Number.POSITIVE_INFINITY);
     // Connecting to the configured address authenticates the process: with TLS it needs a certificate for that host.
     const hello = await this.#admission.notify({ host: peerHost, port: peerPort }, name, notice, PROBE_TIMEOUT_MS);
     if (
       hello !== null &&
       this.#host.status().role === 'leader' &&
       hello.about.name === name &&
-      hello.appliesFor !== 0 &&
-      hello.appliesFor !== notice.directory
+      hello.newDirectoryId !== 0 &&
+      hello.newDirectoryId !== notice.directory
     ) {
       const context = encodeMemberContext({ ...hello.about, peerHost, peerPort });
-      await this.#admit(member, hello.appliesFor, context, hello.isSameVersion);
+      await this.#admit(member, hello.newDirectoryId, context, hello.isSameVersion);
     }
-    this.#nextProbeMs.set(id, performance.now() + PROBE_EVERY_MS);
+    this.#nextProbeAtMs.set(id, performance.now() + PROBE_INTERVAL_MS);
   }
 
   async #admit(
-    former: ClusterMember,
+    oldMember: ClusterMember,
     directory: number,
     context: Uint8Array,
     applicantHasSameVersion: boolean,
   ): Promise<void> {
     const { options, clusterMembers } = this.#host;
-    const others = clusterMembers.members.filter(({ id }) => id !== former.id && id !== options.self.id);
+    const others = clusterMembers.members.filter(({ id }) => id !== oldMember.id && id !== options.self.id);
     const isSameVersion = applicantHasSameVersion && others.every(({ id }) => this.#admission.runsSameVersion(id));
-    const applicant = { former: former.id, directory, context, isSameVersion };
+    const applicant = { former: oldMember.id, directory, context, isSameVersion };
     const changes = this.#replacements.admit(this.#host.nowUs(), this.#host.status(), applicant);
     const error =
-      typeof changes === 'string' ? new PolderError(changes, REJECTIONS[changes]) : await this.#change(changes);
+      typeof changes === 'string' ? new PolderError(changes, REJECTION_MESSAGES[changes]) : await this.#change(changes);
     if (error === null) {
       this.#stepCounts.admitted++;
-      const what = `removed ${former.name} as member ${former.id}, and admitted it as a learner with a new number`;
-      return options.logger.warn({ code: 'Admitted', peer: former.id }, `replacement: ${what}`);
+      const what = `removed ${oldMember.name} as member ${oldMember.id}, and admitted it as a learner with a new number`;
+      return options.logger.warn({ code: 'Admitted', peer: oldMember.id }, `replacement: ${what}`);
     }
     this.#rejectionCounts.set(error.code, (this.#rejectionCounts.get(error.code) ?? 0) + 1);
     this.#warnings.warn(
-      { code: error.code, peer: former.id },
-      `replacement: ${former.name} must wait: ${error.message}`,
+      { code: error.code, peer: oldMember.id },
+      `replacement: ${oldMember.name} must wait: ${error.message}`,
     );
   }
 
-  async #step(): Promise<void> {
+  async #applyNextChange(): Promise<void> {
     const { options, clusterMembers } = this.#host;
-    this.#isStepping = true;
+    this.#isChangeInFlight = true;
     // One change per check, because each step is derived from the current configuration.
     for (const step of this.#replacements.nextChanges(this.#host.nowUs(), this.#host.status())) {
       if ((await this.#change([step])) !== null) continue;
@@ -207,7 +207,7 @@ export class ReplacementService {
       }
       break;
     }
-    this.#isStepping = false;
+    this.#isChangeInFlight = false;
   }
 
   /** Applies the changes. Returns null on success. Otherwise returns the error, and a later check retries. */
@@ -224,12 +224,12 @@ export class ReplacementService {
 
   /** Writes the replacement metrics. */
   write(out: Exposition): void {
-    const ownEntry = memberOf(this.#host.status().configuration, this.#host.options.self.id);
-    const isLearning = ownEntry !== undefined && isCatchingUp(ownEntry);
+    const ownEntry = findConfiguredMember(this.#host.status().configuration, this.#host.options.self.id);
+    const isStillCatchingUp = ownEntry !== undefined && isCatchingUp(ownEntry);
     const phases = {
-      applying: (this.#selfReplacement?.appliesFor ?? 0) !== 0,
-      catching_up: isLearning,
-      recent: ownEntry !== undefined && !isLearning && replacementStageOf(ownEntry.context) !== null,
+      applying: (this.#selfReplacement?.newDirectoryId ?? 0) !== 0,
+      catching_up: isStillCatchingUp,
+      recent: ownEntry !== undefined && !isStillCatchingUp && replacementStageOf(ownEntry.context) !== null,
     };
     out.gauge(
       'polder_replacement_phase',

@@ -1,7 +1,7 @@
-import type { MembershipRequest, NumberedChange } from '@polder/client/membership';
+import type { MemberChangeById, MembershipRequest } from '@polder/client/membership';
 import { CONFIGURED_MEMBERS_MAX, PolderError } from '@polder/core';
 
-export { MEMBERSHIP_PATH, type MembershipRequest, type NumberedChange } from '@polder/client/membership';
+export { MEMBERSHIP_PATH, type MemberChangeById, type MembershipRequest } from '@polder/client/membership';
 
 export interface MembershipCall {
   readonly request: MembershipRequest;
@@ -54,7 +54,7 @@ function parseReservation(value: unknown): { keepsPlaceFor?: 'voter' | 'learner'
   return { keepsPlaceFor: value };
 }
 
-function parseChanges(value: unknown): NumberedChange[] {
+function parseChanges(value: unknown): MemberChangeById[] {
   if (!Array.isArray(value) || value.length === 0 || value.length > CONFIGURED_MEMBERS_MAX) {
     throw invalidRequestError(`changes must be an array of 1 to ${CONFIGURED_MEMBERS_MAX} items`);
   }

@@ -19,18 +19,18 @@ type Settings = Omit<MemberOptions, 'name' | 'members'>;
 /** Three members, each of which restarts automatically as under `polder serve`. */
 class Cluster {
   readonly root = temporaryDirectory();
-  readonly running = new Map<string, Member>();
+  readonly runningMembers = new Map<string, Member>();
   /** The error code of each member that has stopped permanently. */
   readonly failures = new Map<string, string>();
   readonly logs: string[] = [];
   readonly #runs = new Map<string, { stop: AbortController; done: Promise<void> }>();
   readonly #settings: Settings;
-  readonly #intervalMs: number;
+  readonly #replacementIntervalMs: number;
   initialMembers: { name: string; id: number; peerPort: number }[] = [];
 
-  constructor(settings: Settings, intervalMs: number) {
+  constructor(settings: Settings, replacementIntervalMs: number) {
     this.#settings = settings;
-    this.#intervalMs = intervalMs;
+    this.#replacementIntervalMs = replacementIntervalMs;
   }
 
   path(name: string, ...file: string[]): string {
@@ -49,11 +49,11 @@ class Cluster {
   }
 
   async #run(options: MemberOptions, name: string, signal: AbortSignal): Promise<void> {
-    const member = await startMember(options, { replacementIntervalMs: this.#intervalMs });
+    const member = await startMember(options, { replacementIntervalMs: this.#replacementIntervalMs });
     if (signal.aborted) return member.close({ handOver: false });
-    this.running.set(name, member);
+    this.runningMembers.set(name, member);
     const error = await member.stopped;
-    this.running.delete(name);
+    this.runningMembers.delete(name);
     if (error === null || signal.aborted) return;
     const next = optionsToRejoin(options, error);
     if (next === null) throw error;
@@ -62,7 +62,7 @@ class Cluster {
 
   async stop(...names: string[]): Promise<void> {
     for (const name of names) this.#runs.get(name)?.stop.abort();
-    await Promise.all(names.map(async (name) => this.running.get(name)?.close({ handOver: false })));
+    await Promise.all(names.map(async (name) => this.runningMembers.get(name)?.close({ handOver: false })));
     await Promise.all(names.map(async (name) => this.#runs.get(name)?.done));
   }
 
@@ -72,7 +72,7 @@ class Cluster {
   }
 
   member(name: string): Member {
-    const member = this.running.get(name);
+    const member = this.runningMembers.get(name);
     if (member === undefined) throw new Error(`${name} is not running: ${this.failures.get(name)}`);
     return member;
   }
@@ -80,7 +80,7 @@ class Cluster {
   /** Waits until all three members are voters with these ids, and can serve the test data. */
   async expectVoters(ids: Record<string, number>): Promise<void> {
     const votersAt = (name: string) => {
-      const voters = this.running.get(name)?.membership.list() ?? [];
+      const voters = this.runningMembers.get(name)?.membership.list() ?? [];
       return this.failures.get(name) ?? Object.fromEntries(voters.map((each) => [each.name, each.votes && each.id]));
     };
     await expect.poll(() => NAMES.map(votersAt), POLL_OPTIONS).toEqual(NAMES.map(() => ids));
@@ -100,13 +100,13 @@ class Cluster {
   }
 }
 
-let current: Cluster | undefined;
+let currentCluster: Cluster | undefined;
 
-afterEach(() => current?.stop(...NAMES));
+afterEach(() => currentCluster?.stop(...NAMES));
 
-async function bootstrap(settings: Settings = { autoReplace: true }, intervalMs = 0): Promise<Cluster> {
-  const cluster = new Cluster(settings, intervalMs);
-  current = cluster;
+async function bootstrap(settings: Settings = { autoReplace: true }, replacementIntervalMs = 0): Promise<Cluster> {
+  const cluster = new Cluster(settings, replacementIntervalMs);
+  currentCluster = cluster;
   cluster.initialMembers = await Promise.all(
     NAMES.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })),
   );
@@ -118,7 +118,7 @@ async function bootstrap(settings: Settings = { autoReplace: true }, intervalMs 
 }
 
 /** Corrupts the first records, so that the damage cannot be mistaken for a torn write at the end. */
-function damage(path: string): void {
+function corruptFile(path: string): void {
   writeFileSync(path, readFileSync(path).fill(0x55, 20, 60));
 }
 
@@ -188,11 +188,11 @@ describe('a member that may replace itself', () => {
     const cluster = await bootstrap();
     for (const [i, file] of ['log-1.wal', 'identity.json', 'log-1.wal'].entries()) {
       await cluster.stop('c');
-      damage(cluster.path('c', file));
-      const damaged = readFileSync(cluster.path('c', file));
+      corruptFile(cluster.path('c', file));
+      const corruptBytes = readFileSync(cluster.path('c', file));
       cluster.start('c');
       await cluster.expectVoters({ a: 1, b: 2, c: 4 + i });
-      expect(readFileSync(cluster.path('c', `replaced-${i + 1}`, file))).toEqual(damaged);
+      expect(readFileSync(cluster.path('c', `replaced-${i + 1}`, file))).toEqual(corruptBytes);
     }
     expect(cluster.listQuarantined('c')).toHaveLength(2);
   });
@@ -200,7 +200,7 @@ describe('a member that may replace itself', () => {
   it('keeps the majority when the registers of two members are damaged simultaneously', async () => {
     const cluster = await bootstrap();
     await cluster.stop('b', 'c');
-    for (const name of ['b', 'c']) damage(cluster.path(name, 'registers', 'log-1.wal'));
+    for (const name of ['b', 'c']) corruptFile(cluster.path(name, 'registers', 'log-1.wal'));
     for (const name of ['b', 'c']) cluster.start(name);
     await cluster.expectLog(/asking the leader to replace/);
     await expect.poll(async () => cluster.member('a').put('more', 'written'), POLL_OPTIONS).toBeDefined();
@@ -209,7 +209,7 @@ describe('a member that may replace itself', () => {
   it('is replaced when the log of its registers is damaged or deleted', async () => {
     const cluster = await bootstrap();
     await cluster.stop('c');
-    damage(cluster.path('c', 'registers', 'log-1.wal'));
+    corruptFile(cluster.path('c', 'registers', 'log-1.wal'));
     cluster.start('c');
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
     const name = cluster.member('a').leader()?.name ?? 'a';
@@ -234,11 +234,11 @@ describe('a member that may replace itself', () => {
     await cluster.stop('a');
     for (const name of ['b', 'c']) await cluster.wipe(name);
     for (const name of ['b', 'c']) cluster.start(name);
-    await expect.poll(() => cluster.running.size, POLL_OPTIONS).toBe(2);
+    await expect.poll(() => cluster.runningMembers.size, POLL_OPTIONS).toBe(2);
     await expect(cluster.member('b').put('key', 'other')).rejects.toMatchObject({ outcome: 'notApplied' });
     cluster.start('a');
     for (const name of ['b', 'c']) await cluster.expectLog(new RegExp(`"member":"${name}","code":"AwaitsAdmission"`));
-    await expect.poll(() => cluster.running.get('a')?.membership.nextMember, POLL_OPTIONS).toBe(4);
+    await expect.poll(() => cluster.runningMembers.get('a')?.membership.nextMember, POLL_OPTIONS).toBe(4);
   });
 
   it('recognizes an old directory as superseded, not as removed, while there is no leader', async () => {
@@ -265,7 +265,7 @@ describe('a member that may replace itself', () => {
     await cluster.wipe('c');
     cluster.start('c', { replace: true, peerTls: await tlsFor('elsewhere.invalid') });
     // Startup resolves once the member is admitted, or has waited through several of the leader's probes.
-    await expect.poll(() => cluster.running.has('c'), POLL_OPTIONS).toBe(true);
+    await expect.poll(() => cluster.runningMembers.has('c'), POLL_OPTIONS).toBe(true);
     await cluster.expectLog(/certificate is for DNS:elsewhere.invalid/);
     expect(cluster.member('a').membership.nextMember).toBe(4);
     await cluster.stop('c');
@@ -318,7 +318,7 @@ it('autoReplace leaves the damaged files of a single member where they are', asy
   const member = await startMember({ ...options, autoReplace: true });
   await member.put('key', 'kept');
   await member.close();
-  damage(join(dataDirectory, 'log-1.wal'));
+  corruptFile(join(dataDirectory, 'log-1.wal'));
   await expect(startMember({ ...options, autoReplace: true })).rejects.toMatchObject({ code: 'CorruptLog' });
   expect(readdirSync(dataDirectory)).toContain('log-1.wal');
 });

@@ -20,7 +20,7 @@ const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnap
  * writes.
  */
 const MAX_STARTS = 6;
-const POLL_MS = 20;
+const POLL_INTERVAL_MS = 20;
 /**
  * How long startup waits to hear whether an empty directory is rejected. The leader probes such members every second.
  */
@@ -41,7 +41,7 @@ export type ReplacedHost = Pick<
 >;
 
 /** The error with which a self-replacing member stops. */
-export class ReplacementStop extends PolderError {
+export class ReplacementStopError extends PolderError {
   /** Whether the next start continues the replacement. */
   shouldRestart: boolean;
   /** What happened, for the log. Unlike `message`, it contains no instructions for the operator. */
@@ -84,7 +84,7 @@ export function checkReplacementOptions(options: HostOptions): void {
  * null if it stopped for another reason.
  */
 export function optionsToRejoin<Options extends Settings>(options: Options, error: unknown): Options | null {
-  if (!(error instanceof ReplacementStop && error.shouldRestart)) return null;
+  if (!(error instanceof ReplacementStopError && error.shouldRestart)) return null;
   // The member had a cluster, so it must not treat the empty directory as a first start.
   return error.code === 'DirectoryLost' ? { ...options, replace: true } : options;
 }
@@ -109,9 +109,9 @@ export class SelfReplacement {
   readonly #host: ReplacedHost;
   readonly #disk: FileDisk;
   /** Whether this member has no id yet, and so talks to no peer. */
-  readonly isApplicant: boolean;
+  readonly isAwaitingId: boolean;
   #isRequestingWhileRunning = false;
-  #successorState: 'none' | 'writing' | 'durable' = 'none';
+  #successorRecordState: 'none' | 'writing' | 'durable' = 'none';
   #failure: Error | null = null;
   #hasStarted = false;
   #isClosed = false;
@@ -119,13 +119,13 @@ export class SelfReplacement {
   constructor(host: ReplacedHost, disk: FileDisk) {
     this.#host = host;
     this.#disk = disk;
-    this.isApplicant = disk.identity.replaces === true && disk.identity.number === undefined;
+    this.isAwaitingId = disk.identity.replaces === true && disk.identity.number === undefined;
     disk.onLost((error) => host.onStopped(error));
     host.onClose(() => this.#waitForSuccessorNotice());
-    if (!this.isApplicant) return;
+    if (!this.isAwaitingId) return;
     const hint = 'That needs a majority without this member. If it takes a long time, the log of the leader says why';
     const message = `This member is waiting for the leader to admit it in place of its former identity. ${hint}.`;
-    host.clusterMembers.explainWaiting(message);
+    host.clusterMembers.setWaitingMessage(message);
     host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${message}`);
   }
 
@@ -133,9 +133,9 @@ export class SelfReplacement {
    * While this member is requesting a replacement, the id of the data directory that needs a new member id; otherwise
    * 0.
    */
-  get appliesFor(): number {
+  get newDirectoryId(): number {
     const { directory, successor = 0 } = this.#disk.identity;
-    if (this.isApplicant) return directory;
+    if (this.isAwaitingId) return directory;
     return this.#isRequestingWhileRunning ? successor : 0;
   }
 
@@ -150,9 +150,9 @@ export class SelfReplacement {
    * request.
    */
   requestWhileRunning(damage: PolderError): boolean {
-    if (!this.#isEnabled || this.#failure !== null || this.isApplicant) return false;
-    if (this.#successorState !== 'durable') {
-      if (this.#successorState === 'none') void this.#recordSuccessor();
+    if (!this.#isEnabled || this.#failure !== null || this.isAwaitingId) return false;
+    if (this.#successorRecordState !== 'durable') {
+      if (this.#successorRecordState === 'none') void this.#recordSuccessor();
       return false;
     }
     // A leader cannot admit itself.
@@ -173,9 +173,9 @@ export class SelfReplacement {
    * replacements for an hour.
    */
   async #recordSuccessor(): Promise<void> {
-    this.#successorState = 'writing';
+    this.#successorRecordState = 'writing';
     const { successor = newDirectoryId() } = this.#disk.identity;
-    this.#successorState = (await this.#disk.updateIdentityDurably({ successor })) ? 'durable' : 'none';
+    this.#successorRecordState = (await this.#disk.updateIdentityDurably({ successor })) ? 'durable' : 'none';
   }
 
   onNotice(notice: ReplacementNotice): void {
@@ -184,7 +184,7 @@ export class SelfReplacement {
     // Until the log is read, this member does not know its cluster. The leader sends the notice again.
     if (phase === 'opening' && this.#failure === null) return;
     const verdict = interpretNotice(notice, {
-      member: this.isApplicant ? null : options.self.id,
+      member: this.isAwaitingId ? null : options.self.id,
       directory: this.#disk.identity.directory,
       cluster,
       isFounding: this.#isEnabled && !registered && options.join !== true,
@@ -198,7 +198,7 @@ export class SelfReplacement {
     this.#disk.recordMemberId(memberId);
     const summary = `The leader has admitted this member with the new number ${memberId}`;
     const cause = new PolderError('Admitted', `${summary}. Start it again to join.`);
-    this.#host.onStopped(new ReplacementStop(cause, true, summary));
+    this.#host.onStopped(new ReplacementStopError(cause, true, summary));
   }
 
   #onSuperseded(memberId: number): void {
@@ -207,7 +207,7 @@ export class SelfReplacement {
       const why = `${this.#host.options.self.name} is member ${memberId} of its cluster, but with a different data directory`;
       const message = `${why}. Start it with that directory. ${REPLACE_ADVICE}`;
       this.#host.onStopped(new PolderError('DirectoryReplaced', message));
-    } else if (failure instanceof ReplacementStop && !failure.shouldRestart) {
+    } else if (failure instanceof ReplacementStopError && !failure.shouldRestart) {
       this.#disk.updateIdentity({ unusable: failure.code });
       failure.shouldRestart = true;
     }
@@ -220,14 +220,14 @@ export class SelfReplacement {
   }
 
   #prepareRestart(error: Error): Error {
-    if (!(error instanceof PolderError) || error instanceof ReplacementStop) return error;
-    if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStop(error, false);
+    if (!(error instanceof PolderError) || error instanceof ReplacementStopError) return error;
+    if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStopError(error, false);
     if (!this.#isEnabled) return error;
     // The log still has the votes, so a restart can repair the state. But if startup itself failed, no peer could
     // supply a snapshot.
-    if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStop(error, true) : error;
+    if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStopError(error, true) : error;
     if (isUnusableDirectory(error)) this.#disk.updateIdentity({ unusable: error.code });
-    return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStop(error, true) : error;
+    return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;
   }
 
   /**
@@ -236,19 +236,20 @@ export class SelfReplacement {
    */
   async waitForVerdict(): Promise<void> {
     this.#hasStarted = true;
-    if (!this.isApplicant && !this.#isEnabled) return;
+    if (!this.isAwaitingId && !this.#isEnabled) return;
     const isSettled = (): boolean => this.#isClosed || this.#failure !== null || this.#host.status().lastIndex > 0;
-    await pollUntil(isSettled, this.isApplicant ? ADMISSION_TIMEOUT_MS : VERDICT_TIMEOUT_MS);
+    await pollUntil(isSettled, this.isAwaitingId ? ADMISSION_TIMEOUT_MS : VERDICT_TIMEOUT_MS);
   }
 
   async #waitForSuccessorNotice(): Promise<void> {
     this.#isClosed = true;
     const failure = this.#failure;
-    if (failure instanceof ReplacementStop) await pollUntil(() => failure.shouldRestart, SUCCESSOR_NOTICE_TIMEOUT_MS);
+    if (failure instanceof ReplacementStopError)
+      await pollUntil(() => failure.shouldRestart, SUCCESSOR_NOTICE_TIMEOUT_MS);
   }
 }
 
 async function pollUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
-  while (!condition() && performance.now() < deadlineMs) await sleep(POLL_MS);
+  while (!condition() && performance.now() < deadlineMs) await sleep(POLL_INTERVAL_MS);
 }

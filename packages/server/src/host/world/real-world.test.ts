@@ -2,7 +2,7 @@ import type { DiskOperation, DiskResult } from '@polder/core';
 import { expect, test } from 'vitest';
 import { type EventSink, RealClock, RealRandom, RealWorld } from './real-world.ts';
 
-class SilentDisk {
+class StubDisk {
   deliver: (token: number, result: DiskResult) => void = () => {};
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
     this.deliver = deliver;
@@ -31,7 +31,7 @@ class RecordingSink implements EventSink {
 }
 
 function createWorld() {
-  const disk = new SilentDisk();
+  const disk = new StubDisk();
   const sink = new RecordingSink();
   const failures: unknown[] = [];
   const world = new RealWorld({ network: { send: () => {} }, disk, onFailure: (error) => failures.push(error) });
@@ -48,7 +48,7 @@ test('simultaneous events are handled in one tick, later ones in another', async
   const { disk, sink, world } = createWorld();
   world.onFrame(2, 200, new Uint8Array(3));
   disk.deliver(7, { type: 'done' });
-  world.run(() => sink.events.push('proposal'));
+  world.dispatch(() => sink.events.push('proposal'));
   expect(sink.events).not.toContain('turn');
   await waitForTick(sink);
   await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
@@ -63,10 +63,10 @@ test('no events reach the driver after a tick has thrown', async () => {
   sink.onTick = () => {
     throw new Error('a bug');
   };
-  world.schedule();
+  world.scheduleTick();
   await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
   disk.deliver(1, { type: 'done' });
-  world.schedule();
+  world.scheduleTick();
   await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
   expect(failures).toEqual([new Error('a bug')]);
   expect(sink.events).toEqual(['turn']);

@@ -8,10 +8,10 @@ import {
   type Clock,
   type Disk,
   type DiskResult,
-  draw,
   type Network,
   type Random,
-  scaled,
+  randomAt,
+  scaleRandom,
   type World,
 } from '@polder/core';
 
@@ -29,13 +29,13 @@ export interface EventSink {
 }
 
 export class RealClock implements Clock {
-  readonly #wake: () => void;
+  readonly #onWake: () => void;
   #deadlineUs = Number.POSITIVE_INFINITY;
   #timer: NodeJS.Timeout | null = null;
-  #timerUs = Number.POSITIVE_INFINITY;
+  #timerDeadlineUs = Number.POSITIVE_INFINITY;
 
-  constructor(wake: () => void) {
-    this.#wake = wake;
+  constructor(onWake: () => void) {
+    this.#onWake = onWake;
   }
 
   monotonicUs(): number {
@@ -52,14 +52,14 @@ export class RealClock implements Clock {
     if (monotonicUs === Number.POSITIVE_INFINITY) return this.#cancel();
     // If the current timer fires earlier, keep it and recheck the deadline then. That way, postponing a deadline needs
     // no new timer.
-    if (this.#timer !== null && this.#timerUs <= monotonicUs) return;
+    if (this.#timer !== null && this.#timerDeadlineUs <= monotonicUs) return;
     this.#cancel();
     this.#arm();
   }
 
   #arm(): void {
     const delayMs = Math.ceil((this.#deadlineUs - this.monotonicUs()) / 1_000);
-    this.#timerUs = this.#deadlineUs;
+    this.#timerDeadlineUs = this.#deadlineUs;
     this.#timer = setTimeout(() => this.#onTimer(), Math.min(Math.max(delayMs, 0), MAX_TIMEOUT_MS));
   }
 
@@ -72,7 +72,7 @@ export class RealClock implements Clock {
     this.#timer = null;
     if (this.monotonicUs() < this.#deadlineUs) return this.#arm();
     this.#deadlineUs = Number.POSITIVE_INFINITY;
-    this.#wake();
+    this.#onWake();
   }
 }
 
@@ -89,7 +89,7 @@ export class RealRandom implements Random {
     assert(bound > 0, 'the bound is positive');
     const n = this.#drawCounts.get(streamId) ?? 0;
     this.#drawCounts.set(streamId, n + 1);
-    return scaled(draw(this.#seed, streamId, 0, n), bound);
+    return scaleRandom(randomAt(this.#seed, streamId, 0, n), bound);
   }
 }
 
@@ -116,8 +116,8 @@ export class RealWorld implements World {
     this.disk = options.disk;
     this.random = options.random ?? new RealRandom();
     this.#onFailure = options.onFailure;
-    this.clock = new RealClock(() => this.run((sink) => sink.onWake()));
-    options.disk.onComplete((token, result) => this.run((sink) => sink.onDisk(token, result)));
+    this.clock = new RealClock(() => this.dispatch((sink) => sink.onWake()));
+    options.disk.onComplete((token, result) => this.dispatch((sink) => sink.onDisk(token, result)));
   }
 
   /** Attaches the driver, which can only be created after the world. */
@@ -130,16 +130,16 @@ export class RealWorld implements World {
    * Handles a frame from the transport. Frames that arrive before the driver is attached are lost, as on any network.
    */
   onFrame(from: number, directory: number, frame: Uint8Array): void {
-    if (this.#sink !== null) this.run((sink) => sink.onFrame(from, frame, directory));
+    if (this.#sink !== null) this.dispatch((sink) => sink.onFrame(from, frame, directory));
   }
 
   /** Called when the connection to a peer breaks. */
   onUnreachable(peer: number): void {
-    if (this.#sink !== null) this.run((sink) => sink.onUnreachable(peer));
+    if (this.#sink !== null) this.dispatch((sink) => sink.onUnreachable(peer));
   }
 
   /** Queues an event for the driver and schedules a tick. Does nothing after `stop`. */
-  run(enqueue: (sink: EventSink) => void): void {
+  dispatch(enqueue: (sink: EventSink) => void): void {
     if (this.#isStopped) return;
     assert(this.#sink !== null, 'a driver is attached');
     try {
@@ -147,11 +147,11 @@ export class RealWorld implements World {
     } catch (error) {
       return this.#fail(error);
     }
-    this.schedule();
+    this.scheduleTick();
   }
 
   /** Schedules a tick, which handles all events that have arrived by the time it runs. */
-  schedule(): void {
+  scheduleTick(): void {
     if (this.#isTickScheduled || this.#isStopped) return;
     this.#isTickScheduled = true;
     setImmediate(() => this.#tick());

@@ -22,7 +22,7 @@ const CURRENT_TIME_SUFFIXES = ['date', 'time', 'timestamp'];
 export function replaceClock(database: DatabaseSync): (timeMs: number, logIndex: number) => void {
   const referenceDatabase = openDatabase(':memory:');
   let [now, seed, randomCount] = ['', 0, 0];
-  const call = (name: string, ...values: unknown[]): string => {
+  const callBuiltin = (name: string, ...values: unknown[]): string => {
     const placeholders = values.map(() => '?').join(', ');
     return referenceDatabase.prepare(`select ${name}(${placeholders}) as value`).get(...(values as string[]))?.[
       'value'
@@ -32,11 +32,11 @@ export function replaceClock(database: DatabaseSync): (timeMs: number, logIndex:
   for (const [name, timeIndex] of Object.entries(TIME_ARGUMENT_INDEX)) {
     database.function(name, options, (...values: unknown[]) => {
       const args = values.length > timeIndex ? values : [...values, 'now'];
-      return call(name, ...args.map((value) => (String(value).toLowerCase() === 'now' ? now : value)));
+      return callBuiltin(name, ...args.map((value) => (String(value).toLowerCase() === 'now' ? now : value)));
     });
   }
   for (const name of CURRENT_TIME_SUFFIXES) {
-    database.function(`current_${name}`, options, () => call(name === 'timestamp' ? 'datetime' : name, now));
+    database.function(`current_${name}`, options, () => callBuiltin(name === 'timestamp' ? 'datetime' : name, now));
   }
   const nextRandomBytes = (): Buffer => createHash('sha512').update(`${seed}/${randomCount++}`).digest();
   database.function('random', { varargs: true }, () => nextRandomBytes().readBigInt64LE());

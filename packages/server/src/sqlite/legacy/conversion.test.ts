@@ -21,7 +21,7 @@ create trigger noted after insert on notes begin insert into search (rowid, text
 `;
 const SELECT_NOTES = 'select text from notes order by id';
 
-function unpack(name: string): string {
+function unpackFixture(name: string): string {
   const directory = temporaryDirectory();
   const files = JSON.parse(
     gunzipSync(readFileSync(join(import.meta.dirname, 'changesets.fixture.json.gz'))).toString(),
@@ -33,14 +33,14 @@ function unpack(name: string): string {
   return join(directory, name);
 }
 
-async function expectWorking(db: ReplicatedSqlite, nextId: number): Promise<void> {
+async function expectWritesWork(db: ReplicatedSqlite, nextId: number): Promise<void> {
   await db.migrate(SCHEMA);
   await db.execute("insert into notes (text) values ('date')");
   expect(await queryColumn(db, "select rowid from search('apple OR date')")).toEqual([1, nextId]);
 }
 
 it('a cluster is read-only until its last member is upgraded, then converts and reports any differences', async () => {
-  const cluster = new SqliteCluster({}, unpack('diverged'));
+  const cluster = new SqliteCluster({}, unpackFixture('diverged'));
   const [a, b] = await Promise.all([cluster.start('a'), cluster.start('b')]);
   await a.migrate(SCHEMA);
   expect(await queryColumn(b, SELECT_NOTES)).toEqual(['apple', 'berry', 'cherry']);
@@ -49,7 +49,7 @@ it('a cluster is read-only until its last member is upgraded, then converts and 
   const divergedMembers: string[] = [];
   const all = [a, b, await cluster.start('c')];
   for (const db of all) db.events.on('diverged', ({ members }) => divergedMembers.push(...members));
-  await expectWorking(a, 4);
+  await expectWritesWork(a, 4);
   const memberFile = (name: string, file: string): string => join(cluster.directoryOf(name), file);
   await expect.poll(() => NAMES.every((name) => existsSync(memberFile(name, 'before-conversion.db')))).toBe(true);
   const strays = await Promise.all(all.map((db) => queryColumn(db, 'select text from strays')));
@@ -67,37 +67,37 @@ it('a cluster is read-only until its last member is upgraded, then converts and 
 });
 
 it('a member that misses the conversion and installs a snapshot keeps its legacy file', async () => {
-  const cluster = new SqliteCluster(SHORT_LOG, unpack('diverged'));
+  const cluster = new SqliteCluster(SHORT_LOG, unpackFixture('diverged'));
   const [a, c] = await Promise.all([cluster.start('a'), cluster.start('c')]);
   await queryColumn(a, SELECT_NOTES);
   const b = await cluster.start('b');
-  await expectWorking(a, 4);
+  await expectWritesWork(a, 4);
   await b.close();
   for (let row = 0; row < 30; row++) await a.execute('insert into users values (?)', [`user ${row}`]);
   await Promise.all([a.snapshot(), c.snapshot()]);
 
   // The conversion waits until all members are running. To make b miss it, restart b from a pre-conversion directory.
-  const dataDirectory = join(unpack('diverged'), 'b');
-  const lagging = await cluster.start('b', { dataDirectory });
-  expect(await queryColumn(lagging, "select count(*) from users where mail like 'user %'")).toEqual([30]);
+  const dataDirectory = join(unpackFixture('diverged'), 'b');
+  const laggingMember = await cluster.start('b', { dataDirectory });
+  expect(await queryColumn(laggingMember, "select count(*) from users where mail like 'user %'")).toEqual([30]);
   const oldDatabase = new DatabaseSync(join(dataDirectory, 'before-conversion.db'));
   expect(oldDatabase.prepare('select id from strays').all()).toEqual([{ id: 1 }]);
 });
 
 it('a cluster that was halted by a log entry restarts and skips that entry', async () => {
-  const [db] = await new SqliteCluster({}, unpack('stopped')).startAll();
-  await expectWorking(db, 2);
+  const [db] = await new SqliteCluster({}, unpackFixture('stopped')).startAll();
+  await expectWritesWork(db, 2);
   expect(await queryColumn(db, 'select mail from users')).toEqual(['Ann']);
   expect((await db.execute('update users set mail = lower(mail) returning mail')).rows).toEqual([['ann']]);
 });
 
 it('restoring a legacy backup recreates its triggers, and gives each member the same file', async () => {
-  const [file, cluster] = [unpack('backup.sqlite'), new SqliteCluster()];
+  const [file, cluster] = [unpackFixture('backup.sqlite'), new SqliteCluster()];
   for (const name of NAMES) await restoreSqlite({ file, name, dataDirectory: cluster.directoryOf(name) });
   const all = await cluster.startAll();
   expect(
     new Set(await Promise.all(all.map(async (db) => JSON.stringify(await db.query('select * from polder_migrations')))))
       .size,
   ).toBe(1);
-  await expectWorking(all[0], 3);
+  await expectWritesWork(all[0], 3);
 });

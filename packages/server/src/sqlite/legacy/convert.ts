@@ -4,7 +4,7 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase, quoteName } from '../sql/database.ts';
-import { createOwnTables, digestToName, hasTable, readSequence, recordMigration } from '../sql/own-tables.ts';
+import { createInternalTables, digestToName, hasTable, readSequence, recordMigration } from '../sql/own-tables.ts';
 
 const MAX_REPORTED_ROWS = 1_000;
 const USER_TABLES = `select name from pragma_table_list where schema = ? and type = 'table'
@@ -22,7 +22,7 @@ export function adoptDatabase(database: DatabaseSync): void {
   const digests = readLegacyColumn('select lower(hex(digest)) as value from polder_migrations');
   database.exec('begin; drop table if exists polder_state');
   if (isLegacy) database.exec('drop table polder_triggers; drop table polder_parts; drop table polder_migrations');
-  createOwnTables(database);
+  createInternalTables(database);
   for (const trigger of triggers) database.exec(trigger);
   for (const digest of digests) recordMigration(database, { name: digestToName(digest), digest }, null);
   database.exec('commit');

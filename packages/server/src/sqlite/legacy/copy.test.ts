@@ -31,7 +31,7 @@ it('a copy is a consistent snapshot, despite concurrent writes and checkpoints',
       for (const step of before) if (step !== 'read') runStep(step, database);
       const expected = database.prepare(SUMMARY_QUERY).get();
 
-      const copy = legacy.copy() as Generator<Uint8Array>;
+      const copy = legacy.streamSnapshot() as Generator<Uint8Array>;
       const chunks = [copy.next().value];
       for (const step of during) {
         if (step === 'read') chunks.push(copy.next().value);

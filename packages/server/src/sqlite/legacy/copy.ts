@@ -23,35 +23,35 @@ const CHUNK_BYTES = 256 * 1024;
 /** File descriptors of a database and its WAL. */
 export interface DatabaseFiles {
   readonly database: number;
-  readonly log: number;
+  readonly wal: number;
 }
 
 /** Streams the database and its WAL. The caller must have opened a read transaction, which `endTransaction` closes. */
-export function* streamCopy({ database, log }: DatabaseFiles, endTransaction: () => void): Generator<Uint8Array> {
+export function* streamCopy({ database, wal }: DatabaseFiles, endTransaction: () => void): Generator<Uint8Array> {
   try {
     const databaseBytes = fstatSync(database).size;
-    const salts = read(log, WAL_SALTS_OFFSET, SALTS_BYTES);
-    const logBytes = findValidWalBytes(log, salts);
-    const isSameLog = (): boolean => read(log, WAL_SALTS_OFFSET, SALTS_BYTES).equals(salts);
+    const salts = readBytes(wal, WAL_SALTS_OFFSET, SALTS_BYTES);
+    const walBytes = findValidWalBytes(wal, salts);
+    const isSameWal = (): boolean => readBytes(wal, WAL_SALTS_OFFSET, SALTS_BYTES).equals(salts);
     for (let offset = 0; offset < databaseBytes; offset += CHUNK_BYTES) {
       yield readChunk(CHUNK_TYPE.legacyDatabase, database, offset, Math.min(CHUNK_BYTES, databaseBytes - offset));
     }
-    for (let offset = 0; offset < logBytes && isSameLog(); offset += CHUNK_BYTES) {
-      yield readChunk(CHUNK_TYPE.legacyWal, log, offset, Math.min(CHUNK_BYTES, logBytes - offset));
+    for (let offset = 0; offset < walBytes && isSameWal(); offset += CHUNK_BYTES) {
+      yield readChunk(CHUNK_TYPE.legacyWal, wal, offset, Math.min(CHUNK_BYTES, walBytes - offset));
     }
-    yield Uint8Array.of(isSameLog() ? CHUNK_TYPE.end : CHUNK_TYPE.endWithoutLegacyWal);
+    yield Uint8Array.of(isSameWal() ? CHUNK_TYPE.end : CHUNK_TYPE.endWithoutLegacyWal);
   } finally {
     endTransaction();
   }
 }
 
 /** Returns the size of the WAL's current generation. Any frames beyond it are left over from earlier generations. */
-function findValidWalBytes(log: number, salts: Buffer): number {
-  const { size } = fstatSync(log);
+function findValidWalBytes(wal: number, salts: Buffer): number {
+  const { size } = fstatSync(wal);
   if (size < WAL_HEADER_BYTES) return 0;
-  const frameBytes = FRAME_HEADER_BYTES + read(log, WAL_PAGE_SIZE_OFFSET, 4).readUInt32BE();
+  const frameBytes = FRAME_HEADER_BYTES + readBytes(wal, WAL_PAGE_SIZE_OFFSET, 4).readUInt32BE();
   const isValid = (frame: number): boolean =>
-    read(log, WAL_HEADER_BYTES + frame * frameBytes + FRAME_SALTS_OFFSET, SALTS_BYTES).equals(salts);
+    readBytes(wal, WAL_HEADER_BYTES + frame * frameBytes + FRAME_SALTS_OFFSET, SALTS_BYTES).equals(salts);
   let [low, high] = [0, Math.floor((size - WAL_HEADER_BYTES) / frameBytes)];
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
@@ -61,7 +61,7 @@ function findValidWalBytes(log: number, salts: Buffer): number {
   return WAL_HEADER_BYTES + low * frameBytes;
 }
 
-function read(file: number, offset: number, length: number): Buffer {
+function readBytes(file: number, offset: number, length: number): Buffer {
   const bytes = Buffer.alloc(length);
   readSync(file, bytes, 0, length, offset);
   return bytes;

@@ -27,19 +27,19 @@ const SETUP = `
 const UNSUPPORTED_SCHEMA = `select 1 from sqlite_schema where sql like '%initially%deferred%' union all
   select 1 from pragma_table_list as t where schema = 'main' and type = 'table' and name not like 'sqlite\\_%' escape '\\'
   and not exists (select 1 from pragma_table_info(t.name) where pk > 0)`;
-const MIGRATE = 1;
+const MIGRATE_COMMAND_TYPE = 1;
 
 export class LegacyDatabase {
   readonly path: string;
   /** The replication driver's opaque metadata, as passed to the last `commit` before this startup. */
-  readonly record: Uint8Array | null = null;
+  readonly commitMetadata: Uint8Array | null = null;
   readonly #database: DatabaseSync;
   readonly #reader: Reader;
   /** Closing these descriptors would drop SQLite's locks, so they stay open as long as the database. */
   readonly #files: DatabaseFiles;
   readonly #setClock: ReturnType<typeof replaceClock>;
   /** Kept up to date only because members that still run version 0 expect this table in a snapshot. */
-  readonly #calls = new SessionTable();
+  readonly #dedupTable = new SessionTable();
   /** The index of the last log entry that changed the data. */
   #lastChangeIndex = 0;
   /** The commands of the open transaction, which must be replayed if a migration rolls it back. */
@@ -55,12 +55,12 @@ export class LegacyDatabase {
     this.#database.exec(SETUP);
     this.#setClock = replaceClock(this.#database);
     const state = this.#database.prepare('select base, calls, record from polder_state').get();
-    this.#files = { database: openSync(path, 'r+'), log: openSync(`${path}-wal`, 'r+') };
+    this.#files = { database: openSync(path, 'r+'), wal: openSync(`${path}-wal`, 'r+') };
     this.#reader = new Reader(path);
     if (state === undefined) return;
     this.#lastChangeIndex = Number(state['base']);
-    this.#calls.load(new ByteReader(state['calls'] as Uint8Array));
-    this.record = state['record'] as Uint8Array;
+    this.#dedupTable.load(new ByteReader(state['calls'] as Uint8Array));
+    this.commitMetadata = state['record'] as Uint8Array;
   }
 
   /** The connection for reads. Throws `StateDiverged` if this database differs from the leader's. */
@@ -83,7 +83,8 @@ export class LegacyDatabase {
   apply(command: Uint8Array, index: number): boolean {
     this.#begin();
     const reader = new ByteReader(command);
-    const hasEffect = reader.u8() === MIGRATE ? this.#migrate(reader, index) : this.#applyPart(reader, index);
+    const hasEffect =
+      reader.u8() === MIGRATE_COMMAND_TYPE ? this.#migrate(reader, index) : this.#applyPart(reader, index);
     if (isInTransaction(this.#database)) this.#uncommittedCommands.push([command, index]);
     else this.#replayUncommitted();
     return hasEffect;
@@ -126,7 +127,7 @@ export class LegacyDatabase {
     }
     if (changeset.length > 0 || counterCount > 0) this.#lastChangeIndex = index;
     for (let remainingOutcomes = reader.varint(); remainingOutcomes > 0; remainingOutcomes--) {
-      this.#calls.admit(readCallId(reader));
+      this.#dedupTable.admit(readCallId(reader));
       reader.bool();
       reader.bytes();
     }
@@ -167,19 +168,19 @@ export class LegacyDatabase {
     return hasSucceeded;
   }
 
-  commit(record: Uint8Array): void {
+  commit(commitMetadata: Uint8Array): void {
     this.#begin();
-    const calls = new ByteWriter();
-    this.#calls.save(calls);
+    const writer = new ByteWriter();
+    this.#dedupTable.save(writer);
     this.#database
       .prepare('insert or replace into polder_state values (1, ?, ?, ?)')
-      .run(this.#lastChangeIndex, calls.finish(), record);
+      .run(this.#lastChangeIndex, writer.finish(), commitMetadata);
     this.#database.exec('commit');
     this.#uncommittedCommands = [];
   }
 
   sync(): Promise<void> {
-    return promisify(fsync)(this.#files.log);
+    return promisify(fsync)(this.#files.wal);
   }
 
   /** Keeps the database from being moved away until `release`. */
@@ -195,7 +196,7 @@ export class LegacyDatabase {
     return this.#retainCount > 0;
   }
 
-  copy(): Iterable<Uint8Array> {
+  streamSnapshot(): Iterable<Uint8Array> {
     const snapshotConnection = openDatabase(this.path, { readOnly: true });
     // The first read pins the snapshot.
     snapshotConnection.exec('begin; select 1 from polder_state');
@@ -210,6 +211,6 @@ export class LegacyDatabase {
     this.#reader.close();
     this.#database.close();
     closeSync(this.#files.database);
-    closeSync(this.#files.log);
+    closeSync(this.#files.wal);
   }
 }

@@ -34,7 +34,10 @@ export async function retireLegacyDatabase(member: SqliteMember, machine: Sqlite
       ),
     );
   }
-  await member.waitUntil(() => !machine.isUsable || (machine.isFirstBatchDurable && !legacy.isRetained), member.closed);
+  await member.waitUntil(
+    () => !machine.isUsable || (machine.isFirstBatchDurable && !legacy.isRetained),
+    member.closeSignal,
+  );
   if (!machine.isUsable) return;
   machine.legacy = null;
   legacy.close();
@@ -51,9 +54,9 @@ async function compare(member: SqliteMember, machine: SqliteMachine, oldPath: st
   try {
     member.publish();
     const job = { type: 'compare', oldPath, path: machine.replica.path } as const;
-    return await subprocess.run(job, { signal: member.closed, timeoutMs: TIMEOUT_MS, onProgress: resume });
+    return await subprocess.run(job, { signal: member.closeSignal, timeoutMs: TIMEOUT_MS, onProgress: resume });
   } catch (error) {
-    if (member.closed.aborted) throw error;
+    if (member.closeSignal.aborted) throw error;
     return null;
   } finally {
     resume();

@@ -33,7 +33,7 @@ export class Batches {
   #sequence: number;
   #checksum: number;
   /** Records which calls already have an outcome. */
-  readonly calls: SessionTable;
+  readonly dedupTable: SessionTable;
 
   /** Throws `CorruptStore` if the replica's checksum differs from the stored one. */
   constructor(
@@ -47,7 +47,7 @@ export class Batches {
     this.#fileSequence = fileSequence;
     this.#sequence = stored.sequence;
     this.#checksum = stored.checksum;
-    this.calls = stored.calls;
+    this.dedupTable = stored.calls;
     this.#verifyChecksum();
   }
 
@@ -64,7 +64,7 @@ export class Batches {
   get state(): Omit<StoredState, 'record' | 'usesPages'> {
     const batch = this.#unfinishedBatch;
     const spool = batch === null ? null : { batchId: batch.batchId, bytes: batch.spoolBytes };
-    return { sequence: this.#sequence, checksum: this.#checksum, calls: this.calls, spool };
+    return { sequence: this.#sequence, checksum: this.#checksum, calls: this.dedupTable, spool };
   }
 
   /** Stages the parts of the batch that was unfinished when the member last stopped. */
@@ -87,7 +87,7 @@ export class Batches {
     if (batch === null) return false;
     // Patches are valid only against exactly the pages that the writer had. A diverged database could even have a
     // different page size.
-    if (part.checksumBefore !== this.#checksum) this.#replica.fail("its checksum differs from the cluster's");
+    if (part.checksumBefore !== this.#checksum) this.#replica.failAsCorrupt("its checksum differs from the cluster's");
     this.#stage(batch, part);
     if (part.end !== null) return this.#finish(batch, part.end);
     batch.spoolBytes = appendToSpool(join(this.#directory, spoolName(batch.batchId)), batch.spoolBytes, command);
@@ -98,7 +98,7 @@ export class Batches {
   #findOrStartBatch({ sequence, batchId, index }: Part): UnfinishedBatch | null {
     if (sequence <= this.#sequence) return null;
     if (sequence > this.#sequence + 1)
-      this.#replica.fail(`it lacks the batches from ${this.#sequence + 1} to ${sequence - 1}`);
+      this.#replica.failAsCorrupt(`it lacks the batches from ${this.#sequence + 1} to ${sequence - 1}`);
     if (index === 0) {
       this.#replica.rollback();
       this.#unfinishedBatch = { batchId, pageNumbers: [], outcomes: [], spoolBytes: 0 };
@@ -126,12 +126,14 @@ export class Batches {
     this.#checksum = end.checksumAfter;
     this.#verifyChecksum();
     const outcomes = decodeOutcomes(fragments.length === 1 ? (fragments[0] as Uint8Array) : Buffer.concat(fragments));
-    for (const { id } of outcomes) this.calls.admit(id);
+    for (const { id } of outcomes) this.dedupTable.admit(id);
     return { ...end, batchId, pageNumbers, outcomes };
   }
 
   #verifyChecksum(): void {
     if (this.isReplaying || this.#replica.checksums.total === this.#checksum) return;
-    this.#replica.fail('its checksum differs from the recorded one, so a disk or another program has changed it');
+    this.#replica.failAsCorrupt(
+      'its checksum differs from the recorded one, so a disk or another program has changed it',
+    );
   }
 }

@@ -33,7 +33,7 @@ export function makeChunk(type: number, bytes: Uint8Array): Uint8Array {
 
 /** Writes the chunks into an empty directory, durably. Throws `MalformedBytes` if the copy is incomplete. */
 export async function restoreCopy(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
-  const names = new Map<number, string>([
+  const fileNames = new Map<number, string>([
     [CHUNK_TYPE.legacyDatabase, LEGACY_FILE],
     [CHUNK_TYPE.legacyWal, `${LEGACY_FILE}-wal`],
     [CHUNK_TYPE.replica, REPLICA_FILE],
@@ -43,10 +43,10 @@ export async function restoreCopy(directory: string, copy: AsyncIterable<Uint8Ar
   try {
     for await (const chunk of copy) {
       type = chunk[0] ?? -1;
-      const [bytes, name] = [chunk.subarray(1), names.get(type)];
+      const [bytes, name] = [chunk.subarray(1), fileNames.get(type)];
       if (type === CHUNK_TYPE.state) {
         await writeState(directory, bytes);
-        names.set(CHUNK_TYPE.spool, spoolName(decodeState(bytes).spool?.batchId ?? 0));
+        fileNames.set(CHUNK_TYPE.spool, spoolName(decodeState(bytes).spool?.batchId ?? 0));
       } else if (name !== undefined) {
         if (!files.has(type)) files.set(type, await open(join(directory, name), 'wx', 0o600));
         await files.get(type)?.writeFile(bytes);

@@ -11,20 +11,20 @@ import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { numbersCte } from '../cluster.test-support.ts';
 import { restoreSqlite } from '../restore.ts';
-import { createOwnTables, STORE_SEQUENCE } from '../sql/own-tables.ts';
+import { createInternalTables, STORE_SEQUENCE } from '../sql/own-tables.ts';
 import { encodeParts } from '../write/propose-batch.ts';
 import { SqliteMachine } from './machine.ts';
 
-const TABLE = 'create table if not exists texts (id integer primary key, text text)';
+const CREATE_TABLE = 'create table if not exists texts (id integer primary key, text text)';
 const SUMMARY_QUERY = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
-const insert = (rows: number): string =>
-  `${TABLE}; ${numbersCte(rows)} insert into texts (text) select printf('%.*c', 2 * i, 'x') from n`;
+const insertSql = (rows: number): string =>
+  `${CREATE_TABLE}; ${numbersCte(rows)} insert into texts (text) select printf('%.*c', 2 * i, 'x') from n`;
 const CHANGES = {
-  few: insert(3),
-  many: insert(1_500),
-  delete: `${TABLE}; delete from texts where id % 3 > 0`,
-  'grow and shrink': `begin; ${TABLE}; insert into texts values (-1, zeroblob(1e5)); delete from texts where id = -1; commit`,
-  vacuum: `${TABLE}; vacuum`,
+  few: insertSql(3),
+  many: insertSql(1_500),
+  delete: `${CREATE_TABLE}; delete from texts where id % 3 > 0`,
+  'grow and shrink': `begin; ${CREATE_TABLE}; insert into texts values (-1, zeroblob(1e5)); delete from texts where id = -1; commit`,
+  vacuum: `${CREATE_TABLE}; vacuum`,
 };
 
 let nextBatchId = 1;
@@ -40,10 +40,10 @@ async function makeBatch(machine: SqliteMachine, sql: string): Promise<Uint8Arra
   const { shadow, batches } = machine;
   await shadow.catchUp();
   const database = shadow.connect();
-  createOwnTables(database);
+  createInternalTables(database);
   database.exec(sql);
   database.prepare(STORE_SEQUENCE).run({ sequence: batches.sequence + 1 });
-  const batch = { machine, base: batches.sequence, changes: shadow.changes(), outcomes: [] };
+  const batch = { machine, baseSequence: batches.sequence, changes: shadow.collectChanges(), outcomes: [] };
   return Array.from(encodeParts(batch, nextBatchId++), ({ command }) => command);
 }
 
@@ -70,7 +70,7 @@ function dumpAfter(...statements: string[]): unknown {
 }
 
 /** Copies the machine's directory as a killed process would leave it, and returns the copy. */
-function crash(machine: SqliteMachine): string {
+function copyAsCrashed(machine: SqliteMachine): string {
   const directory = temporaryDirectory();
   cpSync(join(machine.path, '..'), directory, { recursive: true });
   return directory;
@@ -84,34 +84,37 @@ async function restore(chunks: Iterable<Uint8Array>, directory = temporaryDirect
   return directory;
 }
 
-it.each([512, 4096, 65_536])('SQLite can read the published pages at page size %i, even after a crash', async (pageSize) => {
-  const STEP = fc.constantFrom(...Object.values(CHANGES), 'discard', 'crash');
-  const property = fc.asyncProperty(fc.array(STEP, { maxLength: 8 }), async (steps) => {
-    const [file, dataDirectory] = [join(temporaryDirectory(), 'first.db'), temporaryDirectory()];
-    const plain = new DatabaseSync(file);
-    plain.exec(
-      `pragma page_size = ${pageSize}; pragma synchronous = off; pragma auto_vacuum = ${steps.length % 2}; ${TABLE}`,
-    );
-    await restoreSqlite({ file, dataDirectory });
-    let machine = await loadMachine(
-      join(dataDirectory, readdirSync(dataDirectory).find((name) => name.startsWith('store-')) ?? ''),
-    );
-    for (const step of [CHANGES.many, ...steps]) {
-      if (step === 'discard') await makeBatch(machine, 'delete from texts; vacuum');
-      else if (step === 'crash') machine = await machine.sync().then(() => loadMachine(crash(machine)));
-      else {
-        plain.exec(step);
-        await write(machine, step);
+it.each([512, 4096, 65_536])(
+  'SQLite can read the published pages at page size %i, even after a crash',
+  async (pageSize) => {
+    const STEP = fc.constantFrom(...Object.values(CHANGES), 'discard', 'crash');
+    const property = fc.asyncProperty(fc.array(STEP, { maxLength: 8 }), async (steps) => {
+      const [file, dataDirectory] = [join(temporaryDirectory(), 'first.db'), temporaryDirectory()];
+      const plain = new DatabaseSync(file);
+      plain.exec(
+        `pragma page_size = ${pageSize}; pragma synchronous = off; pragma auto_vacuum = ${steps.length % 2}; ${CREATE_TABLE}`,
+      );
+      await restoreSqlite({ file, dataDirectory });
+      let machine = await loadMachine(
+        join(dataDirectory, readdirSync(dataDirectory).find((name) => name.startsWith('store-')) ?? ''),
+      );
+      for (const step of [CHANGES.many, ...steps]) {
+        if (step === 'discard') await makeBatch(machine, 'delete from texts; vacuum');
+        else if (step === 'crash') machine = await machine.sync().then(() => loadMachine(copyAsCrashed(machine)));
+        else {
+          plain.exec(step);
+          await write(machine, step);
+        }
+        expect(dump(machine.reader.database)).toEqual(dump(plain));
       }
-      expect(dump(machine.reader.database)).toEqual(dump(plain));
-    }
-  });
-  await fc.assert(property, { numRuns: 3 });
-});
+    });
+    await fc.assert(property, { numRuns: 3 });
+  },
+);
 
 it('a checkpoint empties the WAL, but is deferred while a snapshot is being streamed', async () => {
   const machine = await loadMachine();
-  const largeInsert = `${TABLE}; insert into texts (text) values (zeroblob(2e7))`;
+  const largeInsert = `${CREATE_TABLE}; insert into texts (text) values (zeroblob(2e7))`;
   await write(machine, largeInsert);
   const copy = machine.copy();
   const chunks = [copy.next().value as Uint8Array];
@@ -131,7 +134,7 @@ it('only the first complete batch for each sequence number is applied (B1)', asy
   const [abandoned, winner, loser] = [
     await makeBatch(machine, CHANGES.many),
     await makeBatch(machine, CHANGES.few),
-    await makeBatch(machine, insert(9)),
+    await makeBatch(machine, insertSql(9)),
   ];
   expect(abandoned.length).toBeGreaterThan(2);
   expect(apply(machine, [abandoned[0] as Uint8Array, ...abandoned.slice(2)])).toEqual(
@@ -146,7 +149,7 @@ it('a replay skips the batches that the file already has (B3)', async () => {
   await write(machine, CHANGES.few);
   await machine.sync();
   const log = [...(await write(machine, CHANGES.many)), ...(await write(machine, CHANGES.delete))];
-  const restarted = await loadMachine(crash(machine));
+  const restarted = await loadMachine(copyAsCrashed(machine));
   expect(restarted.batches.isReplaying).toBe(true);
   apply(restarted, [...log, ...(await write(machine, CHANGES.few))]);
   expect(dump(restarted.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many, CHANGES.delete, CHANGES.few));
@@ -161,7 +164,7 @@ it('a large batch is invisible until complete; its parts survive a restart or sn
   const copied = await loadMachine(await restore(machine.copy()));
   apply(machine, parts.slice(1, -1));
   expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few));
-  for (const other of [copied, await loadMachine(crash(machine))]) {
+  for (const other of [copied, await loadMachine(copyAsCrashed(machine))]) {
     apply(other, parts.slice(1));
     expect(dump(other.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many));
     await other.sync();
@@ -172,7 +175,7 @@ it('a large batch is invisible until complete; its parts survive a restart or sn
 it('a batch based on different pages is reported as corruption (B2)', async () => {
   const [machine, other] = [await loadMachine(), await loadMachine()];
   await write(machine, CHANGES.few);
-  await write(other, insert(4));
+  await write(other, insertSql(4));
   const commands = await write(machine, CHANGES.few);
   expect(() => apply(other, commands)).toThrow(expect.objectContaining({ code: 'CorruptStore' }));
   expect(other.damage?.code).toBe('CorruptStore');

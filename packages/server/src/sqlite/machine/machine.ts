@@ -12,7 +12,7 @@ import { readAt } from '../pages/file-io.ts';
 import { createEmptyDatabase } from '../pages/format.ts';
 import { checksumPage, PageChecksums } from '../pages/page-checksums.ts';
 import { corruptDatabaseError, Replica } from '../pages/replica.ts';
-import { testPublishing } from '../pages/self-test.ts';
+import { runSelfTest } from '../pages/self-test.ts';
 import { Shadow } from '../pages/shadow.ts';
 import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
 import { findMigration, readSequence } from '../sql/own-tables.ts';
@@ -52,7 +52,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   legacy: LegacyDatabase | null = null;
   #usesPages = false;
   /** The replication driver's opaque metadata, as passed to the last `commit` before this startup. */
-  #record: Uint8Array | null = null;
+  #commitMetadata: Uint8Array | null = null;
   /** The encoded state of the last commit. */
   #committedState: Uint8Array | null = null;
   #durableSequence = 0;
@@ -119,7 +119,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
 
   async load(directory: string): Promise<void> {
     this.#directory = directory;
-    await testPublishing(directory);
+    await runSelfTest(directory);
     this.#committedState = await readState(directory);
     const stored = this.#committedState === null ? null : decodeState(this.#committedState);
     const path = join(directory, REPLICA_FILE);
@@ -137,7 +137,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     await Promise.all([replica.sync(), this.legacy?.sync(), syncDirectory(directory)]);
     this.#usesPages = stored?.usesPages ?? false;
     this.#durableSequence = state.sequence;
-    this.#record = (this.#usesPages ? null : this.legacy?.record) ?? stored?.record ?? null;
+    this.#commitMetadata = (this.#usesPages ? null : this.legacy?.commitMetadata) ?? stored?.record ?? null;
   }
 
   /** Opens the read connection, and returns the sequence number stored in the file. */
@@ -145,7 +145,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     try {
       this.#components.reader = new Reader(path);
       return (
-        readSequence(this.#components.reader.database) ?? this.replica.fail('its table polder_state has no valid row')
+        readSequence(this.#components.reader.database) ??
+        this.replica.failAsCorrupt('its table polder_state has no valid row')
       );
     } catch (cause) {
       // If the schema's SQL text is corrupted, SQLite reports a generic error.
@@ -162,14 +163,14 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   open(): Uint8Array | null {
-    return this.#record;
+    return this.#commitMetadata;
   }
 
   apply(command: Uint8Array, { index, version = 0 }: ApplyContext): boolean {
     const type = commandType(command);
     if (type === 'begin') return true;
     if ((type === 'part') !== version >= PAGES_VERSION) return false;
-    return this.#write(() => {
+    return this.#guardWrite(() => {
       if (type === 'part') return this.#applyPart(command);
       this.legacy ??= new LegacyDatabase(join(this.#directory, LEGACY_FILE));
       return this.legacy.apply(command, index);
@@ -191,7 +192,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
    * Runs `work`, and throws `CorruptStore` or `DiskFull` if the database cannot be written. The member then stops, but
    * loses nothing, because it reapplies the entry after a restart.
    */
-  #write<Value>(work: () => Value): Value {
+  #guardWrite<Value>(work: () => Value): Value {
     if (this.damage !== null) throw this.damage;
     try {
       return work();
@@ -205,7 +206,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   commit(record: Uint8Array): void {
-    this.#write(() => {
+    this.#guardWrite(() => {
       if (this.legacy !== null && !this.#usesPages) return this.legacy.commit(record);
       this.replica.publish();
       this.#committedState = encodeState({ ...this.batches.state, record, usesPages: this.#usesPages });
@@ -239,7 +240,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   /** Streams a snapshot of the last commit. */
   *copy(): Generator<Uint8Array> {
     // Use the old format, which members of version 0 understand.
-    if (this.legacy !== null && !this.#usesPages) return yield* this.legacy.copy();
+    if (this.legacy !== null && !this.#usesPages) return yield* this.legacy.streamSnapshot();
     const [legacy, spool] = [this.unconvertedDatabase, this.#committedSpool];
     const snapshot = this.replica.snapshot();
     let spoolFile: number | null = null;
@@ -253,7 +254,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
         yield makeChunk(CHUNK_TYPE.spool, readAt(spoolFile, Buffer.allocUnsafe(length), offset));
       }
       if (legacy === null) yield Uint8Array.of(CHUNK_TYPE.end);
-      else yield* legacy.copy();
+      else yield* legacy.streamSnapshot();
     } finally {
       snapshot.close();
       legacy?.release();
@@ -277,7 +278,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     const { reader, shadow, replica } = this.#components;
     // The order matters: the last connection to close checkpoints the WAL into the database file, but only if that
     // connection is writable.
-    for (const part of [this.legacy, reader, shadow, replica]) part?.close();
+    for (const component of [this.legacy, reader, shadow, replica]) component?.close();
   }
 }
 

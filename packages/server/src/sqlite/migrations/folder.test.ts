@@ -14,12 +14,12 @@ function createFolder(files: Record<string, string | Uint8Array>): string {
   return folder;
 }
 
-const journal = (...tags: string[]) => JSON.stringify({ entries: tags.map((tag) => ({ tag })) });
+const journalJson = (...tags: string[]) => JSON.stringify({ entries: tags.map((tag) => ({ tag })) });
 const readNames = async (path: string | URL) => (await readMigrations(path)).map(({ name }) => name);
 
 it('reads the migrations that a drizzle-kit journal lists, in its order', async () => {
   const folder = createFolder({
-    'meta/_journal.json': `\ufeff${journal('0001_b', '0000_a')}`,
+    'meta/_journal.json': `\ufeff${journalJson('0001_b', '0000_a')}`,
     '0000_a.sql': 'select 0',
     '0001_b.sql': 'select 1;--> statement-breakpoint\nselect 2',
     '0002_dropped.sql': 'select 3',
@@ -91,8 +91,8 @@ it('reads the same SQL from UTF-8 and UTF-16, with a byte-order mark and either 
 
 it.each<[string, Record<string, string | Uint8Array>, RegExp]>([
   ['an empty folder', { 'README.md': '' }, /has no migrations/],
-  ['an empty journal', { 'meta/_journal.json': journal() }, /has no migrations/],
-  ['a journal entry without its file', { 'meta/_journal.json': journal('0000_a') }, /0000_a\.sql.*missing/],
+  ['an empty journal', { 'meta/_journal.json': journalJson() }, /has no migrations/],
+  ['a journal entry without its file', { 'meta/_journal.json': journalJson('0000_a') }, /0000_a\.sql.*missing/],
   ['a journal with a merge conflict', { 'meta/_journal.json': '<<<<<<< HEAD' }, /not JSON/],
   ['a journal without tags', { 'meta/_journal.json': '{"entries":[null]}' }, /"tag"/],
   ['two migrations with the same name', { '1.sql': '', '1.up.sql': '' }, /two migrations named "1"/],

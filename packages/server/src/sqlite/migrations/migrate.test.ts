@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../cluster.test-support.ts';
 import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
 
-const TABLES = "select name from sqlite_schema where type = 'table' and name not like 'polder%' order by name";
+const SELECT_TABLES = "select name from sqlite_schema where type = 'table' and name not like 'polder%' order by name";
 const PARENT_CHILD_SCHEMA = `create table parents (id integer primary key); insert into parents values (1), (2);
   create table children (parent references parents on delete cascade); insert into children values (1)`;
 const ENDLESS_SQL = `create table half (a); ${numbersCte('9e18')} select count(*) from n`;
@@ -36,7 +36,7 @@ it('named migrations run once and in order, even if all members migrate concurre
 it('an unnamed migration is recognized with either line ending', async () => {
   const db = await startSingleMember();
   for (const text of ['create table one (a);\r\nselect 1', 'create table one (a);\nselect 1']) await db.migrate(text);
-  expect(await queryColumn(db, TABLES)).toEqual(['one']);
+  expect(await queryColumn(db, SELECT_TABLES)).toEqual(['one']);
 });
 
 it('the migrations up to the baseline are recorded without being run', async () => {
@@ -45,17 +45,19 @@ it('the migrations up to the baseline are recorded without being run', async () 
   await expect(db.migrate(migrations, { baseline: 'x' })).rejects.toMatchObject({ code: 'InvalidOptions' });
   await db.migrate(migrations, { baseline: 'b' });
   await db.migrate(migrations);
-  expect(await queryColumn(db, TABLES)).toEqual(['c']);
+  expect(await queryColumn(db, SELECT_TABLES)).toEqual(['c']);
 });
 
 describe('foreign keys', () => {
-  const rebuild = (table: string, columns: string): string =>
+  const rebuildSql = (table: string, columns: string): string =>
     `create table rebuilt (${columns}); insert into rebuilt select * from ${table}; drop table ${table}; alter table rebuilt rename to ${table};`;
 
   it('rebuilding a table deletes no child rows, regardless of the migration’s pragmas', async () => {
     const db = await startSingleMember();
     await db.migrate(PARENT_CHILD_SCHEMA);
-    await db.migrate(`PRAGMA foreign_keys=ON; BEGIN; ${rebuild('parents', 'id integer primary key not null')} COMMIT;`);
+    await db.migrate(
+      `PRAGMA foreign_keys=ON; BEGIN; ${rebuildSql('parents', 'id integer primary key not null')} COMMIT;`,
+    );
     expect(await queryColumn(db, 'select parent from children')).toEqual([1]);
   });
 
@@ -66,7 +68,7 @@ describe('foreign keys', () => {
     );
     await restoreSqlite({ file, dataDirectory });
     const db = await startSingleMember(dataDirectory);
-    await db.migrate(rebuild('children', 'parent integer references parents'));
+    await db.migrate(rebuildSql('children', 'parent integer references parents'));
     await expect(db.migrate('update children set parent = 8 where parent = 7')).rejects.toMatchObject({
       code: 'MigrationFailed',
       errcode: 787,
@@ -90,7 +92,7 @@ it.each([
     message: expect.stringMatching(message),
   });
   await db.execute('create table next (id)');
-  expect(await queryColumn(db, TABLES)).toEqual(['next']);
+  expect(await queryColumn(db, SELECT_TABLES)).toEqual(['next']);
 });
 
 it('a long migration does not block reads, reports progress, and leaves no changes if aborted', async () => {
@@ -104,11 +106,11 @@ it('a long migration does not block reads, reports progress, and leaves no chang
     .poll(() => reports.findLast(({ bytes }) => bytes > 0))
     .toMatchObject({ name: 'endless', stage: 'running' });
   const write = leader.execute('create table later (a)');
-  for (const db of [leader, follower]) expect(await queryColumn(db, TABLES)).not.toContain('half');
+  for (const db of [leader, follower]) expect(await queryColumn(db, SELECT_TABLES)).not.toContain('half');
   abort.abort();
   await expect(migration).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
   await write;
-  expect(await queryColumn(follower, TABLES)).toEqual(['later']);
+  expect(await queryColumn(follower, SELECT_TABLES)).toEqual(['later']);
 });
 
 it('a migration is cancelled by its timeout or when its member closes, and releases the write lock', async () => {

@@ -16,20 +16,20 @@ const NO_RESULT: StatementResult = { columns: [], rows: [], changes: 0, lastInse
 export async function migrate(
   member: SqliteMember,
   rewriter: Rewriter,
-  planned: readonly PlannedMigration[],
+  migrations: readonly PlannedMigration[],
 ): Promise<void> {
-  const digests = await rewriter.read((machine) => planned.map((migration) => findDigest(machine, migration)));
-  for (const [index, { name, digest, source }] of planned.entries()) {
+  const digests = await rewriter.read((machine) => migrations.map((migration) => findDigest(machine, migration)));
+  for (const [index, { name, digest, source }] of migrations.entries()) {
     if (source?.name !== name || [null, '', digest].includes(digests[index] ?? null)) continue;
     member.logger.warn(
       { migration: name },
       'a migration was edited after it ran, and does not run again: add a new one instead',
     );
   }
-  const missing = planned.filter((_, index) => digests[index] === null);
-  const baseline = missing.filter(({ source }) => source === null);
+  const unrecorded = migrations.filter((_, index) => digests[index] === null);
+  const baseline = unrecorded.filter(({ source }) => source === null);
   if (baseline.length > 0) await rewriter.perform(createRewrite(baseline, null));
-  for (const migration of missing) {
+  for (const migration of unrecorded) {
     if (migration.source !== null) await rewriter.perform(createRewrite([migration], migration.source));
   }
 }

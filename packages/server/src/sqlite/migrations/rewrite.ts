@@ -47,7 +47,7 @@ export class Rewriter {
   readonly #member: SqliteMember;
   readonly #lock: WriteLock;
   readonly #options: RewriterOptions;
-  readonly #abort = new AbortController();
+  readonly #timeoutController = new AbortController();
   readonly #signal: AbortSignal;
   readonly #timers: NodeJS.Timeout[];
   #subprocess = new Subprocess();
@@ -60,23 +60,27 @@ export class Rewriter {
     this.#member = member;
     this.#lock = lock;
     this.#options = options;
-    this.#signal = AbortSignal.any([this.#abort.signal, member.closed, ...(signal === undefined ? [] : [signal])]);
+    this.#signal = AbortSignal.any([
+      this.#timeoutController.signal,
+      member.closeSignal,
+      ...(signal === undefined ? [] : [signal]),
+    ]);
     this.#timers = [
-      setTimeout(() => this.#abort.abort(timeoutError()), clampTimerMs(timeoutMs)),
+      setTimeout(() => this.#timeoutController.abort(timeoutError()), clampTimerMs(timeoutMs)),
       setInterval(() => this.#reportProgress(), PROGRESS_MS),
     ];
   }
 
   /** Calls `callback` with a new rewriter. Settles only after the child process has exited. */
-  static async use(
+  static async withRewriter(
     member: SqliteMember,
     lock: WriteLock,
     options: RewriterOptions,
-    use: (rewriter: Rewriter) => Promise<void>,
+    callback: (rewriter: Rewriter) => Promise<void>,
   ): Promise<void> {
     const rewriter = new Rewriter(member, lock, options);
     try {
-      await use(rewriter);
+      await callback(rewriter);
     } finally {
       for (const timer of rewriter.#timers) clearTimeout(timer);
       await rewriter.#subprocess.close();
@@ -108,7 +112,7 @@ export class Rewriter {
     const attempt = async (): Promise<boolean> => {
       this.#enterStage('waiting', () => 0);
       await member.waitUntil(isReady, this.#signal);
-      return this.#lock.hold(this.#signal, () => this.#attempt(rewrite));
+      return this.#lock.withLock(this.#signal, () => this.#attempt(rewrite));
     };
     for (let isDone = false; !isDone; ) isDone = await this.#withRetries(attempt);
   }
@@ -133,26 +137,30 @@ export class Rewriter {
     const machine = member.writableMachine;
     if (machine === null) return false;
     const { shadow, batches } = machine;
-    const base = batches.sequence;
+    const baseSequence = batches.sequence;
     const subprocess = this.#subprocess;
     const run: RunJob = (job) => subprocess.run(job, this.#callOptions);
     let isApplied = false;
     try {
       await shadow.lend();
-      if (batches.sequence !== base || isDone(member.publish())) return false;
+      if (batches.sequence !== baseSequence || isDone(member.publish())) return false;
       const sizeBefore = fileSize(shadow.path);
       this.#enterStage(
         'running',
         () => Math.max(0, fileSize(shadow.path) - sizeBefore) + fileSize(`${shadow.path}-wal`),
       );
-      await untilAborted(applyChanges(run, machine), signal);
-      await run({ type: 'endMigration', records, sequence: base + 1 });
+      await raceWithAbort(applyChanges(run, machine), signal);
+      await run({ type: 'endMigration', records, sequence: baseSequence + 1 });
       const changes = await shadow.findBorrowerChanges();
       const onPart = (pageBytes: number): void => this.#enterStage('replicating', () => pageBytes);
       const onLastPart = (): void => {
         this.#mayHaveApplied = true;
       };
-      isApplied = await proposeBatch(member, { machine, base, changes, outcomes: [] }, { signal, onPart, onLastPart });
+      isApplied = await proposeBatch(
+        member,
+        { machine, baseSequence, changes, outcomes: [] },
+        { signal, onPart, onLastPart },
+      );
       return isApplied;
     } catch (error) {
       // A repair or a snapshot from the leader has removed the files that the child process was using.
@@ -185,7 +193,7 @@ export class Rewriter {
 
   #cancellationError(): OperationError {
     const { signal } = this.#options;
-    if (this.#member.closed.aborted) return this.#mayHaveApplied ? stoppedInFlightError(null) : stoppingError();
+    if (this.#member.closeSignal.aborted) return this.#mayHaveApplied ? stoppedInFlightError(null) : stoppingError();
     if (this.#mayHaveApplied) return signal?.aborted === true ? abortError(signal, true) : timeoutError();
     const { name, stage } = this.#progress;
     const description = `${name === '' ? 'The operation' : `The migration ${JSON.stringify(name)}`} was cancelled while it was ${stage}, and had no effect`;
@@ -202,7 +210,7 @@ function fileSize(path: string): number {
 }
 
 /** Waits for `work`, but abandons it on abort, because a migration's function may never settle. */
-async function untilAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
+async function raceWithAbort(work: Promise<void>, signal: AbortSignal): Promise<void> {
   const { promise, reject } = Promise.withResolvers<never>();
   const onAbort = (): void => reject(signal.reason);
   if (signal.aborted) onAbort();

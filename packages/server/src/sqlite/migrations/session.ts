@@ -6,12 +6,12 @@ import type { DatabaseSync } from 'node:sqlite';
 import { isInTransaction, openDatabase, openShadowDatabase, quoteName } from '../sql/database.ts';
 import { executeStatement } from '../sql/execute.ts';
 import {
-  createOwnTables,
-  guardOwnTables,
+  createInternalTables,
+  guardInternalTables,
   type MigrationRecord,
   recordMigration,
   STORE_SEQUENCE,
-  unguardOwnTables,
+  unguardInternalTables,
 } from '../sql/own-tables.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementResult } from '../sql/types.ts';
 
@@ -25,8 +25,8 @@ export class MigrationSession {
   constructor(shadowPath: string) {
     // With foreign keys on, dropping a table in order to rebuild it would delete the rows that refer to it.
     this.#database = openShadowDatabase(shadowPath, { enableForeignKeyConstraints: false });
-    createOwnTables(this.#database);
-    guardOwnTables(this.#database);
+    createInternalTables(this.#database);
+    guardInternalTables(this.#database);
   }
 
   exec(statements: readonly string[]): void {
@@ -84,7 +84,7 @@ export class MigrationSession {
   end(records: readonly MigrationRecord[], sequence: number): void {
     const database = this.#database;
     database.exec('pragma query_only = off');
-    unguardOwnTables(database);
+    unguardInternalTables(database);
     for (const record of records) recordMigration(database, record, new Date());
     database.prepare(STORE_SEQUENCE).run({ sequence });
     // Unlike the implicit checkpoint on close, an explicit one reports failure.
@@ -118,8 +118,8 @@ function findViolations(database: DatabaseSync): Violation[] {
 function findViolationsIn(database: DatabaseSync, table: string): Violation[] {
   const check = database.prepare('select "rowid", parent, fkid from pragma_foreign_key_check(?)');
   check.setReadBigInts(true);
-  const byKey = Map.groupBy(check.all(table), ({ fkid }) => fkid ?? null);
-  return [...byKey].flatMap(([fkid, rows]) => {
+  const rowsByForeignKey = Map.groupBy(check.all(table), ({ fkid }) => fkid ?? null);
+  return [...rowsByForeignKey].flatMap(([fkid, rows]) => {
     const columns = database
       .prepare('select "from" as name from pragma_foreign_key_list(?) where id = ?')
       .all(table, fkid);

@@ -12,7 +12,7 @@ import {
 } from 'drizzle-orm/sqlite-core';
 import * as drizzleUtils from 'drizzle-orm/utils';
 import type { SQLInputValue, StatementResult } from '../index.ts';
-import { type Executor, interactiveTransactionError, narrowInteger, rowArrays, rowObjects } from './executor.ts';
+import { type Executor, interactiveTransactionError, narrowInteger, toRowArrays, toRowObjects } from './executor.ts';
 import type { QueryWatcher } from './named-transaction.ts';
 import { Savepoints } from './savepoints.ts';
 
@@ -34,7 +34,7 @@ export interface Settings<Tables extends Schema> {
 }
 
 type NullableJoins = Record<string, boolean> | undefined;
-type Send = <Value>(text: string, values: unknown[], map: (result: StatementResult) => Value) => Promise<Value>;
+type SendQuery = <Value>(text: string, values: unknown[], map: (result: StatementResult) => Value) => Promise<Value>;
 type ResultMapper = (rows: unknown[][]) => unknown;
 
 /** Every Drizzle driver uses this function, but Drizzle's type declarations omit it. */
@@ -53,11 +53,11 @@ export class Session<Tables extends Schema> extends SQLiteSession<
   ExtractTablesWithRelations<Tables>
 > {
   static override readonly [entityKind]: string = 'PolderSession';
-  readonly #send: Send;
+  readonly #sendQuery: SendQuery;
 
   constructor(execute: Executor, { dialect, logger }: Settings<Tables>, watch: QueryWatcher = (query) => query) {
     super(dialect);
-    this.#send = (text, values, map) => {
+    this.#sendQuery = (text, values, map) => {
       logger?.logQuery(text, values);
       return watch(execute(text, values as SQLInputValue[]).then(map));
     };
@@ -70,7 +70,7 @@ export class Session<Tables extends Schema> extends SQLiteSession<
     _isResponseInArrayMode: boolean,
     mapper?: ResultMapper,
   ): PreparedQuery {
-    return new PreparedQuery(this.#send, query, method, fields, mapper);
+    return new PreparedQuery(this.#sendQuery, query, method, fields, mapper);
   }
 
   /**
@@ -86,15 +86,15 @@ export class Session<Tables extends Schema> extends SQLiteSession<
   }
 
   extractRawAllValueFromBatchResult(result: StatementResult): unknown {
-    return rowObjects(result);
+    return toRowObjects(result);
   }
 
   extractRawGetValueFromBatchResult(result: StatementResult): unknown {
-    return rowObjects(result)[0];
+    return toRowObjects(result)[0];
   }
 
   extractRawValuesValueFromBatchResult(result: StatementResult): unknown {
-    return rowArrays(result);
+    return toRowArrays(result);
   }
 }
 
@@ -107,18 +107,18 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
 > {
   static override readonly [entityKind]: string = 'PolderTransaction';
   readonly #savepoints: Savepoints;
-  readonly #watch: QueryWatcher;
+  readonly #watchQuery: QueryWatcher;
 
   constructor(execute: Executor, settings: Settings<Tables>, watch: QueryWatcher) {
     const savepoints = new Savepoints(execute);
     super('async', settings.dialect, new Session(savepoints.execute, settings, watch), settings.schema);
     this.#savepoints = savepoints;
-    this.#watch = watch;
+    this.#watchQuery = watch;
   }
 
   /** Runs `nested` in a savepoint. If it throws, only its own changes are undone. */
   override transaction<Result>(nested: (tx: DrizzleTransaction<Tables>) => Promise<Result>): Promise<Result> {
-    return this.#watch(this.#savepoints.run(() => nested(this)));
+    return this.#watchQuery(this.#savepoints.run(() => nested(this)));
   }
 }
 
@@ -126,20 +126,20 @@ class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'a
   static override readonly [entityKind]: string = 'PolderPreparedQuery';
   /** Set by Drizzle's select builder after it has prepared the query. */
   declare joinsNotNullableMap: NullableJoins;
-  readonly #send: Send;
+  readonly #sendQuery: SendQuery;
   readonly #fields: SelectedFieldsOrdered | undefined;
   /** Builds the result of a relational query. */
   readonly #mapper: ResultMapper | undefined;
 
   constructor(
-    send: Send,
+    sendQuery: SendQuery,
     query: Query,
     method: SQLiteExecuteMethod,
     fields: SelectedFieldsOrdered | undefined,
     mapper: ResultMapper | undefined,
   ) {
     super('async', method, query);
-    this.#send = send;
+    this.#sendQuery = sendQuery;
     this.#fields = fields;
     this.#mapper = mapper;
   }
@@ -157,7 +157,7 @@ class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'a
   }
 
   values(placeholders?: Record<string, unknown>): Promise<unknown> {
-    return this.#run(placeholders, (result) => rowArrays(result));
+    return this.#run(placeholders, (result) => toRowArrays(result));
   }
 
   override mapRunResult(result: StatementResult): RunResult {
@@ -166,9 +166,9 @@ class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'a
 
   override mapAllResult(result: StatementResult): unknown {
     const fields = this.#fields;
-    if (this.#mapper !== undefined) return this.#mapper(rowArrays(result));
-    if (fields === undefined) return rowObjects(result);
-    return rowArrays(result).map((row) => mapResultRow(fields, row, this.joinsNotNullableMap));
+    if (this.#mapper !== undefined) return this.#mapper(toRowArrays(result));
+    if (fields === undefined) return toRowObjects(result);
+    return toRowArrays(result).map((row) => mapResultRow(fields, row, this.joinsNotNullableMap));
   }
 
   override mapGetResult(result: StatementResult): unknown {
@@ -182,7 +182,7 @@ class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'a
     placeholders: Record<string, unknown> | undefined,
     map: (result: StatementResult) => Value,
   ): Promise<Value> {
-    return this.#send(this.query.sql, fillPlaceholders(this.query.params, placeholders ?? {}), map);
+    return this.#sendQuery(this.query.sql, fillPlaceholders(this.query.params, placeholders ?? {}), map);
   }
 }
 

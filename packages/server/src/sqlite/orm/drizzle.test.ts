@@ -34,7 +34,7 @@ const schema = {
   })),
 };
 const CONFIG = { schema, casing: 'snake_case' } as const;
-const TABLES = `
+const CREATE_TABLES = `
   create table users (id integer primary key, name text not null unique, is_admin integer, joined_at integer, avatar blob, settings text, balance numeric);
   create table posts (id integer primary key, user_id integer references users on delete cascade, name text, score real);`;
 
@@ -61,7 +61,7 @@ function plainDrizzle(database: DatabaseSync) {
 
 async function startWithTables() {
   const orms = await startMembers((db) => drizzle(db, CONFIG));
-  await orms[0].$client.migrate(TABLES);
+  await orms[0].$client.migrate(CREATE_TABLES);
   return orms;
 }
 
@@ -76,7 +76,7 @@ const VALUES = fc.record({
 type Values = typeof VALUES extends fc.Arbitrary<infer Each> ? Each : never;
 
 const getChanges = (result: unknown) => (result as { changes: number }).changes;
-const ON_USER = eq(posts.userId, users.id);
+const USER_JOIN_CONDITION = eq(posts.userId, users.id);
 const OPERATIONS = {
   insert: (orm, values) => orm.insert(users).values(values).returning(),
   upsert: (orm, values) =>
@@ -89,7 +89,7 @@ const OPERATIONS = {
   update: (orm, { id, isAdmin }) => orm.update(users).set({ isAdmin }).where(gt(users.id, id)).then(getChanges),
   delete: (orm, { id }) => orm.delete(users).where(eq(users.id, id)).then(getChanges),
   get: (orm, { id }) => orm.select().from(users).where(eq(users.id, id)).get(),
-  join: (orm) => orm.select().from(users).leftJoin(posts, ON_USER).orderBy(users.id, posts.id),
+  join: (orm) => orm.select().from(users).leftJoin(posts, USER_JOIN_CONDITION).orderBy(users.id, posts.id),
   count: (orm, { id }) => orm.$count(posts, gt(posts.id, id)),
   findMany: (orm) => orm.query.users.findMany({ with: { posts: true } }),
   findFirst: (orm, { id }) =>
@@ -113,7 +113,7 @@ it('random queries match Drizzle on plain SQLite, including errors, in and outsi
     ),
   );
   const database = new DatabaseSync(':memory:');
-  database.exec(TABLES);
+  database.exec(CREATE_TABLES);
   const plain = plainDrizzle(database);
   const operation = fc.constantFrom('insert', 'post', ...(Object.keys(OPERATIONS) as Operation[]));
   const property = fc.asyncProperty(
@@ -153,7 +153,7 @@ it('runs a batch as one transaction, with a result for each query', async () => 
     await a.batch([
       addAnn,
       a.insert(posts).values({ userId: 1, name: 'hello' }).returning({ id: posts.id }),
-      a.select({ user: users.name, post: posts.name }).from(users).innerJoin(posts, ON_USER),
+      a.select({ user: users.name, post: posts.name }).from(users).innerJoin(posts, USER_JOIN_CONDITION),
       a.query.users.findFirst({ columns: { name: true }, with: { posts: { columns: { name: true } } } }),
       a.query.users.findFirst({ where: eq(users.id, 2) }),
       a.all(sql`select name from users`),
@@ -282,17 +282,17 @@ describe('transactions', () => {
   it("never runs a call with another member's function or schema", async () => {
     const dbs = await startMembers((db) => db);
     await dbs[0].migrate('create table counters (id integer primary key, c0, c1, c2)');
-    const sources = [() => 0, () => 1, () => 2];
+    const memberFunctions = [() => 0, () => 1, () => 2];
     const calls = dbs.map((db, index) => {
       const counters = sqliteTable('counters', { [`c${index}`]: integer() });
       const orm = drizzle(db, { schema: { counters } });
       const insert = orm.namedTransaction('insert', (tx) =>
         tx.insert(counters).values({ c0: 1, c1: 1, c2: 1 }).returning(),
       );
-      return { insert, which: drizzle(db).namedTransaction('which', sources[index] as () => number) };
+      return { insert, getIndex: drizzle(db).namedTransaction('which', memberFunctions[index] as () => number) };
     });
-    for (const [index, { insert, which }] of calls.entries()) {
-      expect([await which(), await insert()]).toEqual([index, [{ [`c${index}`]: 1 }]]);
+    for (const [index, { insert, getIndex }] of calls.entries()) {
+      expect([await getIndex(), await insert()]).toEqual([index, [{ [`c${index}`]: 1 }]]);
     }
   });
 });

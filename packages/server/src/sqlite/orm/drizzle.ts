@@ -15,14 +15,14 @@ import {
 } from 'drizzle-orm';
 import type { BatchItem, BatchResponse } from 'drizzle-orm/batch';
 import { BaseSQLiteDatabase, SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core';
-import { ANYTHING, checkArgument, fields, MILLISECONDS, oneOf, TEXT } from '../../base/arguments.ts';
+import { ANYTHING, checkArgument, fields, MILLISECONDS, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
 import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
 import { quoteName } from '../sql/database.ts';
 import { defaultVersion } from '../write/writes.ts';
 import { DrizzleTransaction, type RunResult, type Schema, Session, type Settings } from './drizzle-session.ts';
-import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
+import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
 import { readMigrationTable } from './migration-table.ts';
 import { defineTransaction, type QueryWatcher } from './named-transaction.ts';
 
@@ -46,7 +46,7 @@ interface Preparable {
   _prepare(): { getQuery(): Query; mapResult(result: unknown, isFromBatch: true): unknown };
 }
 
-const OPTIONS = fields<DrizzleOptions>({
+const OPTIONS_VALIDATOR = fields<DrizzleOptions>({
   schema: ANYTHING,
   logger: ANYTHING,
   casing: oneOf('snake_case', 'camelCase'),
@@ -110,8 +110,8 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
   db: ReplicatedSqlite,
   options: DrizzleOptions<Tables> = {},
 ): ReplicatedDrizzle<Tables> {
-  checkArgument(DATABASE, db, 'db');
-  checkArgument(OPTIONS, options, 'options');
+  checkArgument(DATABASE_VALIDATOR, db, 'db');
+  checkArgument(OPTIONS_VALIDATOR, options, 'options');
   return new ReplicatedDrizzle(db, options);
 }
 
@@ -123,8 +123,8 @@ export async function migrate<Tables extends Schema>(
   { $client: db }: ReplicatedDrizzle<Tables>,
   { migrationsFolder, migrationsTable = '__drizzle_migrations', ...options }: DrizzleMigrateOptions,
 ): Promise<void> {
-  checkArgument(DATABASE, db, 'orm.$client', 'migrate(drizzle(db), { migrationsFolder })');
-  checkArgument(TEXT, migrationsTable, 'options.migrationsTable');
+  checkArgument(DATABASE_VALIDATOR, db, 'orm.$client', 'migrate(drizzle(db), { migrationsFolder })');
+  checkArgument(WELL_FORMED_STRING, migrationsTable, 'options.migrationsTable');
   const migrations = await readMigrations(migrationsFolder);
   const journal = await readJournal(migrationsFolder);
   if (journal === null || !journal.every(({ when }) => Number.isSafeInteger(when))) {
@@ -139,8 +139,8 @@ export async function migrate<Tables extends Schema>(
   const selfRecordingMigrations = migrations.map(({ name, sql }, index) => {
     const hash = createHash('sha256').update(sql).digest('hex');
     // This SQL goes before the migration's own, because the migration file may end inside a comment.
-    const record = `create table if not exists ${table} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric); insert into ${table} (hash, created_at) values ('${hash}', ${journal[index]?.when});`;
-    return { name, sql: `${record} ${sql}` };
+    const recordSql = `create table if not exists ${table} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric); insert into ${table} (hash, created_at) values ('${hash}', ${journal[index]?.when});`;
+    return { name, sql: `${recordSql} ${sql}` };
   });
   await db.migrate(selfRecordingMigrations, { ...options, ...(baseline !== undefined && { baseline }) });
 }
@@ -150,8 +150,8 @@ export async function migrate<Tables extends Schema>(
  * counts as new even if its timestamp is earlier, as after a merge. If no entry matches, the history was squashed.
  */
 function findLastApplied(journal: readonly JournalEntry[], newestMs: number): string | undefined {
-  const exact = journal.findLast(({ when }) => when === newestMs);
-  return (exact ?? journal.findLast(({ when = 0 }) => when <= newestMs))?.tag;
+  const exactMatch = journal.findLast(({ when }) => when === newestMs);
+  return (exactMatch ?? journal.findLast(({ when = 0 }) => when <= newestMs))?.tag;
 }
 
 function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOptions<Tables>): Settings<Tables> {

@@ -12,7 +12,7 @@ export type Executor = (
   signal?: AbortSignal,
 ) => Promise<StatementResult>;
 
-export const DATABASE = createValidator(
+export const DATABASE_VALIDATOR = createValidator(
   (value) => typeof (value as Partial<ReplicatedSqlite> | null)?.migrateFolder === 'function',
   'the result of `await replicatedSqlite(...)`',
 );
@@ -46,11 +46,11 @@ export async function rollBackNested(execute: Executor): Promise<void> {
  * Creates the error that rejects an ORM's interactive transaction. `example` shows the named transaction to use
  * instead.
  */
-export function interactiveTransactionError(namedForm: string): OperationError {
+export function interactiveTransactionError(example: string): OperationError {
   return new OperationError(
     'InteractiveTransaction',
     'notApplied',
-    `Interactive transactions cannot be replicated, so nothing was changed. Define a named transaction once, at every member, and call it:\n${namedForm}`,
+    `Interactive transactions cannot be replicated, so nothing was changed. Define a named transaction once, at every member, and call it:\n${example}`,
   );
 }
 
@@ -60,7 +60,7 @@ export function narrowInteger(value: number | bigint): number | bigint {
 }
 
 /** Returns the rows as arrays. Blobs become Buffers, which ORMs and their users expect from better-sqlite3. */
-export function rowArrays({ rows }: StatementResult, readBigInts = false): SQLOutputValue[][] {
+export function toRowArrays({ rows }: StatementResult, readBigInts = false): SQLOutputValue[][] {
   const convert = (value: SQLOutputValue): SQLOutputValue => {
     if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.byteLength);
     return typeof value === 'bigint' && !readBigInts ? narrowInteger(value) : value;
@@ -69,8 +69,8 @@ export function rowArrays({ rows }: StatementResult, readBigInts = false): SQLOu
 }
 
 /** Returns the rows as objects. If several columns have the same name, the last one wins. */
-export function rowObjects(result: StatementResult, readBigInts = false): Record<string, unknown>[] {
-  return rowArrays(result, readBigInts).map((row) =>
+export function toRowObjects(result: StatementResult, readBigInts = false): Record<string, unknown>[] {
+  return toRowArrays(result, readBigInts).map((row) =>
     Object.fromEntries(result.columns.map((column, index) => [column, row[index]])),
   );
 }

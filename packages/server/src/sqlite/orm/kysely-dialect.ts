@@ -23,7 +23,7 @@ import {
   type Executor,
   interactiveTransactionError,
   rollBackNested,
-  rowObjects,
+  toRowObjects,
 } from './executor.ts';
 
 const NAMED_TRANSACTION_EXAMPLE = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.updateTable('users')... });
@@ -159,7 +159,7 @@ class Connection implements DatabaseConnection {
 
   async #run<Row>({ sql, parameters }: CompiledQuery, options?: AbortableOperationOptions): Promise<QueryResult<Row>> {
     const result = await this.execute(sql, parameters as SQLInputValue[], options?.signal);
-    if (result.columns.length > 0) return { rows: rowObjects(result, this.#readBigInts) as Row[] };
+    if (result.columns.length > 0) return { rows: toRowObjects(result, this.#readBigInts) as Row[] };
     const numAffectedRows = BigInt(result.changes);
     // After an ignored insert, the last rowid may belong to another caller's insert.
     return { rows: [], numAffectedRows, ...(numAffectedRows > 0n && { insertId: BigInt(result.lastInsertRowid) }) };

@@ -20,7 +20,7 @@ interface Tables {
 type Orm = Kysely<Tables>;
 
 const CONFIG = { plugins: [new CamelCasePlugin()] };
-const TABLES = `
+const CREATE_TABLES = `
   create table users (id integer primary key, full_name text not null unique, score real);
   create table posts (id integer primary key, user_id integer references users on delete cascade, full_name text);`;
 
@@ -43,7 +43,7 @@ function plainKysely(database: DatabaseSync): Orm {
 
 async function startWithTables() {
   const orms = await startMembers((db) => kysely<Tables>(db, CONFIG));
-  await orms[0].$client.migrate(TABLES);
+  await orms[0].$client.migrate(CREATE_TABLES);
   return orms;
 }
 
@@ -104,7 +104,7 @@ it('random queries match Kysely on plain SQLite in results and errors, in and ou
     ),
   );
   const database = new DatabaseSync(':memory:');
-  database.exec(TABLES);
+  database.exec(CREATE_TABLES);
   const plain = plainKysely(database);
   const operation = fc.constantFrom('insert', 'post', ...(Object.keys(OPERATIONS) as Operation[]));
   const property = fc.asyncProperty(
@@ -148,7 +148,7 @@ it('concurrent inserts get distinct ids, and destroy() leaves the member running
   expect(await readNames(b)).toHaveLength(30);
 });
 
-const add = (orm: Orm, fullName: string) => orm.insertInto('users').values({ fullName }).execute();
+const addUser = (orm: Orm, fullName: string) => orm.insertInto('users').values({ fullName }).execute();
 
 async function readNames(orm: Orm): Promise<string[]> {
   return (await orm.selectFrom('users').select('fullName').orderBy('id').execute()).map(({ fullName }) => fullName);
@@ -158,17 +158,17 @@ describe('transactions', () => {
   it("runs Kysely's transactions and savepoints inside a named transaction", async () => {
     const [a, b] = await startWithTables();
     const run = a.namedTransaction('run', async (tx, prefix: string, shouldFail: boolean) => {
-      await tx.transaction().execute((nested) => add(nested, `${prefix} kept`));
-      const duplicate = async (nested: Orm) => [await add(nested, 'twice'), await add(nested, 'twice')];
+      await tx.transaction().execute((nested) => addUser(nested, `${prefix} kept`));
+      const insertTwice = async (nested: Orm) => [await addUser(nested, 'twice'), await addUser(nested, 'twice')];
       await tx
         .transaction()
-        .execute(duplicate)
-        .catch(() => add(tx, `${prefix} after`));
+        .execute(insertTwice)
+        .catch(() => addUser(tx, `${prefix} after`));
       const controlled = await (await tx.startTransaction().execute()).savepoint('a "b"').execute();
-      await add(controlled, 'undone');
+      await addUser(controlled, 'undone');
       await controlled.rollbackToSavepoint('a "b"').execute();
       await controlled.releaseSavepoint('a "b"').execute();
-      await add(controlled, `${prefix} controlled`);
+      await addUser(controlled, `${prefix} controlled`);
       await controlled.commit().execute();
       if (shouldFail) throw new Error('changed my mind');
     });
@@ -189,20 +189,20 @@ describe('transactions', () => {
   it('a transaction is rolled back if it awaits anything but a query, or uses the outer instance', async () => {
     const [a] = await startWithTables();
     const run = a.namedTransaction('run', async (tx, shouldWait: boolean) => {
-      await add(tx, 'inner');
-      await (shouldWait ? setImmediate() : add(a, 'outer'));
+      await addUser(tx, 'inner');
+      await (shouldWait ? setImmediate() : addUser(a, 'outer'));
     });
     await expect(run(true)).rejects.toMatchObject({ code: 'NotSynchronous' });
     await expect(run(false)).rejects.toMatchObject({ code: 'StatementRefused' });
-    await add(a, 'later');
+    await addUser(a, 'later');
     expect(await readNames(a)).toEqual(['later']);
   });
 
   it('returning before all queries have run fails the call, without crashing the process', async () => {
     const [a] = await startWithTables();
     const run = a.namedTransaction('run', async (tx) => {
-      await add(tx, 'awaited');
-      for (const name of ['x', 'y']) void add(tx, name);
+      await addUser(tx, 'awaited');
+      for (const name of ['x', 'y']) void addUser(tx, name);
     });
     await expect(run()).rejects.toMatchObject({ code: 'TransactionEnded' });
     expect(await readNames(a)).toEqual([]);
@@ -211,15 +211,15 @@ describe('transactions', () => {
   it('rejects an interactive transaction before it runs, and suggests a named transaction', async () => {
     const [a] = await startWithTables();
     const error = { code: 'InteractiveTransaction', message: expect.stringContaining('orm.namedTransaction(') };
-    await expect(a.transaction().execute((tx) => add(tx, 'ann'))).rejects.toMatchObject(error);
+    await expect(a.transaction().execute((tx) => addUser(tx, 'ann'))).rejects.toMatchObject(error);
     await expect(a.startTransaction().execute()).rejects.toMatchObject(error);
     expect(await readNames(a)).toEqual([]);
   });
 
   it("never runs a call with another member's function", async () => {
     const orms = await startMembers((db) => kysely(db));
-    const sources = [() => 0, () => 1, () => 2];
-    const calls = orms.map((orm, index) => orm.namedTransaction('which', sources[index] as () => number));
+    const memberFunctions = [() => 0, () => 1, () => 2];
+    const calls = orms.map((orm, index) => orm.namedTransaction('which', memberFunctions[index] as () => number));
     expect(await Promise.all(calls.map((call) => call()))).toEqual([0, 1, 2]);
   });
 });
@@ -235,7 +235,7 @@ describe('migrate', () => {
           .addColumn('id', 'integer', (id) => id.primaryKey());
         await table.addColumn('fullName', 'text').execute();
         await setImmediate();
-        await orm.transaction().execute((tx) => add(tx, name));
+        await orm.transaction().execute((tx) => addUser(tx, name));
         if (name.endsWith('broken')) await sql`insert into missing values (1)`.execute(orm);
       },
     });

@@ -2,11 +2,19 @@
 import { inspect } from 'node:util';
 import { Kysely, type KyselyConfig } from 'kysely';
 import type { MigrationProvider } from 'kysely/migration';
-import { ANYTHING, checkArgument, FLAG, fields, MILLISECONDS, objectWith, TEXT } from '../../base/arguments.ts';
+import {
+  ANYTHING,
+  BOOLEAN,
+  checkArgument,
+  fields,
+  MILLISECONDS,
+  objectWith,
+  WELL_FORMED_STRING,
+} from '../../base/arguments.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
 import { defaultVersion } from '../write/writes.ts';
-import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
+import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
 import { ClusterDialect, NestedDialect } from './kysely-dialect.ts';
 import { readMigrationTable } from './migration-table.ts';
 import { defineTransaction } from './named-transaction.ts';
@@ -25,7 +33,12 @@ export interface KyselyMigrateOptions extends MigrateOptions {
   readonly migrationTableName?: string;
 }
 
-const OPTIONS = fields<KyselyOptions>({ plugins: ANYTHING, log: ANYTHING, readBigInts: FLAG, timeoutMs: MILLISECONDS });
+const OPTIONS_VALIDATOR = fields<KyselyOptions>({
+  plugins: ANYTHING,
+  log: ANYTHING,
+  readBigInts: BOOLEAN,
+  timeoutMs: MILLISECONDS,
+});
 /** The key of an internal method that creates a Kysely instance for a transaction or migration. */
 const CONNECT = Symbol('connect');
 
@@ -33,14 +46,14 @@ const CONNECT = Symbol('connect');
 export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   readonly $client: ReplicatedSqlite;
   /** The serialized options that affect a transaction's queries. They are part of its default version. */
-  readonly #settings: string;
+  readonly #serializedOptions: string;
   readonly [CONNECT]: (execute: Executor) => Kysely<Tables>;
 
   constructor(db: ReplicatedSqlite, { readBigInts = false, timeoutMs, ...config }: KyselyOptions) {
     const execute = clusterExecutor(db, timeoutMs === undefined ? {} : { timeoutMs });
     super({ ...config, dialect: new ClusterDialect(execute, readBigInts) });
     this.$client = db;
-    this.#settings = inspect([readBigInts, config.plugins], { depth: 3 });
+    this.#serializedOptions = inspect([readBigInts, config.plugins], { depth: 3 });
     this[CONNECT] = (nestedExecute) =>
       new Kysely({ ...config, dialect: new NestedDialect(nestedExecute, readBigInts) });
   }
@@ -52,7 +65,7 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: Kysely<Tables>, ...args: Args) => Result,
-    { version = `${defaultVersion(run)}\n${this.#settings}` }: TransactionOptions = {},
+    { version = `${defaultVersion(run)}\n${this.#serializedOptions}` }: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
     return defineTransaction(this.$client, name, version, this[CONNECT], run);
   }
@@ -62,8 +75,8 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
  * Returns a Kysely instance in which each `select` is a linearizable read, and each write is a separate transaction.
  */
 export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}): ReplicatedKysely<Tables> {
-  checkArgument(DATABASE, db, 'db');
-  checkArgument(OPTIONS, options, 'options');
+  checkArgument(DATABASE_VALIDATOR, db, 'db');
+  checkArgument(OPTIONS_VALIDATOR, options, 'options');
   return new ReplicatedKysely(db, options);
 }
 
@@ -76,9 +89,9 @@ export async function migrate<Tables>(
   { provider, migrationTableName = 'kysely_migration', ...options }: KyselyMigrateOptions,
 ): Promise<void> {
   const usage = 'migrate(kysely(db), { provider })';
-  checkArgument(DATABASE, orm.$client, 'orm.$client', usage);
+  checkArgument(DATABASE_VALIDATOR, orm.$client, 'orm.$client', usage);
   checkArgument(objectWith('a MigrationProvider', 'getMigrations'), provider, 'options.provider', usage);
-  checkArgument(TEXT, migrationTableName, 'options.migrationTableName');
+  checkArgument(WELL_FORMED_STRING, migrationTableName, 'options.migrationTableName');
   const migrations = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
   const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, 'name', options));
   const pending = migrations

@@ -15,12 +15,12 @@ export async function startMembers<Client>(
   file?: string,
 ): Promise<Triple<Client>> {
   const [directory, network] = [temporaryDirectory(), new LocalNetwork()];
-  const starting = MEMBERS.map(async ({ name }) => {
+  const startups = MEMBERS.map(async ({ name }) => {
     const dataDirectory = join(directory, name);
     if (file !== undefined) await restoreSqlite({ file, dataDirectory, name });
     return track(replicatedSqlite({ name, members: MEMBERS, network, dataDirectory }));
   });
-  return (await Promise.all(starting)).map(connect) as Triple<Client>;
+  return (await Promise.all(startups)).map(connect) as Triple<Client>;
 }
 
 /** Returns the result of a query or, if it fails, the fields that identify the SQLite error. */

@@ -22,7 +22,7 @@ export function defineTransaction<Orm, Args extends unknown[], Result>(
   checkArgument(FUNCTION, run, 'run');
   const runOnce = async (sql: Sql, ...args: Args): Promise<Awaited<Result>> => {
     const attempt = new Attempt(sql);
-    const orm = connect(attempt.execute, attempt.watch);
+    const orm = connect(attempt.execute, attempt.watchQuery);
     return await attempt.run(() => run(orm, ...args));
   };
   return db.transaction(name, runOnce, { version });
@@ -34,7 +34,7 @@ class Attempt {
   readonly #failures: { readonly query: WatchedPromise<unknown>; readonly error: unknown }[] = [];
   /** Whether the function has returned, but microtasks that it scheduled are still running. */
   #isDraining = false;
-  #strayStatement: string | null = null;
+  #firstLateStatement: string | null = null;
 
   constructor(sql: Sql) {
     this.#sql = sql;
@@ -42,12 +42,12 @@ class Attempt {
 
   readonly execute: Executor = async (text, values) => {
     if (!this.#isDraining) return executeStatement(this.#sql, { text, values, readBigInts: true });
-    this.#strayStatement ??= text;
+    this.#firstLateStatement ??= text;
     // Return a promise that never settles, because nothing would handle a rejection.
     return new Promise<never>(() => undefined);
   };
 
-  readonly watch: QueryWatcher = <Value>(promise: Promise<Value>) => {
+  readonly watchQuery: QueryWatcher = <Value>(promise: Promise<Value>) => {
     const query = new WatchedPromise<Value>((resolve) => resolve(promise));
     query.onRejected((error) => this.#failures.push({ query, error }));
     return query;
@@ -63,8 +63,8 @@ class Attempt {
     }
     const unhandledFailure = this.#failures.find(({ query }) => !query.isAwaited);
     if (unhandledFailure !== undefined) throw unhandledFailure.error;
-    if (this.#strayStatement === null) return result;
-    const problem = `The transaction's function returned before this statement ran: ${this.#strayStatement}`;
+    if (this.#firstLateStatement === null) return result;
+    const problem = `The transaction's function returned before this statement ran: ${this.#firstLateStatement}`;
     throw new OperationError('TransactionEnded', 'notApplied', `${problem}. Nothing was changed. Await each query.`);
   }
 

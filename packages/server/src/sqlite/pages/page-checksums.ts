@@ -17,7 +17,7 @@ function applyWeight(pageNumber: number, checksum: number): number {
 }
 
 export class PageChecksums {
-  #byPage = new Uint32Array(1024);
+  #checksumByPage = new Uint32Array(1024);
   #pageCount = 0;
   #total = 0;
 
@@ -31,38 +31,38 @@ export class PageChecksums {
   }
 
   get(pageNumber: number): number {
-    return pageNumber <= this.#pageCount ? (this.#byPage[pageNumber] ?? 0) : 0;
+    return pageNumber <= this.#pageCount ? (this.#checksumByPage[pageNumber] ?? 0) : 0;
   }
 
   /**
    * Returns what `total` would be after `update`. `newChecksums` must cover all added pages, and no page beyond
    * `pageCount`.
    */
-  totalAfter(changed: ReadonlyMap<number, number>, pageCount: number): number {
+  totalAfter(newChecksums: ReadonlyMap<number, number>, pageCount: number): number {
     let total = this.#total;
     const replace = (pageNumber: number, checksum: number): void => {
       total = (total + MODULUS - applyWeight(pageNumber, this.get(pageNumber))) % MODULUS;
       total = (total + applyWeight(pageNumber, checksum)) % MODULUS;
     };
-    for (const [pageNumber, checksum] of changed) replace(pageNumber, checksum);
+    for (const [pageNumber, checksum] of newChecksums) replace(pageNumber, checksum);
     for (let pageNumber = pageCount + 1; pageNumber <= this.#pageCount; pageNumber++) replace(pageNumber, 0);
     return total;
   }
 
-  update(changed: ReadonlyMap<number, number>, pageCount: number): void {
-    this.#total = this.totalAfter(changed, pageCount);
-    if (pageCount >= this.#byPage.length) {
+  update(newChecksums: ReadonlyMap<number, number>, pageCount: number): void {
+    this.#total = this.totalAfter(newChecksums, pageCount);
+    if (pageCount >= this.#checksumByPage.length) {
       const larger = new Uint32Array(2 * pageCount);
-      larger.set(this.#byPage);
-      this.#byPage = larger;
+      larger.set(this.#checksumByPage);
+      this.#checksumByPage = larger;
     }
-    for (const [pageNumber, checksum] of changed) this.#byPage[pageNumber] = checksum;
+    for (const [pageNumber, checksum] of newChecksums) this.#checksumByPage[pageNumber] = checksum;
     this.#pageCount = pageCount;
   }
 
   clone(): PageChecksums {
     const clone = new PageChecksums();
-    clone.#byPage = this.#byPage.slice();
+    clone.#checksumByPage = this.#checksumByPage.slice();
     clone.#pageCount = this.#pageCount;
     clone.#total = this.#total;
     return clone;

@@ -35,14 +35,14 @@ export class PublishedFile {
   #tail: WalTail;
   #uncommittedPages: number[] = [];
   /** The newest committed frame of each page that is in the WAL. */
-  #frames = new Map<number, number>();
+  #frameByPage = new Map<number, number>();
   #hasLock = true;
   /**
    * Set if writing the WAL index failed. The in-memory index then differs from its file, so all further writes throw.
    */
   #indexFailure: Error | null = null;
   /** Whether another program has committed while the write lock was released for a checkpoint. */
-  hasForeignCommit = false;
+  hasExternalCommit = false;
 
   /** Throws the errors of SQLite, such as SQLITE_BUSY if another program holds the write lock. */
   constructor(path: string) {
@@ -66,7 +66,7 @@ export class PublishedFile {
 
   #loadIndex(): IndexHeader {
     const { header, pageNumbers } = this.#index.load();
-    this.#frames = new Map(pageNumbers.map((pageNumber, i) => [pageNumber, i + 1]));
+    this.#frameByPage = new Map(pageNumbers.map((pageNumber, i) => [pageNumber, i + 1]));
     if (header.frameCount > 0) return header;
     return { ...header, pageCount: Math.ceil(fstatSync(this.#files.database).size / this.pageSize) };
   }
@@ -84,20 +84,20 @@ export class PublishedFile {
   }
 
   /** Reads committed pages. */
-  readonly read: PageReader = (first, count) => this.#read(this.#frames, first, count);
+  readonly read: PageReader = (firstPage, count) => this.#read(this.#frameByPage, firstPage, count);
 
   /** Returns a reader of the current pages. It stays valid until the next `renewLock` or `restartWal`. */
   snapshot(): PageReader {
-    const frames = new Map(this.#frames);
-    return (first, count) => this.#read(frames, first, count);
+    const frames = new Map(this.#frameByPage);
+    return (firstPage, count) => this.#read(frames, firstPage, count);
   }
 
-  #read(frames: ReadonlyMap<number, number>, first: number, count: number): Buffer {
+  #read(frames: ReadonlyMap<number, number>, firstPage: number, count: number): Buffer {
     const { pageSize } = this;
     const pages = Buffer.allocUnsafeSlow(count * pageSize);
-    if (count > 1 || !frames.has(first)) readAt(this.#files.database, pages, (first - 1) * pageSize);
+    if (count > 1 || !frames.has(firstPage)) readAt(this.#files.database, pages, (firstPage - 1) * pageSize);
     for (let i = 0; i < count; i++) {
-      const frame = frames.get(first + i);
+      const frame = frames.get(firstPage + i);
       if (frame === undefined) continue;
       const page = pages.subarray(i * pageSize, (i + 1) * pageSize);
       readAt(this.#files.wal, page, frameOffset(frame, pageSize) + FRAME_HEADER_BYTES);
@@ -121,7 +121,7 @@ export class PublishedFile {
       throw error;
     }
     for (const [i, pageNumber] of this.#uncommittedPages.entries()) {
-      this.#frames.set(pageNumber, this.#header.frameCount + i + 1);
+      this.#frameByPage.set(pageNumber, this.#header.frameCount + i + 1);
     }
     this.#header = header;
     this.#uncommittedPages = [];
@@ -170,7 +170,7 @@ export class PublishedFile {
     }
     this.#hasLock = true;
     const header = this.#loadIndex();
-    if (header.commitCount !== this.#header.commitCount) this.hasForeignCommit = true;
+    if (header.commitCount !== this.#header.commitCount) this.hasExternalCommit = true;
     this.#header = header;
     this.#tail = header;
     return true;

@@ -35,7 +35,7 @@ export class Replica {
   readonly #stagedPages = new Map<number, Uint8Array>();
   /** Checksums of all staged pages, including spilled ones. */
   readonly #stagedChecksums = new Map<number, number>();
-  #openSnapshots = 0;
+  #openSnapshotCount = 0;
   #isClosed = false;
 
   private constructor(path: string, file: PublishedFile, onDamage: (error: PolderError) => void) {
@@ -61,7 +61,7 @@ export class Replica {
     for (let first = 1; first <= pageCount; first += this.pagesPerSlice) {
       if (first > 1) await yieldToEventLoop();
       const count = Math.min(this.pagesPerSlice, pageCount - first + 1);
-      const pages = this.#split(first, this.#file.read(first, count));
+      const pages = this.#splitIntoPages(first, this.#file.read(first, count));
       const checksums = new Map(pages.map(([pageNumber, page]) => [pageNumber, checksumPage(pageNumber, page)]));
       this.checksums.update(checksums, first + count - 1);
     }
@@ -87,10 +87,10 @@ export class Replica {
   }
 
   /** Publishes pending commits, and returns the slice of pages that starts at `firstPage`. Throws `CorruptStore`. */
-  readSlice(first: number): NumberedPage[] {
+  readSlice(firstPage: number): NumberedPage[] {
     this.publish();
-    const count = Math.max(0, Math.min(this.pagesPerSlice, this.pageCount - first + 1));
-    return this.#split(first, this.#readVerified(this.#file.read, this.checksums, first, count));
+    const count = Math.max(0, Math.min(this.pagesPerSlice, this.pageCount - firstPage + 1));
+    return this.#splitIntoPages(firstPage, this.#readVerified(this.#file.read, this.checksums, firstPage, count));
   }
 
   /** Verifies all pages. `onSlice` may throw to abort. Throws `CorruptStore`. */
@@ -106,14 +106,14 @@ export class Replica {
     if (this.#isClosed)
       throw new PolderError('Stopped', `${this.path} is closed, because its member is stopping or has replaced it.`);
     const pages = read(first, count);
-    for (const [pageNumber, page] of this.#split(first, pages)) {
+    for (const [pageNumber, page] of this.#splitIntoPages(first, pages)) {
       if (checksumPage(pageNumber, page) !== checksums.get(pageNumber))
-        this.fail(`page ${pageNumber} fails its checksum`);
+        this.failAsCorrupt(`page ${pageNumber} fails its checksum`);
     }
     return pages;
   }
 
-  #split(first: number, pages: Buffer): NumberedPage[] {
+  #splitIntoPages(first: number, pages: Buffer): NumberedPage[] {
     const { pageSize } = this;
     const numberedPages: NumberedPage[] = [];
     for (let offset = 0; offset < pages.length; offset += pageSize)
@@ -122,7 +122,7 @@ export class Replica {
   }
 
   /** Reports the file as damaged, and throws `CorruptStore`. */
-  fail(evidence: string): never {
+  failAsCorrupt(evidence: string): never {
     const error = corruptDatabaseError(this.path, evidence);
     this.#onDamage(error);
     throw error;
@@ -152,7 +152,7 @@ export class Replica {
    */
   commit(pageCount: number, expectedChecksum: number): void {
     if (this.checksums.totalAfter(this.#stagedChecksums, pageCount) !== expectedChecksum) {
-      this.fail("its checksum differs from the cluster's");
+      this.failAsCorrupt("its checksum differs from the cluster's");
     }
     if (this.#stagedChecksums.size === 0) return;
     this.checksums.update(this.#stagedChecksums, pageCount);
@@ -191,24 +191,24 @@ export class Replica {
     const [read, checksums, { pagesPerSlice }] = [this.#file.snapshot(), this.checksums.clone(), this];
     const readSlice = (first: number): Buffer =>
       this.#readVerified(read, checksums, first, Math.min(pagesPerSlice, checksums.pageCount - first + 1));
-    this.#openSnapshots++;
+    this.#openSnapshotCount++;
     return {
       *slices() {
         for (let first = 1; first <= checksums.pageCount; first += pagesPerSlice) yield readSlice(first);
       },
-      close: () => void this.#openSnapshots--,
+      close: () => void this.#openSnapshotCount--,
     };
   }
 
   /** Returns false while another program holds the write lock. Reports the file as damaged if that program has committed. */
   ensureLock(): boolean {
     const hasLock = this.#file.ensureLock();
-    if (this.#file.hasForeignCommit) this.#onDamage(corruptDatabaseError(this.path, 'another program has changed it'));
+    if (this.#file.hasExternalCommit) this.#onDamage(corruptDatabaseError(this.path, 'another program has changed it'));
     return hasLock;
   }
 
   get isCheckpointDue(): boolean {
-    const isBusy = this.#isClosed || this.#openSnapshots > 0 || this.#file.hasUncommittedFrames;
+    const isBusy = this.#isClosed || this.#openSnapshotCount > 0 || this.#file.hasUncommittedFrames;
     return !isBusy && this.#file.walBytes >= CHECKPOINT_WAL_BYTES;
   }
 

@@ -15,7 +15,7 @@ const USER_VERSION_OFFSET = 60;
 const passedDevices = new Set<number>();
 
 /** Runs the self-test in a temporary subdirectory. Throws `UnsupportedSystem` or a file system error. */
-export async function testPublishing(directory: string): Promise<void> {
+export async function runSelfTest(directory: string): Promise<void> {
   const { dev } = await stat(directory);
   if (passedDevices.has(dev)) return;
   const scratch = join(directory, 'self-test');

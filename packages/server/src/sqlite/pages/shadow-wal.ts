@@ -20,14 +20,14 @@ export class ShadowWal {
   #frameCount = 0;
   #salts: Buffer = Buffer.alloc(SALTS_BYTES);
   /** The newest frame of each page that has not been checkpointed into the database file. */
-  readonly frames = new Map<number, number>();
+  readonly frameByPage = new Map<number, number>();
   /** Size of the database after the newest commit. */
   pageCount: number;
   /**
    * Whether the newest commit is followed by frames of a rolled-back transaction. Each call to `readNewCommits` must
    * skip those frames.
    */
-  hasDeadFrames = false;
+  hasRolledBackFrames = false;
 
   constructor(path: string, pageSize: number, pageCount: number) {
     this.#file = openSync(path, 'r');
@@ -35,7 +35,7 @@ export class ShadowWal {
     this.pageCount = pageCount;
   }
 
-  get bytes(): number {
+  get committedBytes(): number {
     return frameOffset(this.#frameCount + 1, this.#pageSize);
   }
 
@@ -43,7 +43,7 @@ export class ShadowWal {
    * Reads the commits since the last call. `onPage` is called for each of their frames, before the frame is added to
    * `frameByPage`.
    */
-  follow(onPage: (pageNumber: number) => void): void {
+  readNewCommits(onPage: (pageNumber: number) => void): void {
     const salts = readAt(this.#file, Buffer.alloc(SALTS_BYTES), WAL_SALTS_OFFSET);
     // The first write after a checkpoint restarts the WAL with new salts.
     if (!salts.equals(this.#salts)) this.#frameCount = 0;
@@ -58,17 +58,17 @@ export class ShadowWal {
       if (pageCount === 0) continue;
       for (const committedPage of uncommittedPages) {
         onPage(committedPage);
-        this.frames.set(committedPage, ++this.#frameCount);
+        this.frameByPage.set(committedPage, ++this.#frameCount);
       }
       uncommittedPages = [];
       this.pageCount = pageCount;
     }
-    this.hasDeadFrames = uncommittedPages.length > 0;
+    this.hasRolledBackFrames = uncommittedPages.length > 0;
   }
 
   /** Returns the page's newest frame, or null if the WAL has none. */
   readPage(pageNumber: number): Buffer | null {
-    const frame = this.frames.get(pageNumber);
+    const frame = this.frameByPage.get(pageNumber);
     if (frame === undefined) return null;
     const position = frameOffset(frame, this.#pageSize) + FRAME_HEADER_BYTES;
     return readAt(this.#file, Buffer.allocUnsafeSlow(this.#pageSize), position);

@@ -80,9 +80,9 @@ export class Shadow {
    */
   scrub(pages: readonly NumberedPage[]): number {
     if (this.#isLent) return 0;
-    const isExpected = (pageNumber: number): boolean =>
-      this.#stalePages.has(pageNumber) || this.#connection?.wal.frames.has(pageNumber) === true;
-    const damagedPages = this.#findDifferences(pages).filter((pageNumber) => !isExpected(pageNumber));
+    const isExpectedToDiffer = (pageNumber: number): boolean =>
+      this.#stalePages.has(pageNumber) || this.#connection?.wal.frameByPage.has(pageNumber) === true;
+    const damagedPages = this.#findDifferences(pages).filter((pageNumber) => !isExpectedToDiffer(pageNumber));
     this.markStale(damagedPages);
     return this.#isVerified ? damagedPages.length : 0;
   }
@@ -97,7 +97,7 @@ export class Shadow {
 
   /** Whether `connect` or `lend` may be called without `catchUp`. */
   get isCurrent(): boolean {
-    this.#detectForeignWrites();
+    this.#detectExternalWrites();
     return this.#isVerified && this.#stalePages.size === 0;
   }
 
@@ -105,7 +105,7 @@ export class Shadow {
    * Detects writes by other programs. This cannot wait for the scrub, because transactions do not verify pages that
    * they only read.
    */
-  #detectForeignWrites(): void {
+  #detectExternalWrites(): void {
     if (this.#updateModifiedTime()) this.markUnverified();
   }
 
@@ -128,7 +128,7 @@ export class Shadow {
   /** Disconnects, and makes the file equal to the replica. Returns the number of pages that differed unexpectedly. */
   async catchUp(): Promise<number> {
     this.disconnect();
-    this.#detectForeignWrites();
+    this.#detectExternalWrites();
     let differingPages = 0;
     for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.pagesPerSlice) {
       const differences = this.#findDifferences(this.#replica.readSlice(first));
@@ -137,12 +137,12 @@ export class Shadow {
       await yieldToEventLoop();
     }
     this.#isVerified = true;
-    while (!this.#write(() => this.#copyStalePages())) await yieldToEventLoop();
+    while (!this.#trackOwnWrite(() => this.#copyStalePages())) await yieldToEventLoop();
     return differingPages;
   }
 
-  #write<Value>(work: () => Value): Value {
-    this.#detectForeignWrites();
+  #trackOwnWrite<Value>(work: () => Value): Value {
+    this.#detectExternalWrites();
     try {
       return work();
     } finally {
@@ -154,9 +154,9 @@ export class Shadow {
   #copyStalePages(): boolean {
     this.#assertOpen();
     const { pageSize, pageCount, pagesPerSlice } = this.#replica;
-    let copied = 0;
+    let copiedCount = 0;
     for (const pageNumber of this.#stalePages) {
-      if (copied++ === 4 * pagesPerSlice) return false;
+      if (copiedCount++ === 4 * pagesPerSlice) return false;
       if (pageNumber <= pageCount) writeAt(this.#file, this.#replica.readPage(pageNumber), (pageNumber - 1) * pageSize);
       this.#stalePages.delete(pageNumber);
     }
@@ -184,13 +184,13 @@ export class Shadow {
    * Returns what the connection has committed since `acceptChanges`. Throws `ShadowDamaged` if SQLite has modified a
    * corrupted page, because the corruption would otherwise be replicated with a valid checksum.
    */
-  changes(): PageChanges {
+  collectChanges(): PageChanges {
     const wal = this.#connection?.wal;
     if (wal === undefined) throw new PolderError('Stopped', `${this.path} was closed during a transaction.`);
     const damagedPages: number[] = [];
-    wal.follow((pageNumber) => {
+    wal.readNewCommits((pageNumber) => {
       this.#changedPages.add(pageNumber);
-      if (!wal.frames.has(pageNumber) && !this.#isIntact(pageNumber)) damagedPages.push(pageNumber);
+      if (!wal.frameByPage.has(pageNumber) && !this.#isIntact(pageNumber)) damagedPages.push(pageNumber);
     });
     if (damagedPages.length > 0) {
       throw new PolderError(
@@ -221,9 +221,9 @@ export class Shadow {
     this.#changedPages.clear();
     if (this.#connection === null) return;
     const { database, wal } = this.#connection;
-    if (wal.bytes < CHECKPOINT_WAL_BYTES && !wal.hasDeadFrames) return;
-    this.#write(() => database.exec('pragma wal_checkpoint(restart)'));
-    wal.frames.clear();
+    if (wal.committedBytes < CHECKPOINT_WAL_BYTES && !wal.hasRolledBackFrames) return;
+    this.#trackOwnWrite(() => database.exec('pragma wal_checkpoint(restart)'));
+    wal.frameByPage.clear();
   }
 
   /** Closes the connection, and marks every page that it wrote as stale. */
@@ -234,11 +234,11 @@ export class Shadow {
     this.#changedPages.clear();
     const { database, wal } = connection;
     try {
-      wal.follow(() => undefined);
-      this.markStale(wal.frames.keys());
+      wal.readNewCommits(() => undefined);
+      this.markStale(wal.frameByPage.keys());
     } finally {
       wal.close();
-      this.#write(() => database.close());
+      this.#trackOwnWrite(() => database.close());
       this.#removeJournals();
     }
     // The checkpoint on close truncates the file if the discarded changes shrank the database.

@@ -15,7 +15,15 @@ const PREAMBLE_ENTRIES = PREAMBLE_BYTES / 4;
 const HASH_SLOTS = 8192;
 const HASH_MULTIPLIER = 383;
 /** The positions of the header's fields, in 32-bit words. */
-const WORD = { version: 0, commitCount: 2, frameCount: 4, pageCount: 5, frameChecksum: 6, salts: 8, checksum: 10 };
+const WORD_INDEX = {
+  version: 0,
+  commitCount: 2,
+  frameCount: 4,
+  pageCount: 5,
+  frameChecksum: 6,
+  salts: 8,
+  checksum: 10,
+};
 const [IS_INITIALIZED_OFFSET, IS_BIG_ENDIAN_OFFSET, PAGE_SIZE_OFFSET] = [12, 13, 14];
 
 export interface IndexHeader extends WalTail {
@@ -59,11 +67,11 @@ export class WalIndex {
     const bytes = readAt(this.#file, Buffer.from(words.buffer), 0);
     const word = (index: number): number => words[index] ?? 0;
     return {
-      commitCount: word(WORD.commitCount),
-      frameCount: word(WORD.frameCount),
-      pageCount: word(WORD.pageCount),
-      checksum: [word(WORD.frameChecksum), word(WORD.frameChecksum + 1)],
-      salts: bytes.subarray(WORD.salts * 4, WORD.salts * 4 + SALTS_BYTES),
+      commitCount: word(WORD_INDEX.commitCount),
+      frameCount: word(WORD_INDEX.frameCount),
+      pageCount: word(WORD_INDEX.pageCount),
+      checksum: [word(WORD_INDEX.frameChecksum), word(WORD_INDEX.frameChecksum + 1)],
+      salts: bytes.subarray(WORD_INDEX.salts * 4, WORD_INDEX.salts * 4 + SALTS_BYTES),
       isBigEndian: bytes[IS_BIG_ENDIAN_OFFSET] === 1,
     };
   }
@@ -100,16 +108,16 @@ export class WalIndex {
   #writeHeader(header: IndexHeader, pageSize: number): void {
     const words = new Uint32Array((2 * HEADER_BYTES) / 4);
     const bytes = new Uint8Array(words.buffer);
-    words[WORD.version] = WAL_VERSION;
-    words[WORD.commitCount] = header.commitCount;
-    words[WORD.frameCount] = header.frameCount;
-    words[WORD.pageCount] = header.pageCount;
-    words.set(header.checksum, WORD.frameChecksum);
-    bytes.set(header.salts, WORD.salts * 4);
+    words[WORD_INDEX.version] = WAL_VERSION;
+    words[WORD_INDEX.commitCount] = header.commitCount;
+    words[WORD_INDEX.frameCount] = header.frameCount;
+    words[WORD_INDEX.pageCount] = header.pageCount;
+    words.set(header.checksum, WORD_INDEX.frameChecksum);
+    bytes.set(header.salts, WORD_INDEX.salts * 4);
     bytes[IS_INITIALIZED_OFFSET] = 1;
     bytes[IS_BIG_ENDIAN_OFFSET] = Number(header.isBigEndian);
     new Uint16Array(words.buffer, PAGE_SIZE_OFFSET, 1)[0] = pageSize === 65_536 ? 1 : pageSize;
-    words.set(walChecksum(bytes.subarray(0, WORD.checksum * 4), [0, 0], IS_BIG_ENDIAN), WORD.checksum);
+    words.set(walChecksum(bytes.subarray(0, WORD_INDEX.checksum * 4), [0, 0], IS_BIG_ENDIAN), WORD_INDEX.checksum);
     // The header is stored twice. A reader retries if the two copies differ.
     bytes.copyWithin(HEADER_BYTES, 0, HEADER_BYTES);
     writeAt(this.#file, bytes, 0);

@@ -31,12 +31,12 @@ export class Connection {
     this.#cache.clear();
   }
 
-  prepare(text: string, options: PrepareOptions, onKind: (kind: StatementKind) => void): StatementSync {
+  prepare(text: string, options: PrepareOptions, onClassified: (kind: StatementKind) => void): StatementSync {
     const key = `${Number(options.readBigInts === true) + 2 * Number(options.returnArrays === true)}${text}`;
     const cached = this.#cache.get(key);
     if (cached !== undefined) return cached;
     const kind = checkStatement(text, this.context);
-    onKind(kind);
+    onClassified(kind);
     const statement = this.compile(text, options);
     if (kind === 'schema' || this.#cache.size >= MAX_CACHED_STATEMENTS) this.clearCache();
     if (kind === 'data') this.#cache.set(key, statement);
@@ -52,7 +52,7 @@ export class Connection {
 }
 
 /** Gives one invocation of a user function access to a connection, until `end` is called. */
-export class Scope {
+export class ConnectionScope {
   readonly #connection: Connection;
   /**
    * The open iterators with their statements. An open iterator holds a read transaction, and the statement must outlive
@@ -61,11 +61,11 @@ export class Scope {
   readonly #iterators = new Map<Iterator<unknown>, StatementSync>();
   #hasEnded = false;
   /** The kinds of statements that were compiled. */
-  readonly kinds = new Set<StatementKind>();
+  readonly statementKinds = new Set<StatementKind>();
   /** The error that has rolled back the whole transaction, as `raise(rollback)` does. */
   rollbackError: Error | null = null;
   /** The last statement that SQLite could not compile. */
-  invalidText: string | null = null;
+  lastInvalidSql: string | null = null;
   readonly sql = {
     prepare: (text: string, options?: PrepareOptions) => this.#prepare(text, options ?? {}),
     exec: (text: string) => {
@@ -85,9 +85,9 @@ export class Scope {
   #prepare(text: string, options: PrepareOptions): Statement<unknown> {
     const statement = this.#runInScope(() => {
       try {
-        return this.#connection.prepare(text, options, (kind) => this.kinds.add(kind));
+        return this.#connection.prepare(text, options, (kind) => this.statementKinds.add(kind));
       } catch (error) {
-        this.invalidText = text;
+        this.lastInvalidSql = text;
         throw error;
       }
     });
@@ -134,7 +134,7 @@ export class Scope {
     this.#hasEnded = true;
     for (const rows of this.#iterators.keys()) rows.return?.();
     this.#iterators.clear();
-    if (this.kinds.has('schema')) this.#connection.clearCache();
+    if (this.statementKinds.has('schema')) this.#connection.clearCache();
   }
 }
 

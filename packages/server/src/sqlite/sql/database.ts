@@ -62,12 +62,12 @@ export function quoteName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
-let version: string | undefined;
+let cachedVersion: string | undefined;
 
 export function sqliteVersion(): string {
-  if (version !== undefined) return version;
+  if (cachedVersion !== undefined) return cachedVersion;
   const database = openDatabase(':memory:');
-  version = String(database.prepare('select sqlite_version() as version').get()?.['version']);
+  cachedVersion = String(database.prepare('select sqlite_version() as version').get()?.['version']);
   database.close();
-  return version;
+  return cachedVersion;
 }

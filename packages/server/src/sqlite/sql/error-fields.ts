@@ -1,7 +1,7 @@
 /** The fields of an error that are sent to another process. */
 
 const MAX_MESSAGE_LENGTH = 16_384;
-const MAX_CAUSES = 8;
+const MAX_CAUSE_DEPTH = 8;
 
 export interface ErrorFields {
   readonly message: string;
@@ -27,7 +27,7 @@ export function describeError(error: unknown): ErrorFields {
 
 function findSqliteFields(error: unknown): Pick<ErrorFields, 'errcode' | 'errstr'> {
   let current = error;
-  for (let depth = 0; depth < MAX_CAUSES; depth++) {
+  for (let depth = 0; depth < MAX_CAUSE_DEPTH; depth++) {
     const { errcode, errstr, cause } = Object(current) as Record<string, unknown>;
     if (typeof errcode === 'number') return typeof errstr === 'string' ? { errcode, errstr } : { errcode };
     current = cause;

@@ -2,6 +2,6 @@ import { OperationError } from '../../base/errors.ts';
 import type { ErrorFields } from './error-fields.ts';
 
 /** Rebuilds an error received from another process. The operation that threw it changed nothing. */
-export function restoreError({ message, code, ...sqliteFields }: ErrorFields, defaultCode: string): OperationError {
+export function deserializeError({ message, code, ...sqliteFields }: ErrorFields, defaultCode: string): OperationError {
   return Object.assign(new OperationError(code ?? defaultCode, 'notApplied', message), sqliteFields);
 }

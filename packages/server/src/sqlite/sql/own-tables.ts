@@ -27,7 +27,7 @@ export function hasTable(database: DatabaseSync, name: string): boolean {
   return database.prepare("select 1 from sqlite_schema where type = 'table' and name = ?").get(name) !== undefined;
 }
 
-export function createOwnTables(database: DatabaseSync): void {
+export function createInternalTables(database: DatabaseSync): void {
   if (!hasTable(database, 'polder_state')) database.exec(SCHEMA);
 }
 
@@ -35,14 +35,14 @@ export function createOwnTables(database: DatabaseSync): void {
  * Makes this connection reject changes to Polder's tables. Updates of `polder_state` are allowed, because
  * `STORE_SEQUENCE` is itself an update, and overwrites any other update.
  */
-export function guardOwnTables(database: DatabaseSync): void {
+export function guardInternalTables(database: DatabaseSync): void {
   for (const [table, change] of GUARDED_CHANGES) {
     database.exec(`create temp trigger ${GUARD_PREFIX}${table}_${change} before ${change} on main.${table}
       begin select raise(abort, 'the tables of Polder cannot be changed'); end`);
   }
 }
 
-export function unguardOwnTables(database: DatabaseSync): void {
+export function unguardInternalTables(database: DatabaseSync): void {
   for (const [table, change] of GUARDED_CHANGES) database.exec(`drop trigger temp.${GUARD_PREFIX}${table}_${change}`);
 }
 

@@ -1,19 +1,19 @@
 /** Runs reads in this process. They see the replicated pages that the member has written to its database file. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import { Connection, ITERATOR_PROTOTYPE, Scope } from './connection.ts';
+import { Connection, ConnectionScope, ITERATOR_PROTOTYPE } from './connection.ts';
 import { openDatabase } from './database.ts';
 import type { Sql } from './types.ts';
 
 export class Reader {
   readonly #connection: Connection;
-  readonly #schemaVersion: StatementSync;
+  readonly #schemaVersionQuery: StatementSync;
   #knownSchemaVersion: unknown = null;
   #mayHaveNewSchema = false;
 
   constructor(path: string) {
     const database = openDatabase(path, { readOnly: true });
     try {
-      this.#schemaVersion = database.prepare('pragma schema_version');
+      this.#schemaVersionQuery = database.prepare('pragma schema_version');
     } catch (error) {
       database.close();
       throw error;
@@ -32,7 +32,7 @@ export class Reader {
 
   read<Result>(query: (sql: Sql) => Result): Result {
     if (this.#mayHaveNewSchema) this.#refreshSchema();
-    const scope = new Scope(this.#connection);
+    const scope = new ConnectionScope(this.#connection);
     try {
       const result = query(scope.sql);
       // Buffer an iterator's rows, because the caller iterates after the read has ended.
@@ -45,7 +45,7 @@ export class Reader {
   }
 
   #refreshSchema(): void {
-    const version = this.#schemaVersion.get()?.['schema_version'];
+    const version = this.#schemaVersionQuery.get()?.['schema_version'];
     if (version !== this.#knownSchemaVersion) {
       this.#connection.clearCache();
       // SQLite notices a new schema only when it runs a statement, not when it compiles one.

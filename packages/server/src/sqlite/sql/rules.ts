@@ -25,7 +25,7 @@ const STORAGE_PRAGMAS =
   hard_heap_limit journal_mode journal_size_limit locking_mode max_page_count mmap_size page_size schema_version
   soft_heap_limit synchronous temp_store temp_store_directory wal_autocheckpoint writable_schema`);
 /** Pragmas that are read-only even with an argument. */
-const REPORTING_PRAGMAS = wordSet(`foreign_key_check foreign_key_list index_info index_list index_xinfo integrity_check
+const READ_ONLY_PRAGMAS = wordSet(`foreign_key_check foreign_key_list index_info index_list index_xinfo integrity_check
   quick_check table_info table_list table_xinfo`);
 /** Pragmas whose effect is stored in the database, or ends with the transaction. */
 const TRANSACTIONAL_PRAGMAS = wordSet('application_id defer_foreign_keys incremental_vacuum optimize user_version');
@@ -71,19 +71,19 @@ export function checkStatement(text: string, context: SqlContext): StatementKind
   return 'schema';
 }
 
-export function isReportingPragma(text: string): boolean {
+export function isReadOnlyPragma(text: string): boolean {
   const head = leadingWords(text, 5);
-  return head[0] === 'pragma' && parsePragma(head).isReporting;
+  return head[0] === 'pragma' && parsePragma(head).isReadOnly;
 }
 
-function parsePragma(head: readonly string[]): { name: string; isReporting: boolean } {
+function parsePragma(head: readonly string[]): { name: string; isReadOnly: boolean } {
   const [name = '', argument] = head.slice(head[2] === '.' ? 3 : 1);
-  return { name, isReporting: argument === undefined ? !SIDE_EFFECT_PRAGMAS.has(name) : REPORTING_PRAGMAS.has(name) };
+  return { name, isReadOnly: argument === undefined ? !SIDE_EFFECT_PRAGMAS.has(name) : READ_ONLY_PRAGMAS.has(name) };
 }
 
 function checkPragma(head: readonly string[], context: SqlContext, reject: (problem: string) => never): StatementKind {
-  const { name, isReporting } = parsePragma(head);
-  if (isReporting) return 'pragma';
+  const { name, isReadOnly } = parsePragma(head);
+  if (isReadOnly) return 'pragma';
   if (STORAGE_PRAGMAS.has(name) || name === 'wal_checkpoint') {
     reject(`PRAGMA ${name} is not allowed, because Polder manages the database's storage. Remove the statement.`);
   }

@@ -3,7 +3,7 @@ import { OperationError } from '../../base/errors.ts';
 import { leadingWords, tokenize } from './tokens.ts';
 
 const FALSE_VALUES = new Set(['0', 'off', 'no', 'false']);
-const COUNTERS = new Set(['last_insert_rowid', 'changes', 'total_changes']);
+const COUNTER_FUNCTIONS = new Set(['last_insert_rowid', 'changes', 'total_changes']);
 
 /**
  * Throws `StatementRefused` if the first or only statement of a call relies on connection state shared with other
@@ -13,7 +13,7 @@ export function checkStandalone(text: string): void {
   if (disablesForeignKeys(text)) {
     reject('PRAGMA foreign_keys = off would not apply to later calls. Use a migration, in which foreign keys are off.');
   }
-  const counter = findCounter(text);
+  const counter = findCounterFunction(text);
   if (counter !== null) {
     const remedy = "Use RETURNING or the write's result, or put both statements into one transaction";
     reject(`${counter}() would not refer to your previous call, because calls share no connection. ${remedy}.`);
@@ -21,7 +21,7 @@ export function checkStandalone(text: string): void {
 }
 
 /** Throws `StatementRefused` if the effect of a single-statement call would not outlast the call. */
-export function checkLastingEffect(text: string): void {
+export function rejectIfTemporary(text: string): void {
   const [verb, modifier = ''] = leadingWords(text, 2);
   const isTemporary = verb === 'create' && ['temp', 'temporary'].includes(modifier);
   if (verb !== 'savepoint' && !isTemporary) return;
@@ -43,13 +43,13 @@ function disablesForeignKeys(text: string): boolean {
  * Returns the per-connection counter function that the statement calls, or null. Ignores a trigger's body and a
  * RETURNING clause, which see the writes of their own statement.
  */
-function findCounter(text: string): string | null {
+function findCounterFunction(text: string): string | null {
   if (!/last_insert_rowid|changes/i.test(text) || leadingWords(text, 1)[0] === 'create') return null;
   let [name, previous] = ['', ''];
   for (const { value, isQuoted } of tokenize(text)) {
     const word = isQuoted ? '' : value;
     if (word === 'returning') return null;
-    if (COUNTERS.has(name) && previous === '(' && word === ')') return name;
+    if (COUNTER_FUNCTIONS.has(name) && previous === '(' && word === ')') return name;
     [name, previous] = [previous, word];
   }
   return null;

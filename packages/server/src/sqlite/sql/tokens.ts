@@ -4,12 +4,12 @@ export interface Token {
   /** The token's text, in lower case and without quotes. */
   readonly value: string;
   readonly isQuoted: boolean;
-  readonly end: number;
+  readonly endOffset: number;
 }
 
 /** White space, a comment, a word, or any other character. For SQLite a byte order mark is white space. */
 const TOKEN = /([ \t\n\f\r\ufeff]+|--[^\n]*)|[\w$\u0080-\uffff]+|\/\*|[\s\S]/y;
-const CLOSERS: Readonly<Record<string, string>> = { "'": "'", '"': '"', '`': '`', '[': ']', '/*': '*/' };
+const CLOSING_DELIMITERS: Readonly<Record<string, string>> = { "'": "'", '"': '"', '`': '`', '[': ']', '/*': '*/' };
 const WRITE_VERBS = new Set(['insert', 'replace', 'update', 'delete']);
 const READ_VERBS = new Set(['select', 'values']);
 
@@ -19,16 +19,16 @@ export function* tokenize(text: string): Generator<Token> {
     const [lexeme = '', ignored] = TOKEN.exec(text) ?? [];
     offset += lexeme.length;
     if (ignored !== undefined) continue;
-    const closer = Object.hasOwn(CLOSERS, lexeme) ? CLOSERS[lexeme] : undefined;
+    const closer = Object.hasOwn(CLOSING_DELIMITERS, lexeme) ? CLOSING_DELIMITERS[lexeme] : undefined;
     if (closer === undefined) {
-      yield { value: lexeme.toLowerCase(), isQuoted: false, end: offset };
+      yield { value: lexeme.toLowerCase(), isQuoted: false, endOffset: offset };
       continue;
     }
     // An escaped (doubled) quote is read as two adjacent tokens, which does not affect where the statement ends.
     const closerIndex = text.indexOf(closer, offset);
     const content = text.slice(offset, closerIndex < 0 ? text.length : closerIndex);
     offset += content.length + closer.length;
-    if (lexeme !== '/*') yield { value: content.toLowerCase(), isQuoted: true, end: offset };
+    if (lexeme !== '/*') yield { value: content.toLowerCase(), isQuoted: true, endOffset: offset };
   }
 }
 
@@ -63,11 +63,11 @@ export function splitStatements(text: string): string[] {
   let start = 0;
   let head: string[] = [];
   let [previous, beforePrevious] = ['', ''];
-  for (const { value, isQuoted, end } of tokenize(text)) {
+  for (const { value, isQuoted, endOffset } of tokenize(text)) {
     const word = isQuoted ? '' : value;
     if (word === ';' && (!isTrigger(head) || (previous === 'end' && beforePrevious === ';'))) {
-      if (head.length > 0) statements.push(text.slice(start, end));
-      [start, head] = [end, []];
+      if (head.length > 0) statements.push(text.slice(start, endOffset));
+      [start, head] = [endOffset, []];
     } else if (head.length < 3) head.push(word);
     [previous, beforePrevious] = [word, previous];
   }

@@ -9,7 +9,7 @@ export type JobMessage =
   | { readonly type: 'error'; readonly error: ErrorFields };
 
 /** A running statement blocks the main thread, so a worker thread watches for the parent's exit. */
-const WATCHDOG = `
+const WATCHDOG_SOURCE = `
   const { workerData: parent } = require('node:worker_threads');
   setInterval(() => process.ppid === parent || process.kill(process.pid, 'SIGKILL'), 200);`;
 
@@ -30,4 +30,4 @@ process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 // Ignore these signals: a terminal or service manager sends them to the whole process group, and the parent may want to
 // finish its work first.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => undefined);
-new Worker(WATCHDOG, { eval: true, workerData: Number(process.argv[2]) }).unref();
+new Worker(WATCHDOG_SOURCE, { eval: true, workerData: Number(process.argv[2]) }).unref();

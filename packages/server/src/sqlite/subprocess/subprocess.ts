@@ -7,7 +7,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { abortError, asReadError, OperationError, stoppingError, timeoutError } from '../../base/errors.ts';
 import { clampTimerMs } from '../../host/calls.ts';
-import { restoreError } from '../sql/errors.ts';
+import { deserializeError } from '../sql/errors.ts';
 import type { Job, JobResult, JobType } from './jobs.ts';
 import type { JobMessage } from './main.ts';
 
@@ -26,12 +26,12 @@ interface PendingJob {
 }
 
 export class Subprocess {
-  readonly #idleMs: number | null;
+  readonly #idleTimeoutMs: number | null;
   readonly #queue = new Set<PendingJob>();
   #runningJob: PendingJob | null = null;
   #child: ChildProcess | null = null;
   /** Resolves when all killed children have exited. */
-  #exited: Promise<unknown> = Promise.resolve();
+  #allChildrenExited: Promise<unknown> = Promise.resolve();
   #idleTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
@@ -39,8 +39,8 @@ export class Subprocess {
    * The process starts with the first job, and is killed after `idleTimeoutMs` without a job. If the timeout is null,
    * the process keeps running and keeps its state.
    */
-  constructor(idleMs: number | null = null) {
-    this.#idleMs = idleMs;
+  constructor(idleTimeoutMs: number | null = null) {
+    this.#idleTimeoutMs = idleTimeoutMs;
   }
 
   /**
@@ -77,7 +77,7 @@ export class Subprocess {
     clearTimeout(this.#idleTimer);
     const [pending] = this.#queue;
     if (pending === undefined) {
-      if (this.#idleMs !== null) this.#idleTimer = setTimeout(() => this.#kill(), this.#idleMs).unref();
+      if (this.#idleTimeoutMs !== null) this.#idleTimer = setTimeout(() => this.#kill(), this.#idleTimeoutMs).unref();
       return;
     }
     this.#queue.delete(pending);
@@ -116,7 +116,7 @@ export class Subprocess {
     if (message.type === 'progress') return pending?.onProgress?.();
     this.#runningJob = null;
     if (message.type === 'result') pending?.resolve(message.result);
-    else pending?.reject(restoreError(message.error, 'ERR_SQLITE_ERROR'));
+    else pending?.reject(deserializeError(message.error, 'ERR_SQLITE_ERROR'));
   }
 
   #kill(): void {
@@ -125,9 +125,10 @@ export class Subprocess {
     this.#runningJob = null;
     if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
     child.ref();
-    this.#exited = Promise.all([this.#exited, new Promise((resolve) => child.once('exit', resolve))]).then(
-      () => undefined,
-    );
+    this.#allChildrenExited = Promise.all([
+      this.#allChildrenExited,
+      new Promise((resolve) => child.once('exit', resolve)),
+    ]).then(() => undefined);
     child.kill('SIGKILL');
   }
 
@@ -137,7 +138,7 @@ export class Subprocess {
     clearTimeout(this.#idleTimer);
     for (const pending of [this.#runningJob, ...this.#queue]) pending?.reject(stoppingError());
     this.#kill();
-    await this.#exited;
+    await this.#allChildrenExited;
   }
 }
 

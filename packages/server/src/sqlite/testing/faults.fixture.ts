@@ -28,9 +28,9 @@ export type FromMember =
 /** `stop` ends the transfers, after which the member responds with `idle`. */
 export type ToMember = 'start' | 'stop' | 'audit';
 
-const CALLERS = 4;
-const ACCOUNTS = 20;
-const ATTACHMENTS = 6;
+const CALLER_COUNT = 4;
+const ACCOUNT_COUNT = 20;
+const ATTACHMENT_SLOTS = 6;
 /** An attachment of this size does not fit in one log entry. */
 const MIN_ATTACHMENT_BYTES = 1_100_000;
 const MAX_BACKOFF_MS = 20_000;
@@ -41,20 +41,20 @@ const SCHEMA = `
   create table accounts (id integer primary key, balance integer not null);
   create table transfers (id text not null, source integer not null, target integer not null);
   create table attachments (slot integer primary key, hash text not null, content blob not null);
-  insert into accounts select key, 0 from json_each('${JSON.stringify(Array(ACCOUNTS).fill(0))}');`;
+  insert into accounts select key, 0 from json_each('${JSON.stringify(Array(ACCOUNT_COUNT).fill(0))}');`;
 
 const send = (message: FromMember): void => void process.send?.(message);
 const hashOf = (bytes: Uint8Array): string => createHash('sha1').update(bytes).digest('hex');
 
 process.once('disconnect', () => process.exit());
-const started = once(process, 'message');
+const startMessage = once(process, 'message');
 const options = JSON.parse(process.argv[2] ?? '') as SqliteOptions;
 await recordSyncs(options.dataDirectory);
 // A static import would let modules capture fsync before it is intercepted.
 const { replicatedSqlite } = await import('../index.ts');
 // Otherwise Node would write its compile cache only on a normal exit.
 flushCompileCache();
-await started;
+await startMessage;
 
 // Exit on any report of corruption. No fault in this test should cause corruption, and a repair from the leader would
 // hide it.
@@ -68,12 +68,12 @@ void db.stopped.then((error) => {
 });
 
 const transfer = db.transaction('transfer', (sql, id: string, attachmentBytes: number) => {
-  const [source, target] = [randomInt(ACCOUNTS), randomInt(ACCOUNTS)];
+  const [source, target] = [randomInt(ACCOUNT_COUNT), randomInt(ACCOUNT_COUNT)];
   sql.prepare('update accounts set balance = balance - 1 where id = ?').run(source);
   sql.prepare('insert into transfers values (?, ?, ?)').run(id, source, target);
   if (attachmentBytes > 0) {
     const content = randomBytes(attachmentBytes);
-    sql.prepare('replace into attachments values (?, ?, ?)').run(randomInt(ATTACHMENTS), hashOf(content), content);
+    sql.prepare('replace into attachments values (?, ?, ?)').run(randomInt(ATTACHMENT_SLOTS), hashOf(content), content);
   }
   sql.prepare('update accounts set balance = balance + 1 where id = ?').run(target);
 });
@@ -118,7 +118,7 @@ const transferLoops = db
   .migrate(SCHEMA, LONG_TIMEOUT)
   .then(() =>
     Promise.all([
-      ...Array.from({ length: CALLERS }, () => transferUntilStopped(40, () => 0)),
+      ...Array.from({ length: CALLER_COUNT }, () => transferUntilStopped(40, () => 0)),
       transferUntilStopped(1_500, () => randomInt(MIN_ATTACHMENT_BYTES, 2 * MIN_ATTACHMENT_BYTES)),
     ]),
   );

@@ -18,7 +18,7 @@ import { losePower } from './power-loss.fixture.ts';
 import { SeededRandom } from './seeded-random.ts';
 
 const FIXTURE = fileURLToPath(new URL('faults.fixture.ts', import.meta.url));
-const FAULTS = Number(process.env['POLDER_FAULTS'] ?? 12);
+const FAULT_COUNT = Number(process.env['POLDER_FAULTS'] ?? 12);
 const SEED = Number(process.env['POLDER_SEED'] ?? 1);
 /** The faults rotate, so that even a short run covers all of them. */
 const FAULT_CYCLE = [
@@ -56,7 +56,7 @@ function recordOutput(chunk: Buffer): void {
 /** One incarnation of a member. It is spawned ahead of time, because its startup takes longer than most faults last. */
 class MemberProcess {
   readonly child: ChildProcess;
-  readonly #received = new Map<FromMember['type'], FromMember>();
+  readonly #lastMessageByType = new Map<FromMember['type'], FromMember>();
   acknowledgedCount = 0;
   #isKilled = false;
 
@@ -73,7 +73,7 @@ class MemberProcess {
       if (code !== null || !this.#isKilled) hasCrashed = true;
     });
     this.child.on('message', (message: FromMember) => {
-      this.#received.set(message.type, message);
+      this.#lastMessageByType.set(message.type, message);
       if (message.type !== 'acknowledged') return;
       this.acknowledgedCount++;
       acknowledgedIds.add(message.id);
@@ -91,9 +91,9 @@ class MemberProcess {
   }
 
   async request(request: ToMember, response: FromMember['type']): Promise<FromMember> {
-    await waitUntil('the member to start', () => this.#received.get('started') ?? null);
+    await waitUntil('the member to start', () => this.#lastMessageByType.get('started') ?? null);
     this.child.send(request);
-    return waitUntil(`the response to "${request}"`, () => this.#received.get(response) ?? null);
+    return waitUntil(`the response to "${request}"`, () => this.#lastMessageByType.get(response) ?? null);
   }
 }
 
@@ -132,8 +132,8 @@ async function waitForProgress(members: readonly Member[], phase: string): Promi
   await waitUntil(`transfers ${phase}`, () => goals.every(([process, goal]) => process.acknowledgedCount >= goal));
 }
 
-it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, {
-  timeout: 600_000 + FAULTS * 20_000,
+it(`no acknowledged transaction is lost or duplicated across ${FAULT_COUNT} faults`, {
+  timeout: 600_000 + FAULT_COUNT * 20_000,
 }, async () => {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(
@@ -144,11 +144,11 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
   const random = new SeededRandom(SEED);
   const damageRandom = new SeededRandom(SEED + 1);
   const losses = { logBytes: 0, walBytes: 0 };
-  let faults = 0;
-  for (; faults < FAULTS || attachedBytes < MIN_ATTACHED_BYTES; faults++) {
-    const { type, members: count } = FAULT_CYCLE[faults % FAULT_CYCLE.length] ?? FAULT_CYCLE[0];
-    if (faults > 0 && faults % FAULTS_PER_REPORT === 0)
-      console.info(`${faults} faults, ${acknowledgedIds.size} transactions`);
+  let faultCount = 0;
+  for (; faultCount < FAULT_COUNT || attachedBytes < MIN_ATTACHED_BYTES; faultCount++) {
+    const { type, members: count } = FAULT_CYCLE[faultCount % FAULT_CYCLE.length] ?? FAULT_CYCLE[0];
+    if (faultCount > 0 && faultCount % FAULTS_PER_REPORT === 0)
+      console.info(`${faultCount} faults, ${acknowledgedIds.size} transactions`);
     const first = random.below(3);
     const victims = [...members, ...members].slice(first, first + count);
     await sleep(random.below(300));
@@ -165,7 +165,7 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
       for (const victim of victims) victim.restart();
     }
     // Usually wait for recovery, but sometimes let the next fault hit members that are still recovering.
-    if (random.chance(0.75)) await waitForProgress(members, `after fault ${faults} (${type} of ${count})`);
+    if (random.chance(0.75)) await waitForProgress(members, `after fault ${faultCount} (${type} of ${count})`);
   }
   await waitForProgress(members, 'after the last fault');
 
@@ -188,5 +188,7 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
   }
   expect(losses.walBytes, 'bytes of WAL that power losses destroyed').toBeGreaterThan(0);
   const volume = `${acknowledgedIds.size} transactions acknowledged, with ${Math.round(attachedBytes / 2 ** 20)} MiB`;
-  console.info(`${faults} faults, ${volume}; destroyed ${losses.logBytes} bytes of log and ${losses.walBytes} of WAL`);
+  console.info(
+    `${faultCount} faults, ${volume}; destroyed ${losses.logBytes} bytes of log and ${losses.walBytes} of WAL`,
+  );
 });

@@ -19,7 +19,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import type { SeededRandom } from './seeded-random.ts';
 
-const REPLICA = 'replica.sqlite';
+const REPLICA_FILE = 'replica.sqlite';
 const SECTOR_BYTES = 4_096;
 
 /** Offsets and sizes from https://www.sqlite.org/fileformat2.html#walformat and https://www.sqlite.org/walformat.html. */
@@ -53,23 +53,23 @@ const statIfExists = (path: string): fs.Stats | undefined => fs.statSync(path, {
  */
 export async function recordSyncs(dataDirectory: string): Promise<void> {
   const journal = fs.openSync(getJournalPath(dataDirectory), 'a');
-  const begin = (fd: number): (() => void) => {
+  const beginSync = (fd: number): (() => void) => {
     // The leading newline separates this record from an earlier record that a kill may have truncated.
     const line = `\n${JSON.stringify(describeSync(fd, dataDirectory))}`;
     return () => void fs.writeSync(journal, line);
   };
   for (const name of ['fsync', 'fdatasync'] as const) {
-    const [sync, syncNow] = [fs[name], fs[`${name}Sync`]];
+    const [sync, syncBlocking] = [fs[name], fs[`${name}Sync`]];
     Reflect.set(fs, name, (fd: number, callback: fs.NoParamCallback) => {
-      const end = begin(fd);
+      const end = beginSync(fd);
       sync(fd, (error) => {
         if (error === null) end();
         callback(error);
       });
     });
     Reflect.set(fs, `${name}Sync`, (fd: number) => {
-      const end = begin(fd);
-      syncNow(fd);
+      const end = beginSync(fd);
+      syncBlocking(fd);
       end();
     });
   }
@@ -79,7 +79,7 @@ export async function recordSyncs(dataDirectory: string): Promise<void> {
   for (const name of ['sync', 'datasync']) {
     const sync = Reflect.get(prototype, name) as () => Promise<void>;
     Reflect.set(prototype, name, function (this: fs.promises.FileHandle) {
-      const end = begin(this.fd);
+      const end = beginSync(this.fd);
       return sync.call(this).then(end);
     });
   }
@@ -116,11 +116,11 @@ export function losePower(dataDirectory: string, random: SeededRandom, losses: L
   const entries = syncRecords.get(getFileId(fs.statSync(dataDirectory)))?.entries ?? [];
   const files = listFiles(dataDirectory);
   // Damage the replica's WAL first, because that step needs an intact wal-index.
-  for (const path of files.filter((each) => basename(each) === `${REPLICA}-wal`)) {
+  for (const path of files.filter((each) => basename(each) === `${REPLICA_FILE}-wal`)) {
     const durableBytes = durableWalBytes(path, syncRecords.get(getFileId(fs.statSync(path))));
     losses.walBytes += (random.chance(0.5) ? loseTail : loseSectors)(path, durableBytes, random);
   }
-  for (const path of files.filter((each) => ![REPLICA, `${REPLICA}-wal`].includes(basename(each)))) {
+  for (const path of files.filter((each) => ![REPLICA_FILE, `${REPLICA_FILE}-wal`].includes(basename(each)))) {
     const id = getFileId(fs.statSync(path));
     const durableBytes = syncRecords.get(id)?.bytes ?? 0;
     if (dirname(path) !== dataDirectory) loseSectors(path, durableBytes, random);
@@ -131,7 +131,7 @@ export function losePower(dataDirectory: string, random: SeededRandom, losses: L
   const survivors = listFiles(dataDirectory).filter(
     (path) =>
       dirname(path) === dataDirectory ||
-      basename(path) === `${REPLICA}-wal` ||
+      basename(path) === `${REPLICA_FILE}-wal` ||
       syncRecords.has(getFileId(fs.statSync(path))),
   );
   const records = [dataDirectory, ...survivors].map((path) => {

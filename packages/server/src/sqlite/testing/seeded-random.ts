@@ -1,9 +1,9 @@
-import { draw, scaled } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core';
 
 /** A stream of random choices that depends only on its seed. */
 export class SeededRandom {
   readonly #seed: number;
-  #count = 0;
+  #drawCount = 0;
 
   constructor(seed: number) {
     this.#seed = seed;
@@ -11,7 +11,7 @@ export class SeededRandom {
 
   /** Returns an integer in [0, bound). */
   below(bound: number): number {
-    return scaled(draw(this.#seed, 0, 0, this.#count++), bound);
+    return scaleRandom(randomAt(this.#seed, 0, 0, this.#drawCount++), bound);
   }
 
   /** Returns an integer in [min, max]. */

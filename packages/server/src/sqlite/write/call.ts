@@ -17,7 +17,7 @@ export interface CallId {
 export interface Call {
   readonly id: CallId;
   /** Identifies the transaction's name together with the version of its function. */
-  readonly definition: string;
+  readonly definitionId: string;
   readonly args: Uint8Array;
 }
 

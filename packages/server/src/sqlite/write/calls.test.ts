@@ -7,7 +7,7 @@ async function startCall() {
   const sentCall = Promise.withResolvers<Call>();
   const calls = new PendingTransactions({
     member: 1,
-    boot: async () => 2,
+    acquireIncarnation: async () => 2,
     send: sentCall.resolve,
     hasOutcome: () => true,
   });
@@ -26,6 +26,6 @@ it('a call ignores the result of an earlier incarnation with the same sequence n
 
 it('a call that was applied inside a snapshot is never reported as not applied (R23)', async () => {
   const { calls, result } = await startCall();
-  calls.retry();
+  calls.retransmitAll();
   await expect(result).rejects.toMatchObject({ code: 'ResultLost', outcome: 'unknown' });
 });

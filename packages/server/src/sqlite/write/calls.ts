@@ -14,27 +14,27 @@ import {
 import { type CallOptions, clampTimerMs } from '../../host/calls.ts';
 import type { Outcome } from '../machine/commands.ts';
 import type { ErrorFields } from '../sql/error-fields.ts';
-import { restoreError } from '../sql/errors.ts';
+import { deserializeError } from '../sql/errors.ts';
 import { type Call, type CallId, decodeValue, encodeValue } from './call.ts';
 import { assertOutsideTransaction } from './nesting.ts';
 
 export const CALL_TIMEOUT_MS = 30_000;
 const RETRY_MS = 1_000;
-const BOOT_RETRY_MS = 100;
+const INCARNATION_RETRY_MS = 100;
 const MAX_ARGS_BYTES = 1024 * 1024;
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 
 export interface PendingTransactionsOptions {
   readonly member: number;
   /** Resolves with this member's incarnation number, which increases with each restart. Called again if it rejects. */
-  readonly boot: () => Promise<number>;
+  readonly acquireIncarnation: () => Promise<number>;
   readonly send: (call: Call) => void;
   /** Whether a call has an outcome, as far as this member knows. */
   readonly hasOutcome: (id: CallId) => boolean;
 }
 
 interface PendingCall {
-  readonly definition: string;
+  readonly definitionId: string;
   readonly args: Uint8Array;
   /** The call with its id, or null until the incarnation number is known. */
   call: Call | null;
@@ -51,20 +51,20 @@ export class PendingTransactions {
   #isAcquiringIncarnation = false;
   #lastSequence = 0;
   #pendingBytes = 0;
-  #timer: NodeJS.Timeout | null = null;
-  #hasEnded = false;
+  #retryTimer: NodeJS.Timeout | null = null;
+  #isClosed = false;
 
   constructor(options: PendingTransactionsOptions) {
     this.#options = options;
   }
 
   async call(
-    definition: string,
+    definitionId: string,
     values: readonly unknown[],
     { signal, timeoutMs = CALL_TIMEOUT_MS }: CallOptions,
   ): Promise<unknown> {
     assertOutsideTransaction();
-    if (this.#hasEnded) throw stoppingError();
+    if (this.#isClosed) throw stoppingError();
     if (signal?.aborted === true) throw abortError(signal, false);
     const args = encodeArguments(values);
     if (this.#pendingBytes + args.length > MAX_PENDING_BYTES) throw rejectionError('Overloaded', null);
@@ -72,13 +72,13 @@ export class PendingTransactions {
     const timer = setTimeout(() => reject(timeoutError()), clampTimerMs(timeoutMs));
     const onAbort = (): void => reject(abortError(signal as AbortSignal, true));
     signal?.addEventListener('abort', onAbort, { once: true });
-    const [sequence, pendingCall] = [++this.#lastSequence, { definition, args, call: null, resolve, reject }];
+    const [sequence, pendingCall] = [++this.#lastSequence, { definitionId, args, call: null, resolve, reject }];
     this.#pendingCalls.set(sequence, pendingCall);
     this.#pendingBytes += args.length;
     try {
       if (this.#incarnation === 0) void this.#acquireIncarnation();
       else this.#send(sequence, pendingCall);
-      this.#timer ??= setInterval(() => this.retry(), RETRY_MS).unref();
+      this.#retryTimer ??= setInterval(() => this.retransmitAll(), RETRY_MS).unref();
       return await promise;
     } finally {
       this.#pendingBytes -= args.length;
@@ -93,23 +93,23 @@ export class PendingTransactions {
     if (this.#isAcquiringIncarnation) return;
     this.#isAcquiringIncarnation = true;
     while (this.#incarnation === 0 && this.#pendingCalls.size > 0) {
-      this.#incarnation = await this.#options.boot().catch(() => sleep(BOOT_RETRY_MS, 0));
+      this.#incarnation = await this.#options.acquireIncarnation().catch(() => sleep(INCARNATION_RETRY_MS, 0));
     }
     this.#isAcquiringIncarnation = false;
-    this.retry();
+    this.retransmitAll();
   }
 
   #send(sequence: number, pendingCall: PendingCall): void {
     if (pendingCall.call === null) {
       const [oldest = sequence] = this.#pendingCalls.keys();
       const id = { member: this.#options.member, boot: this.#incarnation, sequence, acknowledgedThrough: oldest - 1 };
-      pendingCall.call = { id, definition: pendingCall.definition, args: pendingCall.args };
+      pendingCall.call = { id, definitionId: pendingCall.definitionId, args: pendingCall.args };
     }
     this.#options.send(pendingCall.call);
   }
 
   /** Retransmits all pending calls, after a leader change or a timeout. */
-  retry(): void {
+  retransmitAll(): void {
     if (this.#incarnation === 0) return;
     for (const [sequence, pendingCall] of this.#pendingCalls) {
       if (pendingCall.call === null || !this.#options.hasOutcome(pendingCall.call.id))
@@ -133,22 +133,22 @@ export class PendingTransactions {
     const pendingCall = this.find(id) === null ? undefined : this.#pendingCalls.get(id.sequence);
     if (pendingCall === undefined) return;
     try {
-      if (threw) pendingCall.reject(restoreError(decodeValue(value) as ErrorFields, 'TransactionFailed'));
+      if (threw) pendingCall.reject(deserializeError(decodeValue(value) as ErrorFields, 'TransactionFailed'));
       else pendingCall.resolve(decodeValue(value));
     } catch {
       pendingCall.reject(resultLostError("this member cannot decode what the leader's newer Node version has encoded"));
     }
   }
 
-  end(): void {
-    this.#hasEnded = true;
+  close(): void {
+    this.#isClosed = true;
     this.#stopRetrying();
     for (const { reject } of this.#pendingCalls.values()) reject(stoppedInFlightError(null));
   }
 
   #stopRetrying(): void {
-    if (this.#timer !== null) clearInterval(this.#timer);
-    this.#timer = null;
+    if (this.#retryTimer !== null) clearInterval(this.#retryTimer);
+    this.#retryTimer = null;
   }
 }
 

@@ -19,15 +19,15 @@ import type { WriteLock } from './write-lock.ts';
  * Time budget of a batch. Once it is spent, no further transaction starts, so that other work such as heartbeats can
  * run.
  */
-const BATCH_MS = 10;
-const BATCH_RESULT_BYTES = 4 * 1024 * 1024;
+const BATCH_BUDGET_MS = 10;
+const MAX_BATCH_RESULT_BYTES = 4 * 1024 * 1024;
 const MAX_CHANGED_BYTES = 256 * 1024 * 1024;
 /** Callers retransmit their calls every second, so a call without a retransmission for this long is abandoned. */
 const CALL_EXPIRY_MS = 10_000;
 const RETRY_MS = 100;
 const MAX_FAILURES = 10;
 
-interface WaitingCall {
+interface QueuedCall {
   readonly call: Call;
   readonly run: TransactionFunction;
   receivedMs: number;
@@ -36,11 +36,11 @@ interface WaitingCall {
 export class BatchExecutor {
   readonly #member: SqliteMember;
   readonly #lock: WriteLock;
-  readonly #queuedCalls = new Map<string, WaitingCall>();
-  readonly #endedTemporaryTables = new Set<string>();
+  readonly #queuedCalls = new Map<string, QueuedCall>();
+  readonly #droppedTempTables = new Set<string>();
   #runner: TransactionRunner | null = null;
   #isRunning = false;
-  #failures = 0;
+  #consecutiveFailures = 0;
 
   constructor(member: SqliteMember, lock: WriteLock) {
     this.#member = member;
@@ -56,7 +56,7 @@ export class BatchExecutor {
     if (this.#isRunning) return;
     this.#isRunning = true;
     // Wait for the next event loop iteration, so that concurrent calls share a batch.
-    setImmediate(() => void this.#runAll());
+    setImmediate(() => void this.#drainQueue());
   }
 
   /** Drops all queued calls. Their callers retransmit them. */
@@ -69,13 +69,13 @@ export class BatchExecutor {
       if (nowMs - receivedMs > CALL_EXPIRY_MS) this.#queuedCalls.delete(key);
   }
 
-  async #runAll(): Promise<void> {
+  async #drainQueue(): Promise<void> {
     const member = this.#member;
-    while (this.#queuedCalls.size > 0 && !member.closed.aborted) {
+    while (this.#queuedCalls.size > 0 && !member.closeSignal.aborted) {
       const machine = member.writableMachine;
       const isReady = machine !== null && machine.unconvertedDatabase === null;
       const hasProgressed =
-        isReady && (await this.#lock.hold(member.closed, () => this.#runBatch(machine)).catch(() => false));
+        isReady && (await this.#lock.withLock(member.closeSignal, () => this.#runBatch(machine)).catch(() => false));
       if (!hasProgressed) await sleep(RETRY_MS);
     }
     this.#isRunning = false;
@@ -89,19 +89,19 @@ export class BatchExecutor {
     const member = this.#member;
     const { shadow } = machine;
     try {
-      if (!member.isLeader) await member.host.whenCurrent(() => undefined);
+      if (!member.isLeader) await member.host.readLinearizably(() => undefined);
       while (!shadow.isCurrent && member.writableMachine === machine) await shadow.catchUp();
       if (member.writableMachine !== machine) return true;
       const batch = await this.#execute(machine);
       if (batch === null) return true;
-      const isApplied = await proposeBatch(member, batch, { signal: member.closed });
+      const isApplied = await proposeBatch(member, batch, { signal: member.closeSignal });
       if (isApplied) for (const { id } of batch.outcomes) this.#queuedCalls.delete(callKey(id));
       if (isApplied && this.#runner?.isTainted === false) shadow.acceptChanges();
       else shadow.disconnect();
-      this.#failures = 0;
+      this.#consecutiveFailures = 0;
       return true;
     } catch (error) {
-      if (!(error instanceof OperationError) && machine.isUsable && !member.closed.aborted) {
+      if (!(error instanceof OperationError) && machine.isUsable && !member.closeSignal.aborted) {
         shadow.markUnverified();
         this.#onFailure(error);
       }
@@ -116,20 +116,21 @@ export class BatchExecutor {
    */
   #onFailure(error: unknown): void {
     const member = this.#member;
-    if (this.#failures++ % MAX_FAILURES === 0)
+    if (this.#consecutiveFailures++ % MAX_FAILURES === 0)
       member.logger.warn({ err: error }, 'transactions could not run and will be retried');
-    if (this.#failures % MAX_FAILURES === 0 && member.isLeader) member.host.transferLeadership().catch(() => undefined);
+    if (this.#consecutiveFailures % MAX_FAILURES === 0 && member.isLeader)
+      member.host.transferLeadership().catch(() => undefined);
   }
 
   /** Runs the queued calls, and returns their batch, or null if there is nothing to propose. */
   async #execute(machine: SqliteMachine): Promise<Batch | null> {
     const { shadow, replica, batches } = machine;
-    const base = batches.sequence;
+    const baseSequence = batches.sequence;
     const database = shadow.connect();
     const runner =
-      this.#runner?.database === database ? this.#runner : new TransactionRunner(database, this.#endedTemporaryTables);
+      this.#runner?.database === database ? this.#runner : new TransactionRunner(database, this.#droppedTempTables);
     this.#runner = runner;
-    const outcomes = await this.#runCalls(runner, batches.calls);
+    const outcomes = await this.#runCalls(runner, batches.dedupTable);
     const last = outcomes.at(-1);
     if (last === undefined) return null;
     const noChanges: PageChanges = {
@@ -139,22 +140,22 @@ export class BatchExecutor {
     };
     const failSingleCall = (outcome: Outcome): Batch => {
       runner.isTainted = true;
-      return { machine, base, changes: noChanges, outcomes: [outcome] };
+      return { machine, baseSequence, changes: noChanges, outcomes: [outcome] };
     };
     if (runner.hasStorageError) {
       shadow.markUnverified();
       return (await shadow.catchUp()) > 0 ? null : failSingleCall(last);
     }
-    const changedBytes = shadow.changes().pageNumbers.length * replica.pageSize;
+    const changedBytes = shadow.collectChanges().pageNumbers.length * replica.pageSize;
     // A transaction this large exhausts the batch's time budget, so it must be the last in the batch.
     if (changedBytes > MAX_CHANGED_BYTES) return failSingleCall(tooLargeOutcome(last.id, changedBytes));
-    if (changedBytes > 0) runner.storeSequence(base + 1);
-    return { machine, base, changes: shadow.changes(), outcomes };
+    if (changedBytes > 0) runner.storeSequence(baseSequence + 1);
+    return { machine, baseSequence, changes: shadow.collectChanges(), outcomes };
   }
 
   async #runCalls(runner: TransactionRunner, dedupTable: SessionTable): Promise<Outcome[]> {
-    const calls = cloneCalls(dedupTable);
-    const deadlineMs = performance.now() + BATCH_MS;
+    const calls = cloneDedupTable(dedupTable);
+    const deadlineMs = performance.now() + BATCH_BUDGET_MS;
     const outcomes: Outcome[] = [];
     let resultBytes = 0;
     for (const [key, { call, run }] of this.#queuedCalls) {
@@ -169,7 +170,7 @@ export class BatchExecutor {
       if (
         runner.isTainted ||
         runner.hasStorageError ||
-        resultBytes > BATCH_RESULT_BYTES ||
+        resultBytes > MAX_BATCH_RESULT_BYTES ||
         performance.now() > deadlineMs
       )
         break;
@@ -178,7 +179,7 @@ export class BatchExecutor {
   }
 }
 
-function cloneCalls(calls: SessionTable): SessionTable {
+function cloneDedupTable(calls: SessionTable): SessionTable {
   const [writer, clone] = [new ByteWriter(), new SessionTable()];
   calls.save(writer);
   clone.load(new ByteReader(writer.finish()));

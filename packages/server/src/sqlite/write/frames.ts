@@ -8,7 +8,7 @@ import { type Call, type CallId, readCallId, writeCallId } from './call.ts';
 export interface LockFrame {
   readonly type: 'LockRequest' | 'LockGrant' | 'LockRelease';
   /** Distinguishes the lock requests of one member. */
-  readonly ticket: number;
+  readonly requestId: number;
 }
 
 export type Frame =
@@ -17,17 +17,17 @@ export type Frame =
   | { readonly type: 'UnknownTransaction'; readonly id: CallId }
   | LockFrame;
 
-const TYPES = ['Call', 'UnknownTransaction', 'LockRequest', 'LockGrant', 'LockRelease'] as const;
+const FRAME_TYPES = ['Call', 'UnknownTransaction', 'LockRequest', 'LockGrant', 'LockRelease'] as const;
 
 export function encodeFrame(frame: Frame): Uint8Array {
   const writer = new ByteWriter(frame.type === 'Call' ? frame.call.args.length + 96 : 48);
-  writer.u8(TYPES.indexOf(frame.type));
+  writer.u8(FRAME_TYPES.indexOf(frame.type));
   if (frame.type === 'Call') {
     writeCallId(writer, frame.call.id);
-    writer.string(frame.call.definition);
+    writer.string(frame.call.definitionId);
     writer.raw(frame.call.args);
   } else if (frame.type === 'UnknownTransaction') writeCallId(writer, frame.id);
-  else writer.varint(frame.ticket);
+  else writer.varint(frame.requestId);
   return writer.finish();
 }
 
@@ -35,11 +35,14 @@ export function encodeFrame(frame: Frame): Uint8Array {
 export function decodeFrame(bytes: Uint8Array): Frame | null {
   try {
     const reader = new ByteReader(bytes);
-    const type = TYPES[reader.u8()];
+    const type = FRAME_TYPES[reader.u8()];
     if (type === undefined) return null;
     if (type === 'UnknownTransaction') return { type, id: readCallId(reader) };
-    if (type !== 'Call') return { type, ticket: reader.varint() };
-    return { type, call: { id: readCallId(reader), definition: reader.string(), args: new Uint8Array(reader.rest()) } };
+    if (type !== 'Call') return { type, requestId: reader.varint() };
+    return {
+      type,
+      call: { id: readCallId(reader), definitionId: reader.string(), args: new Uint8Array(reader.rest()) },
+    };
   } catch (error) {
     if (error instanceof PolderError) return null;
     throw error;

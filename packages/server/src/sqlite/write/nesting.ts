@@ -4,16 +4,20 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { types } from 'node:util';
-import type { Scope } from '../sql/connection.ts';
+import type { ConnectionScope } from '../sql/connection.ts';
 import { nestedCallError } from '../sql/misuse.ts';
 
 /**
  * Used only for `async` functions, because the first use of an AsyncLocalStorage slows down all promises on Node 22.
  */
-const asyncScope = new AsyncLocalStorage<Scope>();
-let syncScope: Scope | null = null;
+const asyncScope = new AsyncLocalStorage<ConnectionScope>();
+let syncScope: ConnectionScope | null = null;
 
-export function runInScope(scope: Scope, run: (...args: never[]) => unknown, args: readonly unknown[]): unknown {
+export function runInScope(
+  scope: ConnectionScope,
+  run: (...args: never[]) => unknown,
+  args: readonly unknown[],
+): unknown {
   if (types.isAsyncFunction(run)) return asyncScope.run(scope, run, ...(args as never[]));
   syncScope = scope;
   try {

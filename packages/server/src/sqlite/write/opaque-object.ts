@@ -1,6 +1,6 @@
 import { types } from 'node:util';
 
-function isSerializedWhole(value: object): boolean {
+function isSerializableBuiltin(value: object): boolean {
   const checks = [types.isDate, types.isRegExp, types.isNativeError, types.isBoxedPrimitive, types.isAnyArrayBuffer];
   return ArrayBuffer.isView(value) || checks.some((check) => check(value));
 }
@@ -11,7 +11,7 @@ export function findOpaqueObject(root: object): object | null {
   for (const object of objects) {
     const prototype: unknown = Object.getPrototypeOf(object);
     const isPlain = prototype === null || Object.getPrototypeOf(prototype) === null || Array.isArray(object);
-    if (!isPlain && isSerializedWhole(object)) continue;
+    if (!isPlain && isSerializableBuiltin(object)) continue;
     const isCollection = types.isMap(object) || types.isSet(object);
     const children: unknown[] = isCollection ? [...object] : Object.values(object);
     if (!isPlain && !isCollection && children.length === 0) return object;

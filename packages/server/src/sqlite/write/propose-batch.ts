@@ -17,13 +17,13 @@ const PART_BYTES = 768 * 1024;
 /**
  * Maximum total size of the pages that one part patches. It bounds the time to apply a part with many small patches.
  */
-const PART_PAGE_BYTES = 4 * 1024 * 1024;
-const PARTS_IN_FLIGHT = 4;
+const MAX_PART_PAGE_BYTES = 4 * 1024 * 1024;
+const MAX_PARTS_IN_FLIGHT = 4;
 
 export interface Batch {
   readonly machine: SqliteMachine;
   /** Sequence number of the state on which the changes were made. */
-  readonly base: number;
+  readonly baseSequence: number;
   readonly changes: PageChanges;
   readonly outcomes: readonly Outcome[];
 }
@@ -46,9 +46,9 @@ export async function proposeBatch(
   batch: Batch,
   { signal, onPart, onLastPart }: ProposeOptions,
 ): Promise<boolean> {
-  const { machine, base } = batch;
+  const { machine, baseSequence } = batch;
   const batchId = randomInt(1, 2 ** 47);
-  const isOutdated = (): boolean => !machine.isUsable || machine.batches.sequence !== base;
+  const isOutdated = (): boolean => !machine.isUsable || machine.batches.sequence !== baseSequence;
   const inFlight: Promise<boolean>[] = [];
   machine.ownBatchId = batchId;
   try {
@@ -56,13 +56,13 @@ export async function proposeBatch(
     for (const { command, pageBytes, isLast } of encodeParts(batch, batchId)) {
       onPart?.(pageBytes);
       signal.throwIfAborted();
-      const proposal = member.replicated.propose(command);
+      const proposal = member.publicApi.propose(command);
       if (isLast) {
         onLastPart?.();
         return await proposal;
       }
       proposal.catch(() => undefined);
-      if (inFlight.push(proposal) === PARTS_IN_FLIGHT && (await inFlight.shift()) === false) break;
+      if (inFlight.push(proposal) === MAX_PARTS_IN_FLIGHT && (await inFlight.shift()) === false) break;
       if (isOutdated()) break;
     }
     return false;
@@ -78,16 +78,19 @@ interface EncodedPart {
 }
 
 export function* encodeParts(
-  { machine: { replica }, base, changes, outcomes }: Batch,
+  { machine: { replica }, baseSequence, changes, outcomes }: Batch,
   batchId: number,
 ): Generator<EncodedPart> {
   const { pageNumbers, pageCount } = changes;
-  const head = { sequence: base + 1, batchId, checksumBefore: replica.checksums.total };
+  const head = { sequence: baseSequence + 1, batchId, checksumBefore: replica.checksums.total };
   const checksums = new Map<number, number>();
   let unsentOutcomes = encodeOutcomes(outcomes);
   for (let index = 0, isLast = false; !isLast; index++) {
     const patches = new ByteWriter(replica.pageSize);
-    for (const pageNumber of pageNumbers.slice(checksums.size, checksums.size + PART_PAGE_BYTES / replica.pageSize)) {
+    for (const pageNumber of pageNumbers.slice(
+      checksums.size,
+      checksums.size + MAX_PART_PAGE_BYTES / replica.pageSize,
+    )) {
       if (patches.length >= PART_BYTES) break;
       const page = changes.read(pageNumber);
       checksums.set(pageNumber, checksumPage(pageNumber, page));

@@ -6,10 +6,10 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { isThenable } from '../../embed/state-machine/execution.ts';
 import type { Outcome } from '../machine/commands.ts';
-import { Connection, Scope } from '../sql/connection.ts';
+import { Connection, ConnectionScope } from '../sql/connection.ts';
 import { getSqliteCode, isCorruption, isInTransaction, SQLITE } from '../sql/database.ts';
 import { describeError } from '../sql/error-fields.ts';
-import { createOwnTables, guardOwnTables, isReservedName, STORE_SEQUENCE } from '../sql/own-tables.ts';
+import { createInternalTables, guardInternalTables, isReservedName, STORE_SEQUENCE } from '../sql/own-tables.ts';
 import { tokenize } from '../sql/tokens.ts';
 import type { Sql } from '../sql/types.ts';
 import { type Call, decodeValue, encodeValue } from './call.ts';
@@ -23,12 +23,12 @@ const MAX_RESULT_BYTES = 64 * 1024 * 1024;
  * suspended.
  */
 const MAX_TICKS = 1_000;
-const MAX_ENDED_TEMPORARY_TABLES = 1_000;
+const MAX_DROPPED_TEMP_TABLES = 1_000;
 
 export class TransactionRunner {
   readonly #connection: Connection;
   readonly #statements: Readonly<Record<'begin' | 'commit' | 'storeSequence', StatementSync>>;
-  readonly #endedTemporaryTables: Set<string>;
+  readonly #droppedTempTables: Set<string>;
   /** Whether a call has left state in the connection, in which case the connection must not be reused. */
   isTainted = false;
   /** Whether the last call failed because the shadow could not be read or written. */
@@ -38,11 +38,11 @@ export class TransactionRunner {
    * `droppedTempTables` holds the names of temporary tables that were dropped when their transaction ended. All runners
    * of a member share this set, and use it to explain "no such table" errors.
    */
-  constructor(database: DatabaseSync, endedTemporaryTables: Set<string>) {
-    createOwnTables(database);
-    guardOwnTables(database);
+  constructor(database: DatabaseSync, droppedTempTables: Set<string>) {
+    createInternalTables(database);
+    guardInternalTables(database);
     this.#connection = new Connection(database, 'transaction');
-    this.#endedTemporaryTables = endedTemporaryTables;
+    this.#droppedTempTables = droppedTempTables;
     const [begin, commit, storeSequence] = [
       database.prepare('begin'),
       database.prepare('commit'),
@@ -60,7 +60,7 @@ export class TransactionRunner {
    * continues.
    */
   run(call: Call, run: TransactionFunction): Outcome | Promise<Outcome> {
-    const scope = new Scope(this.#connection);
+    const scope = new ConnectionScope(this.#connection);
     const commit = (result: unknown): Outcome => this.#commit(call, scope, result);
     const rollBack = (error: unknown): Outcome => this.#rollBack(call, scope, error);
     this.#statements.begin.run();
@@ -72,7 +72,7 @@ export class TransactionRunner {
     }
   }
 
-  #commit({ id }: Call, scope: Scope, result: unknown): Outcome {
+  #commit({ id }: Call, scope: ConnectionScope, result: unknown): Outcome {
     scope.end();
     if (scope.rollbackError !== null) throw scope.rollbackError;
     const value = encodeValue(result);
@@ -80,13 +80,13 @@ export class TransactionRunner {
       const problem = `The transaction's result has ${value.length} bytes, and at most 64 MiB are allowed. Nothing was changed`;
       throw new PolderError('ResultTooLarge', `${problem}. Read large results with db.read or db.query.`);
     }
-    if (scope.kinds.has('schema')) this.#endTemporaryObjects();
+    if (scope.statementKinds.has('schema')) this.#checkTempObjects();
     this.#statements.commit.run();
-    this.isTainted ||= scope.kinds.has('setting');
+    this.isTainted ||= scope.statementKinds.has('setting');
     return { id, threw: false, value };
   }
 
-  #endTemporaryObjects(): void {
+  #checkTempObjects(): void {
     for (const { type, name } of this.database
       .prepare('select type, lower(name) as name from sqlite_temp_schema')
       .all()) {
@@ -98,25 +98,25 @@ export class TransactionRunner {
           `${problem}. Drop it before the transaction ends, or make it permanent.`,
         );
       }
-      if (this.#endedTemporaryTables.size >= MAX_ENDED_TEMPORARY_TABLES) this.#endedTemporaryTables.clear();
-      this.#endedTemporaryTables.add(String(name));
+      if (this.#droppedTempTables.size >= MAX_DROPPED_TEMP_TABLES) this.#droppedTempTables.clear();
+      this.#droppedTempTables.add(String(name));
       this.isTainted = true;
     }
   }
 
-  #rollBack(call: Call, scope: Scope, error: unknown): Outcome {
+  #rollBack(call: Call, scope: ConnectionScope, error: unknown): Outcome {
     scope.end();
     if (isInTransaction(this.database)) this.database.exec('rollback');
-    this.isTainted ||= scope.kinds.has('setting');
+    this.isTainted ||= scope.statementKinds.has('setting');
     const fields = describeError(this.#explainMissingTable(scope, error));
     this.hasStorageError = isCorruption(fields) || getSqliteCode(fields) === SQLITE.ioError;
     return { id: call.id, threw: true, value: encodeValue(fields) };
   }
 
-  #explainMissingTable({ invalidText }: Scope, error: unknown): unknown {
+  #explainMissingTable({ lastInvalidSql }: ConnectionScope, error: unknown): unknown {
     const fields = describeError(error);
-    if (invalidText === null || getSqliteCode(fields) !== SQLITE.error) return error;
-    const table = [...tokenize(invalidText)].find(({ value }) => this.#endedTemporaryTables.has(value));
+    if (lastInvalidSql === null || getSqliteCode(fields) !== SQLITE.error) return error;
+    const table = [...tokenize(lastInvalidSql)].find(({ value }) => this.#droppedTempTables.has(value));
     if (table === undefined) return error;
     const explanation = `A temporary table such as ${table.value} ends with the transaction that created it`;
     return {

@@ -9,15 +9,15 @@ const SCHEMA = `create table notes (id integer primary key, text text unique);
   create table replies (note references notes deferrable initially deferred);
   create trigger no_spam before insert on notes when new.text = 'spam' begin select raise(rollback, 'spam'); end`;
 
-const add = (sql: Sql, text: string) => sql.prepare('insert into notes (text) values (?)').run(text);
+const insertNote = (sql: Sql, text: string) => sql.prepare('insert into notes (text) values (?)').run(text);
 const runSql = (text: string) => (sql: Sql) => sql.exec(text);
 
-async function start() {
+async function startWithSchema() {
   const db = await startSingleMember();
   await db.migrate(SCHEMA);
   return {
     db,
-    add: db.transaction('add', add),
+    addNote: db.transaction('add', insertNote),
     readTexts: () => queryColumn(db, 'select text from notes order by id'),
   };
 }
@@ -26,7 +26,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
   const catchRollback = (sql: Sql): void => {
     for (const text of ['spam', 'after the rollback']) {
       try {
-        add(sql, text);
+        insertNote(sql, text);
       } catch {
         // Ignore the error and continue.
       }
@@ -41,7 +41,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
   });
 
   it.each<[string, (sql: Sql) => unknown, object]>([
-    ['a unique index violation', (sql) => add(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
+    ['a unique index violation', (sql) => insertNote(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
     ['a deferred foreign key violation', runSql('insert into replies values (99)'), { errcode: 787 }],
     ['a rollback by a trigger, which the function catches', catchRollback, { message: 'spam', errcode: 1811 }],
     [
@@ -70,9 +70,9 @@ describe('a transaction that fails changes nothing, and does not affect the rest
     ],
     ["a change to Polder's tables", runSql('drop table [POLDER_STATE]'), rejectionMatching(/tables of Polder/)],
   ])('%s', async (_, run, error) => {
-    const { db, add: addNote, readTexts } = await start();
+    const { db, addNote, readTexts } = await startWithSchema();
     const failing = db.transaction('failing', (sql) => {
-      add(sql, 'undone');
+      insertNote(sql, 'undone');
       return run(sql);
     });
     const outcomes = await Promise.allSettled([addNote('before'), failing(), addNote('after')]);
@@ -81,7 +81,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
   });
 
   it('a transaction whose changes exceed the size limit', async () => {
-    const { db, add: addNote, readTexts } = await start();
+    const { db, addNote, readTexts } = await startWithSchema();
     const hugeInsert = db.execute('insert into notes values (99, null), (98, zeroblob(14e7))');
     await Promise.all([expect(hugeInsert).rejects.toMatchObject({ code: 'TransactionTooLarge' }), addNote('after')]);
     expect(await readTexts()).toEqual(['after']);
@@ -89,22 +89,22 @@ describe('a transaction that fails changes nothing, and does not affect the rest
 });
 
 it('an asynchronous transaction may wait for its own statements', async () => {
-  const { db, readTexts } = await start();
+  const { db, readTexts } = await startWithSchema();
   const addTwo = db.transaction('addTwo', async (sql, text: string) => {
-    await Promise.resolve(add(sql, `${text}1`));
+    await Promise.resolve(insertNote(sql, `${text}1`));
     await new Promise((resolve) => process.nextTick(resolve));
-    return add(sql, `${text}2`).lastInsertRowid;
+    return insertNote(sql, `${text}2`).lastInsertRowid;
   });
   expect(await Promise.all([addTwo('a'), addTwo('b')])).toEqual([2, 4]);
   expect(await readTexts()).toEqual(['a1', 'a2', 'b1', 'b2']);
 });
 
 it('a transaction that calls another one fails, and neither has an effect', async () => {
-  const { db, add: addNote, readTexts } = await start();
+  const { db, addNote, readTexts } = await startWithSchema();
   const nested = [
-    db.transaction('unawaited', (sql) => void [add(sql, 'outer'), addNote('inner').catch(() => undefined)]),
+    db.transaction('unawaited', (sql) => void [insertNote(sql, 'outer'), addNote('inner').catch(() => undefined)]),
     db.transaction('swallowed', async (sql) => {
-      await Promise.resolve(add(sql, 'outer'));
+      await Promise.resolve(insertNote(sql, 'outer'));
       await db.execute("insert into notes (text) values ('inner')").catch(() => undefined);
     }),
   ];
@@ -115,7 +115,7 @@ it('a transaction that calls another one fails, and neither has an effect', asyn
 });
 
 it('a statement throws after its transaction has ended, even inside the next transaction', async () => {
-  const { db, readTexts } = await start();
+  const { db, readTexts } = await startWithSchema();
   let leakedStatement: Statement | undefined;
   const reuseStatement = db.transaction('keep', (sql) => {
     leakedStatement ??= sql.prepare('insert into notes (text) values (random())');
@@ -143,25 +143,25 @@ it('a forgotten await only emits a warning, but other unhandled rejections still
 });
 
 it('pragmas and temporary tables end with their transaction', async () => {
-  const { db } = await start();
-  const script = db.transaction('script', (sql, text: string) => {
+  const { db } = await startWithSchema();
+  const runScript = db.transaction('script', (sql, text: string) => {
     sql.exec(text);
     return sql.prepare("select 'a' like 'A' as ignoresCase").get()?.['ignoresCase'];
   });
-  const first = script(
+  const first = runScript(
     'pragma case_sensitive_like = on; create temp table scratch (a); insert into notes select null, null from scratch',
   );
   expect(
-    await Promise.all([first, script('insert into notes default values; pragma query_only = on'), script('')]),
+    await Promise.all([first, runScript('insert into notes default values; pragma query_only = on'), runScript('')]),
   ).toEqual([0, 1, 1]);
-  await expect(script('select * from scratch')).rejects.toMatchObject({
+  await expect(runScript('select * from scratch')).rejects.toMatchObject({
     code: 'StatementRefused',
     message: expect.stringMatching(/temporary table/),
   });
 });
 
 it('a statement can be used while an iterator over the same SQL is open', async () => {
-  const { db, add: addNote } = await start();
+  const { db, addNote } = await startWithSchema();
   await Promise.all(['a', 'b'].map((text) => addNote(text)));
   const pairs = db.transaction('pairs', (sql) => {
     const text = 'select text from notes';
@@ -174,7 +174,7 @@ it('a statement can be used while an iterator over the same SQL is open', async 
 });
 
 it('execute returns columns, rows and counters, and never treats a value as named parameters', async () => {
-  const { db } = await start();
+  const { db } = await startWithSchema();
   expect(await db.execute("insert into notes values (?, 'a') returning text", [2n ** 60n])).toEqual({
     columns: ['text'],
     rows: [['a']],
@@ -211,7 +211,7 @@ it('rejects a statement that would turn foreign keys off for later calls', async
 });
 
 it("rejects changes() and last_insert_rowid() where they could refer to another caller's write", async () => {
-  const { db } = await start();
+  const { db } = await startWithSchema();
   const reply = 'insert into replies values (last_insert_rowid())';
   for (const text of ['select LAST_INSERT_ROWID()', 'select changes ( )', reply]) {
     await expect(db.execute(text)).rejects.toMatchObject({ code: 'StatementRefused' });

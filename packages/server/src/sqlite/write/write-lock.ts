@@ -13,27 +13,27 @@ const EXPIRY_MS = 5_000;
 export class LockGrantor {
   readonly #send: (to: number, frame: LockFrame) => void;
   /** The requests by member, in FIFO order. The first one holds the lock. */
-  readonly #requests = new Map<number, { readonly ticket: number; readonly renewedMs: number }>();
+  readonly #requests = new Map<number, { readonly requestId: number; readonly renewedMs: number }>();
 
   constructor(send: (to: number, frame: LockFrame) => void) {
     this.#send = send;
   }
 
-  onRequest(member: number, ticket: number, nowMs: number): void {
-    if (this.#requests.get(member)?.ticket !== ticket) this.#requests.delete(member);
-    this.#requests.set(member, { ticket, renewedMs: nowMs });
+  onRequest(member: number, requestId: number, nowMs: number): void {
+    if (this.#requests.get(member)?.requestId !== requestId) this.#requests.delete(member);
+    this.#requests.set(member, { requestId, renewedMs: nowMs });
     this.#grant();
   }
 
-  onRelease(member: number, ticket: number): void {
-    if (this.#requests.get(member)?.ticket !== ticket) return;
+  onRelease(member: number, requestId: number): void {
+    if (this.#requests.get(member)?.requestId !== requestId) return;
     this.#requests.delete(member);
     this.#grant();
   }
 
   expire(nowMs: number, isConnected: (member: number) => boolean): void {
-    for (const [member, { ticket, renewedMs }] of this.#requests) {
-      if (nowMs - renewedMs > EXPIRY_MS || !isConnected(member)) this.onRelease(member, ticket);
+    for (const [member, { requestId, renewedMs }] of this.#requests) {
+      if (nowMs - renewedMs > EXPIRY_MS || !isConnected(member)) this.onRelease(member, requestId);
     }
   }
 
@@ -43,7 +43,7 @@ export class LockGrantor {
 
   #grant(): void {
     const [first] = this.#requests;
-    if (first !== undefined) this.#send(first[0], { type: 'LockGrant', ticket: first[1].ticket });
+    if (first !== undefined) this.#send(first[0], { type: 'LockGrant', requestId: first[1].requestId });
   }
 }
 
@@ -54,20 +54,20 @@ export class LockGrantor {
 export class WriteLock {
   readonly #sendToLeader: (frame: LockFrame) => void;
   /** The local queue. The first waiter has requested the lock from the leader, or holds it. */
-  readonly #waiters: { readonly ticket: number; readonly grant: () => void }[] = [];
+  readonly #waiters: { readonly requestId: number; readonly grant: () => void }[] = [];
   #localWork: Promise<void> | null = null;
   /** Starts at a random value, so that a grant for an earlier incarnation is ignored. */
-  #nextTicket = randomInt(2 ** 40);
+  #nextRequestId = randomInt(2 ** 40);
 
   constructor(sendToLeader: (frame: LockFrame) => void) {
     this.#sendToLeader = sendToLeader;
   }
 
   /** Runs `work` while holding the lock. Throws the signal's reason if it aborts before the lock is granted. */
-  async hold<Result>(signal: AbortSignal, work: () => Promise<Result>): Promise<Result> {
+  async withLock<Result>(signal: AbortSignal, work: () => Promise<Result>): Promise<Result> {
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const waiter = { ticket: this.#nextTicket++, grant: resolve };
+    const waiter = { requestId: this.#nextRequestId++, grant: resolve };
     const onAbort = (): void => reject(signal.reason);
     signal.addEventListener('abort', onAbort);
     if (this.#waiters.push(waiter) === 1) this.renew();
@@ -80,7 +80,7 @@ export class WriteLock {
       const position = this.#waiters.indexOf(waiter);
       this.#waiters.splice(position, 1);
       if (position === 0) {
-        this.#sendToLeader({ type: 'LockRelease', ticket: waiter.ticket });
+        this.#sendToLeader({ type: 'LockRelease', requestId: waiter.requestId });
         this.renew();
       }
     }
@@ -90,7 +90,7 @@ export class WriteLock {
    * Runs work on the shadow that produces no batch, and so needs only the local mutex. Does nothing if this member
    * holds or is waiting for the lock.
    */
-  async holdLocally(work: () => Promise<void>): Promise<void> {
+  async runIfIdle(work: () => Promise<void>): Promise<void> {
     if (this.#waiters.length > 0 || this.#localWork !== null) return;
     const running = work().finally(() => {
       this.#localWork = null;
@@ -102,11 +102,11 @@ export class WriteLock {
   /** Sends or renews the lock request. Must be called regularly, and when the leader changes. */
   renew(): void {
     const [first] = this.#waiters;
-    if (first !== undefined) this.#sendToLeader({ type: 'LockRequest', ticket: first.ticket });
+    if (first !== undefined) this.#sendToLeader({ type: 'LockRequest', requestId: first.requestId });
   }
 
-  onGrant(ticket: number): void {
+  onGrant(requestId: number): void {
     const [first] = this.#waiters;
-    if (first?.ticket === ticket) first.grant();
+    if (first?.requestId === requestId) first.grant();
   }
 }

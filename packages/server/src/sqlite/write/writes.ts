@@ -29,13 +29,13 @@ export function defaultVersion(run: (...args: never[]) => unknown): string {
 }
 
 export class WriteRouter {
-  readonly calls: PendingTransactions;
+  readonly pendingCalls: PendingTransactions;
   readonly lock: WriteLock;
   readonly #member: SqliteMember;
   readonly #network: Network;
   readonly #executor: BatchExecutor;
   readonly #grantor = new LockGrantor((to, frame) => this.#send(to, frame));
-  readonly #names = new Set<string>();
+  readonly #transactionNames = new Set<string>();
   readonly #definitions = new Map<string, TransactionFunction>([
     [
       STATEMENTS_TRANSACTION_ID,
@@ -52,11 +52,11 @@ export class WriteRouter {
     );
     this.lock = new WriteLock((frame) => this.#sendToLeader(frame));
     this.#executor = new BatchExecutor(member, this.lock);
-    this.calls = new PendingTransactions({
+    this.pendingCalls = new PendingTransactions({
       member: member.id,
-      boot: async () => (await member.replicated.proposeAt(BEGIN_COMMAND)).index,
+      acquireIncarnation: async () => (await member.publicApi.proposeAt(BEGIN_COMMAND)).index,
       hasOutcome: ({ member: caller, boot, sequence }) =>
-        member.machine?.batches.calls.contains(caller, boot, sequence) ?? false,
+        member.machine?.batches.dedupTable.contains(caller, boot, sequence) ?? false,
       // Do not send while the database is under repair, because this member would miss the outcome.
       send: (call) => void (member.machine !== null && this.#sendToLeader({ type: 'Call', call })),
     });
@@ -64,25 +64,25 @@ export class WriteRouter {
       if (!member.isLeader) this.#executor.clear();
       this.#grantor.clear();
       this.lock.renew();
-      this.calls.retry();
+      this.pendingCalls.retransmitAll();
     });
   }
 
   /** Registers a transaction, and returns the id that calls use for this name and version. Throws `InvalidOptions`. */
   define(name: string, version: string, run: TransactionFunction): string {
-    if (this.#names.has(name)) {
+    if (this.#transactionNames.has(name)) {
       throw new PolderError(
         'InvalidOptions',
         `A transaction named ${JSON.stringify(name)} already exists. Use another name.`,
       );
     }
-    const definition = createHash('sha256')
+    const definitionId = createHash('sha256')
       .update(JSON.stringify([name, version]))
       .digest('base64')
       .slice(0, DEFINITION_ID_LENGTH);
-    this.#names.add(name);
-    this.#definitions.set(definition, run);
-    return definition;
+    this.#transactionNames.add(name);
+    this.#definitions.set(definitionId, run);
+    return definitionId;
   }
 
   #sendToLeader(frame: Frame): void {
@@ -96,28 +96,28 @@ export class WriteRouter {
   }
 
   #onFrame(from: number, frame: Frame | null): void {
-    if (frame === null || this.#member.closed.aborted) return;
-    if (frame.type === 'LockGrant') return this.lock.onGrant(frame.ticket);
+    if (frame === null || this.#member.closeSignal.aborted) return;
+    if (frame.type === 'LockGrant') return this.lock.onGrant(frame.requestId);
     if (frame.type === 'UnknownTransaction') {
-      const call = this.calls.find(frame.id);
-      return void (call !== null && this.#execute(call));
+      const call = this.pendingCalls.find(frame.id);
+      return void (call !== null && this.#tryEnqueue(call));
     }
     if (!this.#member.isLeader) return;
     if (frame.type === 'Call') {
-      if (!this.#execute(frame.call)) this.#send(from, { type: 'UnknownTransaction', id: frame.call.id });
-    } else if (frame.type === 'LockRequest') this.#grantor.onRequest(from, frame.ticket, performance.now());
-    else this.#grantor.onRelease(from, frame.ticket);
+      if (!this.#tryEnqueue(frame.call)) this.#send(from, { type: 'UnknownTransaction', id: frame.call.id });
+    } else if (frame.type === 'LockRequest') this.#grantor.onRequest(from, frame.requestId, performance.now());
+    else this.#grantor.onRelease(from, frame.requestId);
   }
 
   /** Queues the call for execution. Returns false if this member lacks the call's definition. */
-  #execute(call: Call): boolean {
-    const run = this.#definitions.get(call.definition);
+  #tryEnqueue(call: Call): boolean {
+    const run = this.#definitions.get(call.definitionId);
     if (run !== undefined) this.#executor.add(call, run);
     return run !== undefined;
   }
 
   onBatch({ outcomes, sqliteVersion: writer }: AppliedBatch): void {
-    for (const outcome of outcomes) this.calls.settle(outcome);
+    for (const outcome of outcomes) this.pendingCalls.settle(outcome);
     if (writer === sqliteVersion() || writer === this.#writerSqliteVersion) return;
     this.#writerSqliteVersion = writer;
     const message =

@@ -66,11 +66,11 @@ it('a backup in the old format, which has no trailer, is not reported as damaged
 
 it('backups yield to the event loop after each chunk, however fast they are read', async () => {
   let [iterations, activeReaders] = [0, 2];
-  const count = (): void => {
+  const countIteration = (): void => {
     iterations++;
-    if (activeReaders > 0) setImmediate(count);
+    if (activeReaders > 0) setImmediate(countIteration);
   };
-  setImmediate(count);
+  setImmediate(countIteration);
   const backups = [1, 2].map(async () => {
     await makeBackup(makeSnapshot(640 * 1024));
     activeReaders--;

@@ -10,7 +10,7 @@
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import { crc32c, PolderError, type SnapshotEncoder } from '@polder/core';
-import { checkArgument, TEXT } from '../../base/arguments.ts';
+import { checkArgument, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { olderBackupError } from '../unknown-format.ts';
 
@@ -78,7 +78,7 @@ export class Backup {
  * be detected until after the last chunk.
  */
 export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void, void> {
-  checkArgument(TEXT, path, 'path', "readBackup('store.backup')");
+  checkArgument(WELL_FORMED_STRING, path, 'path', "readBackup('store.backup')");
   const file = await open(path);
   try {
     const { size } = await file.stat();

@@ -13,12 +13,12 @@ import { assert } from '@polder/core';
 const PAGE_BYTES = 4096;
 const HEADER_BYTES = 16;
 /** Size of each item's header. The headers precede all keys and values of a page. */
-const ITEM_BYTES = 16;
+const ITEM_HEADER_BYTES = 16;
 const BRANCH = 0x01;
 const LEAF = 0x02;
 const META = 0x04;
 const FREE_LIST = 0x10;
-const IS_BUCKET = 1;
+const BUCKET_FLAG = 1;
 const MAGIC = 0xed0cdaed;
 const VERSION = 2;
 const FIRST_DATA_PAGE = 3;
@@ -29,7 +29,7 @@ export interface BoltItem {
 }
 
 /** A branch's entry for one child page. */
-interface Child {
+interface BranchEntry {
   readonly key: Uint8Array;
   readonly page: number;
 }
@@ -45,14 +45,14 @@ export class BoltFile {
 
   /** Adds a bucket. Buckets, and the keys within a bucket, must be added in ascending order. */
   addBucket(name: string, items: Iterable<BoltItem>): void {
-    const value = Buffer.alloc(ITEM_BYTES);
+    const value = Buffer.alloc(ITEM_HEADER_BYTES);
     value.writeBigUInt64LE(BigInt(this.#writeTree(items, 0)));
     this.#buckets.push({ key: Buffer.from(name), value });
   }
 
   /** Finishes the file, and returns its size. */
   end(): number {
-    const root = this.#writeTree(this.#buckets, IS_BUCKET);
+    const root = this.#writeTree(this.#buckets, BUCKET_FLAG);
     this.#writePage(FREE_LIST, 2, Buffer.alloc(0), 0);
     for (const id of [0, 1]) this.#writePage(META, id, encodeMeta(root, this.#nextPage, id), 0);
     return this.#nextPage * PAGE_BYTES;
@@ -60,7 +60,7 @@ export class BoltFile {
 
   /** Writes a B+ tree, and returns its root page. */
   #writeTree(items: Iterable<BoltItem>, flags: number): number {
-    let level: Child[] = [];
+    let level: BranchEntry[] = [];
     for (const leaf of packIntoPages(items, ({ key, value }) => key.length + value.length)) {
       level.push({ key: leaf[0]?.key ?? Buffer.alloc(0), page: this.#writeLeaf(leaf, flags) });
     }
@@ -72,33 +72,33 @@ export class BoltFile {
   }
 
   #writeLeaf(items: readonly BoltItem[], flags: number): number {
-    const head = Buffer.alloc(items.length * ITEM_BYTES);
+    const head = Buffer.alloc(items.length * ITEM_HEADER_BYTES);
     let position = head.length;
     items.forEach(({ key, value }, i) => {
-      const offset = i * ITEM_BYTES;
+      const offset = i * ITEM_HEADER_BYTES;
       for (const [field, number] of [flags, position - offset, key.length, value.length].entries()) {
         head.writeUInt32LE(number, offset + 4 * field);
       }
       position += key.length + value.length;
     });
     const body = Buffer.concat([head, ...items.flatMap(({ key, value }) => [key, value])]);
-    return this.#writeNext(LEAF, body, items.length);
+    return this.#appendPage(LEAF, body, items.length);
   }
 
-  #writeBranch(children: readonly Child[]): number {
-    const head = Buffer.alloc(children.length * ITEM_BYTES);
+  #writeBranch(children: readonly BranchEntry[]): number {
+    const head = Buffer.alloc(children.length * ITEM_HEADER_BYTES);
     let position = head.length;
     children.forEach(({ key, page }, i) => {
-      const offset = i * ITEM_BYTES;
+      const offset = i * ITEM_HEADER_BYTES;
       head.writeUInt32LE(position - offset, offset);
       head.writeUInt32LE(key.length, offset + 4);
       head.writeBigUInt64LE(BigInt(page), offset + 8);
       position += key.length;
     });
-    return this.#writeNext(BRANCH, Buffer.concat([head, ...children.map(({ key }) => key)]), children.length);
+    return this.#appendPage(BRANCH, Buffer.concat([head, ...children.map(({ key }) => key)]), children.length);
   }
 
-  #writeNext(flags: number, body: Uint8Array, count: number): number {
+  #appendPage(flags: number, body: Uint8Array, count: number): number {
     const id = this.#nextPage;
     this.#nextPage += this.#writePage(flags, id, body, count);
     return id;
@@ -124,7 +124,7 @@ function* packIntoPages<Item>(items: Iterable<Item>, sizeOf: (item: Item) => num
   let page: Item[] = [];
   let bytes = HEADER_BYTES;
   for (const item of items) {
-    const size = ITEM_BYTES + sizeOf(item);
+    const size = ITEM_HEADER_BYTES + sizeOf(item);
     if (page.length > 0 && bytes + size > PAGE_BYTES) {
       yield page;
       page = [];
@@ -137,17 +137,17 @@ function* packIntoPages<Item>(items: Iterable<Item>, sizeOf: (item: Item) => num
 }
 
 /** Rebalances the last two branches so that each has at least two children, as bbolt requires. */
-function rebalanceLastBranch(branches: Child[][]): Child[][] {
+function rebalanceLastBranch(branches: BranchEntry[][]): BranchEntry[][] {
   const [secondLast, last] = branches.slice(-2);
   const moved = last?.length === 1 ? secondLast?.pop() : undefined;
   if (moved !== undefined) last?.unshift(moved);
   return branches;
 }
 
-function encodeMeta(root: number, pages: number, transaction: number): Uint8Array {
+function encodeMeta(root: number, pageCount: number, transactionId: number): Uint8Array {
   const meta = Buffer.alloc(64);
   for (const [field, value] of [MAGIC, VERSION, PAGE_BYTES, 0].entries()) meta.writeUInt32LE(value, 4 * field);
-  const numbers = [root, 0, 2, pages, transaction];
+  const numbers = [root, 0, 2, pageCount, transactionId];
   for (const [field, value] of numbers.entries()) meta.writeBigUInt64LE(BigInt(value), 16 + 8 * field);
   meta.writeBigUInt64LE(fnv64a(meta.subarray(0, 56)), 56);
   return meta;

@@ -54,8 +54,13 @@ function readKeys(path: string): { revision: string; key: string; value: string;
   const root = buckets.find(([name]) => name.toString() === 'key')?.[1].readBigUInt64LE() ?? 0n;
   return readLeaves(file, Number(root)).map(([revision, bytes]) => {
     const { key, value, version } = KeyValue.decode(bytes);
-    const numbers = `${revision.readBigUInt64BE()}_${revision.readBigUInt64BE(9)}${revision.subarray(17).toString()}`;
-    return { revision: numbers, key: Buffer.from(key).toString(), value: Buffer.from(value).toString(), version };
+    const formattedRevision = `${revision.readBigUInt64BE()}_${revision.readBigUInt64BE(9)}${revision.subarray(17).toString()}`;
+    return {
+      revision: formattedRevision,
+      key: Buffer.from(key).toString(),
+      value: Buffer.from(value).toString(),
+      version,
+    };
   });
 }
 

@@ -12,7 +12,7 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { SnapshotDecoder } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
-import { checkArgument, TEXT } from '../../base/arguments.ts';
+import { checkArgument, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { syncDirectory } from '../disk/sync-directory.ts';
 import { readBackup } from './backup.ts';
 import { BoltFile, type BoltItem } from './bolt-file.ts';
@@ -37,8 +37,8 @@ interface VersionLocation {
  */
 export async function writeEtcdFile(backup: string, to: string): Promise<KvSnapshotSummary> {
   const usage = "writeEtcdFile('store.backup', 'snapshot.db')";
-  checkArgument(TEXT, backup, 'backup', usage);
-  checkArgument(TEXT, to, 'to', usage);
+  checkArgument(WELL_FORMED_STRING, backup, 'backup', usage);
+  checkArgument(WELL_FORMED_STRING, to, 'to', usage);
   const versionsPath = `${to}.versions`;
   const versionsFile = openSync(versionsPath, 'wx+', 0o600);
   try {
@@ -101,14 +101,14 @@ function* readItems(locations: readonly VersionLocation[], versionsFile: number)
   }
 }
 
-interface Content {
+interface BucketContents {
   readonly keys: Iterable<BoltItem>;
   readonly leases: readonly Lease[];
   readonly compactRevision: number;
 }
 
 /** Writes all of etcd's buckets in name order. `etcdctl snapshot restore` fills the membership buckets. */
-function writeBuckets(file: BoltFile, { keys, leases, compactRevision }: Content): void {
+function writeBuckets(file: BoltFile, { keys, leases, compactRevision }: BucketContents): void {
   for (const name of ['alarm', 'auth', 'authRoles', 'authUsers', 'cluster']) file.addBucket(name, []);
   file.addBucket('key', keys);
   file.addBucket(

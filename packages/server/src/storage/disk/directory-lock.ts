@@ -22,7 +22,7 @@ export class DirectoryLock {
 
   /** Acquires the lock. Throws `DirectoryLocked` or a file system error. */
   static async acquire(directory: string, fileSystem: FileSystem): Promise<DirectoryLock> {
-    const lock = fileSystem.locksFiles ? lockFile : lockWithSockets;
+    const lock = fileSystem.locksFiles ? lockWithFile : lockWithSockets;
     return new DirectoryLock(await lock(directory, fileSystem));
   }
 
@@ -34,7 +34,7 @@ export class DirectoryLock {
 }
 
 /** Locks the lock file, and returns a function that releases the lock. */
-async function lockFile(directory: string, fileSystem: FileSystem): Promise<() => Promise<void>> {
+async function lockWithFile(directory: string, fileSystem: FileSystem): Promise<() => Promise<void>> {
   const path = join(directory, LOCK_FILE);
   let file: OpenFile;
   try {
@@ -64,7 +64,7 @@ async function lockWithSockets(directory: string, fileSystem: FileSystem): Promi
     await new Promise<void>((resolve) => server.close(() => resolve()));
   };
   try {
-    socket = await lockForContainers(directory);
+    socket = await lockAcrossContainers(directory);
     const file = await fileSystem.open(path, 'replace');
     try {
       await writePid(file);
@@ -86,7 +86,7 @@ async function writePid(file: OpenFile): Promise<void> {
   await file.write(bytes, 0, bytes.length);
 }
 
-async function lockForContainers(directory: string): Promise<SocketLock | null> {
+async function lockAcrossContainers(directory: string): Promise<SocketLock | null> {
   let lock: SocketLock | null;
   try {
     lock = await acquireSocketLock(directory);
@@ -122,9 +122,9 @@ async function readHolderPid(path: string, fileSystem: FileSystem): Promise<numb
 }
 
 function lockedError(directory: string, holder: number | string | null): PolderError {
-  const who = typeof holder === 'number' ? `process ${holder}` : (holder ?? 'another process');
+  const holderName = typeof holder === 'number' ? `process ${holder}` : (holder ?? 'another process');
   return new PolderError(
     'DirectoryLocked',
-    `${directory} is in use by ${who}. Stop it, or give this member its own data directory.`,
+    `${directory} is in use by ${holderName}. Stop it, or give this member its own data directory.`,
   );
 }

@@ -7,7 +7,7 @@ import { PolderError } from '@polder/core';
 import type { FileSystem } from './file-system.ts';
 import { IDENTITY_FILE, isLogSegment, REPLACE_ADVICE } from './identity.ts';
 
-const CHECK_EVERY_MS = 500;
+const CHECK_INTERVAL_MS = 500;
 /** The errors that mean that the file is gone. Other errors are inconclusive, and surface at the next write. */
 const MISSING_CODES: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ESTALE'];
 
@@ -24,7 +24,7 @@ export class DirectoryWatch {
   readonly #directory: string;
   readonly #fileSystem: FileSystem;
   readonly #inode: Promise<Inode>;
-  readonly #segments = new Map<string, Promise<Inode>>();
+  readonly #segmentInodes = new Map<string, Promise<Inode>>();
   readonly #onLost: (loss: DirectoryLoss) => void;
   readonly #timer: NodeJS.Timeout;
   #isChecking = false;
@@ -36,18 +36,18 @@ export class DirectoryWatch {
     this.#fileSystem = fileSystem;
     this.#onLost = onLost;
     this.#inode = this.#statInode('');
-    this.#timer = setInterval(() => void this.#check(), CHECK_EVERY_MS);
+    this.#timer = setInterval(() => void this.#check(), CHECK_INTERVAL_MS);
     this.#timer.unref();
   }
 
   /** Must be called when a file has been opened. */
   track(name: string): void {
-    if (isLogSegment(name) && !this.#segments.has(name)) this.#segments.set(name, this.#statInode(name));
+    if (isLogSegment(name) && !this.#segmentInodes.has(name)) this.#segmentInodes.set(name, this.#statInode(name));
   }
 
   /** Must be called before the member itself removes or renames a file. */
   untrack(name: string): void {
-    this.#segments.delete(name);
+    this.#segmentInodes.delete(name);
   }
 
   /** Whether the path still leads to the directory that was opened. */
@@ -73,8 +73,8 @@ export class DirectoryWatch {
 
   async #findLoss(): Promise<DirectoryLoss | null> {
     let segment: string | undefined;
-    for (const [name, inode] of this.#segments) {
-      if ((await this.#hasChanged(name, inode)) && this.#segments.get(name) === inode) segment ??= name;
+    for (const [name, inode] of this.#segmentInodes) {
+      if ((await this.#hasChanged(name, inode)) && this.#segmentInodes.get(name) === inode) segment ??= name;
     }
     // Check the directory after the segments, so that the loss of the whole directory is not reported as a lost
     // segment.

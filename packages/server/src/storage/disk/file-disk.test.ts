@@ -114,7 +114,7 @@ test('paths outside the directory, and the names of the lock and identity files,
 });
 
 /** Records all calls to the real file system. Syncs can be delayed or made to fail. */
-class WatchedFileSystem implements FileSystem {
+class RecordingFileSystem implements FileSystem {
   readonly locksFiles = realFileSystem.locksFiles;
   readonly events: string[] = [];
   syncError: Error | null = null;
@@ -173,7 +173,7 @@ class WatchedFileSystem implements FileSystem {
 }
 
 test('a sync completes only after an fdatasync that started after all bytes were written (R2, R24)', async () => {
-  const fileSystem = new WatchedFileSystem();
+  const fileSystem = new RecordingFileSystem();
   const disk = await openDisk(undefined, fileSystem);
   fileSystem.events.splice(0);
   let release = (): void => {};
@@ -205,7 +205,7 @@ test('a sync completes only after an fdatasync that started after all bytes were
 });
 
 test('an append to an open file and its sync start synchronously', async () => {
-  const fileSystem = new WatchedFileSystem();
+  const fileSystem = new RecordingFileSystem();
   fileSystem.maxWriteNowBytes = 100;
   const disk = await openDisk(undefined, fileSystem);
   let onResult = (): void => {};
@@ -225,7 +225,7 @@ test('an append to an open file and its sync start synchronously', async () => {
 });
 
 test('a partially written append is completed before its sync', async () => {
-  const fileSystem = new WatchedFileSystem();
+  const fileSystem = new RecordingFileSystem();
   fileSystem.maxWriteNowBytes = 4;
   const disk = await openDisk(undefined, fileSystem);
   const results = await run(disk, [append('log', 'x')]);
@@ -243,7 +243,7 @@ test('a partially written append is completed before its sync', async () => {
 });
 
 test('a failed sync is reported, and the file is never synced again (R24)', async () => {
-  const fileSystem = new WatchedFileSystem();
+  const fileSystem = new RecordingFileSystem();
   const disk = await openDisk(undefined, fileSystem);
   fileSystem.syncError = Object.assign(new Error('i/o error'), { code: 'EIO' });
   const operations: DiskOperation[] = [append('log', 'x'), { type: 'sync', file: 'log' }];
@@ -271,7 +271,7 @@ test('a full disk is reported as ENOSPC', async ({ skip }) => {
 });
 
 test('with waitWhenFull, an append waits for space, resumes where it stopped, and aborts on close (R24)', async () => {
-  const fileSystem = new WatchedFileSystem();
+  const fileSystem = new RecordingFileSystem();
   const disk = await openDisk(undefined, fileSystem);
   disk.waitWhenFull();
   fileSystem.writesUntilFull = 1;

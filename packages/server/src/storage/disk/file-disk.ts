@@ -7,13 +7,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
 import { type DirectoryLoss, DirectoryWatch } from './directory-watch.ts';
-import { type FileSystem, type OpenFile, protectFiles, realFileSystem } from './file-system.ts';
+import { type FileSystem, type OpenFile, realFileSystem, restrictPermissions } from './file-system.ts';
 import {
   IDENTITY_FILE,
   IDENTITY_TEMP_FILE,
   type Identity,
   type Owner,
-  readOrMakeIdentity,
+  readOrCreateIdentity,
   writeIdentity,
 } from './identity.ts';
 import { syncDirectory } from './sync-directory.ts';
@@ -65,7 +65,7 @@ export class FileDisk implements Disk {
   readonly #directoryFile: OpenFile;
   readonly #handles = new Map<string, Handle>();
   /** For each file, a promise that resolves when its last queued operation is done. It never rejects. */
-  readonly #tails = new Map<string, Promise<void>>();
+  readonly #queueTails = new Map<string, Promise<void>>();
   /**
    * The last operation on each file, if it is an append that was submitted in this tick. A sync can be coalesced with
    * it.
@@ -73,14 +73,14 @@ export class FileDisk implements Disk {
   readonly #coalescableAppends = new Map<string, CoalescableAppend>();
   /** Files whose write or sync failed. Their content is unknown, so they are not written again (bug R24 in the zoo). */
   readonly #failedFiles = new Map<string, Failure>();
-  #deliver: ((token: number, result: DiskResult) => void) | null = null;
+  #onResult: ((token: number, result: DiskResult) => void) | null = null;
   readonly #closeController = new AbortController();
-  readonly #watch: DirectoryWatch;
+  readonly #directoryWatch: DirectoryWatch;
   /**
    * The error for a lost directory or segment. Once it is set, every operation fails, because its data would not
    * survive a restart.
    */
-  #loss: PolderError | null = null;
+  #lossError: PolderError | null = null;
   #reportLoss: (error: PolderError) => void = () => {};
   #waitsWhenFull = false;
   #isClosed = false;
@@ -97,7 +97,7 @@ export class FileDisk implements Disk {
     this.#fileSystem = fileSystem;
     this.#lock = lock;
     this.#directoryFile = directoryFile;
-    this.#watch = new DirectoryWatch(directory, fileSystem, (loss) => this.#onLost(loss));
+    this.#directoryWatch = new DirectoryWatch(directory, fileSystem, (loss) => this.#onLost(loss));
   }
 
   /**
@@ -113,19 +113,19 @@ export class FileDisk implements Disk {
       const firstCreated = await fileSystem.mkdir(directory);
       if (firstCreated !== undefined) await syncParents(firstCreated, directory, fileSystem);
       lock = await DirectoryLock.acquire(directory, fileSystem);
-      await protectFiles(directory);
-      const identity = await readOrMakeIdentity(directory, options, fileSystem);
+      await restrictPermissions(directory);
+      const identity = await readOrCreateIdentity(directory, options, fileSystem);
       const directoryFile = await fileSystem.open(directory, 'directory');
       return new FileDisk(directory, identity, fileSystem, lock, directoryFile);
     } catch (error) {
       await lock?.release();
-      throw openError(directory, error);
+      throw toOpenError(directory, error);
     }
   }
 
   /** Records the member's id, unless the directory already has one. */
-  recordMemberId(number: number): void {
-    if (this.identity.number === undefined) this.updateIdentity({ number });
+  recordMemberId(memberId: number): void {
+    if (this.identity.number === undefined) this.updateIdentity({ number: memberId });
   }
 
   /** Updates the identity file in the background. If that fails, the next start tries again. */
@@ -135,20 +135,20 @@ export class FileDisk implements Disk {
 
   /** Like `updateIdentity`, but resolves with whether the update is durable. */
   updateIdentityDurably(update: IdentityUpdate): Promise<boolean> {
-    if (this.#loss !== null || this.#isClosed) return Promise.resolve(false);
+    if (this.#lossError !== null || this.#isClosed) return Promise.resolve(false);
     const identity = { ...this.identity, ...update };
     this.identity = identity;
-    const previousWrite = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
+    const previousWrite = this.#queueTails.get(IDENTITY_FILE) ?? Promise.resolve();
     const isWritten = previousWrite
       .then(async () => {
         // If another directory has taken this path, the write would overwrite that directory's identity.
-        if (!(await this.#watch.isInPlace())) return false;
+        if (!(await this.#directoryWatch.isInPlace())) return false;
         await writeIdentity(this.directory, identity, this.#fileSystem);
         return true;
       })
       .catch(() => false);
     // Track the write, so that `close` waits for it.
-    this.#tails.set(
+    this.#queueTails.set(
       IDENTITY_FILE,
       isWritten.then(() => undefined),
     );
@@ -162,7 +162,7 @@ export class FileDisk implements Disk {
 
   #onLost({ error, segment }: DirectoryLoss): void {
     if (segment !== undefined) this.updateIdentity({ lostSegment: segment });
-    this.#loss = error;
+    this.#lossError = error;
     this.#reportLoss(error);
   }
 
@@ -170,8 +170,8 @@ export class FileDisk implements Disk {
    * Sets the result callback, which is never called from within `submit`. Must be set once, before the first operation.
    */
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
-    assert(this.#deliver === null, 'completions have one receiver');
-    this.#deliver = deliver;
+    assert(this.#onResult === null, 'completions have one receiver');
+    this.#onResult = deliver;
   }
 
   /**
@@ -185,23 +185,24 @@ export class FileDisk implements Disk {
 
   submit(token: number, operation: DiskOperation): void {
     assert(!this.#isClosed, 'the disk is open');
-    assert(this.#deliver !== null, 'completions have a receiver');
+    assert(this.#onResult !== null, 'completions have a receiver');
     const names = affectedFiles(operation);
     for (const name of names) assert(FILE_NAME_PATTERN.test(name) && !isReservedName(name), 'files have plain names');
     if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
     for (const name of names) this.#coalescableAppends.delete(name);
     // An operation on the whole directory waits for all earlier ones.
-    const predecessors = names.length === 0 ? [...this.#tails.values()] : names.map((name) => this.#tails.get(name));
+    const predecessors =
+      names.length === 0 ? [...this.#queueTails.values()] : names.map((name) => this.#queueTails.get(name));
     const tail =
       operation.type === 'append'
         ? this.#appendAfter(predecessors, token, operation)
         : this.#runAfter(predecessors, token, operation);
     const keys = names.length === 0 ? [''] : names;
-    for (const key of keys) this.#tails.set(key, tail);
+    for (const key of keys) this.#queueTails.set(key, tail);
     // If the result callback throws, this becomes an unhandled rejection. Remove the entry only if no later operation
     // has replaced it.
     void tail.finally(() => {
-      for (const key of keys) if (this.#tails.get(key) === tail) this.#tails.delete(key);
+      for (const key of keys) if (this.#queueTails.get(key) === tail) this.#queueTails.delete(key);
     });
   }
 
@@ -213,7 +214,7 @@ export class FileDisk implements Disk {
     const coalescable = this.#coalescableAppends.get(file);
     if (coalescable === undefined) return false;
     coalescable.syncTokens.push(token);
-    if (coalescable.isWritten) coalescable.syncResult ??= this.#runOrFail({ type: 'sync', file });
+    if (coalescable.isWritten) coalescable.syncResult ??= this.#tryRun({ type: 'sync', file });
     return true;
   }
 
@@ -224,7 +225,7 @@ export class FileDisk implements Disk {
   #writeNow(predecessors: Predecessors, { file, bytes }: Append): number {
     const handle = this.#handles.get(file);
     const isIdle =
-      predecessors.every((each) => each === undefined) && !this.#failedFiles.has(file) && this.#loss === null;
+      predecessors.every((each) => each === undefined) && !this.#failedFiles.has(file) && this.#lossError === null;
     if (!isIdle || handle?.file.writeNow === undefined) return 0;
     handle.isDirty = true;
     try {
@@ -239,8 +240,8 @@ export class FileDisk implements Disk {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#closeController.abort();
-    this.#watch.stop();
-    await Promise.allSettled(this.#tails.values());
+    this.#directoryWatch.stop();
+    await Promise.allSettled(this.#queueTails.values());
     for (const { file } of this.#handles.values()) await file.close();
     this.#handles.clear();
     await this.#directoryFile.close();
@@ -249,7 +250,7 @@ export class FileDisk implements Disk {
 
   async #runAfter(predecessors: Predecessors, token: number, operation: DiskOperation): Promise<void> {
     await Promise.all(predecessors);
-    this.#complete(token, await this.#runOrFail(operation));
+    this.#complete(token, await this.#tryRun(operation));
   }
 
   async #appendAfter(predecessors: Predecessors, token: number, operation: Append): Promise<void> {
@@ -262,18 +263,18 @@ export class FileDisk implements Disk {
     await Promise.all(predecessors);
     if (this.#coalescableAppends.get(file) === coalescable) this.#coalescableAppends.delete(file);
     const rest = { ...operation, bytes: bytes.subarray(writtenBytes) };
-    const result: DiskResult = isWritten ? { type: 'done' } : await this.#runOrFail(rest);
+    const result: DiskResult = isWritten ? { type: 'done' } : await this.#tryRun(rest);
     if (coalescable.syncTokens.length === 0) return this.#complete(token, result);
-    const syncResult = await (coalescable.syncResult ?? this.#runOrFail({ type: 'sync', file }));
+    const syncResult = await (coalescable.syncResult ?? this.#tryRun({ type: 'sync', file }));
     this.#complete(token, result);
     for (const each of coalescable.syncTokens) this.#complete(each, syncResult);
   }
 
   #complete(token: number, result: DiskResult): void {
-    if (!this.#isClosed) this.#deliver?.(token, result);
+    if (!this.#isClosed) this.#onResult?.(token, result);
   }
 
-  async #runOrFail(operation: DiskOperation): Promise<DiskResult> {
+  async #tryRun(operation: DiskOperation): Promise<DiskResult> {
     const failure = this.#findEarlierFailure(operation);
     if (failure !== undefined) return failure;
     try {
@@ -288,7 +289,8 @@ export class FileDisk implements Disk {
   }
 
   #findEarlierFailure(operation: DiskOperation): Failure | undefined {
-    if (this.#loss !== null) return { type: 'error', code: this.#loss.code, message: this.#loss.message };
+    if (this.#lossError !== null)
+      return { type: 'error', code: this.#lossError.code, message: this.#lossError.message };
     if (operation.type === 'syncDirectory') return this.#failedFiles.get('');
     if (operation.type === 'append' || operation.type === 'sync' || operation.type === 'truncate') {
       return this.#failedFiles.get(operation.file);
@@ -318,7 +320,7 @@ export class FileDisk implements Disk {
       case 'rename':
         return this.#rename(operation.file, operation.to);
       case 'remove':
-        this.#watch.untrack(operation.file);
+        this.#directoryWatch.untrack(operation.file);
         await this.#closeHandle(operation.file);
         await this.#fileSystem.unlink(this.#path(operation.file));
         this.#failedFiles.delete(operation.file);
@@ -378,11 +380,11 @@ export class FileDisk implements Disk {
   }
 
   async #rename(from: string, to: string): Promise<DiskResult> {
-    for (const name of [from, to]) this.#watch.untrack(name);
+    for (const name of [from, to]) this.#directoryWatch.untrack(name);
     await this.#closeHandle(to);
     await this.#fileSystem.rename(this.#path(from), this.#path(to));
     this.#failedFiles.delete(to);
-    this.#watch.track(to);
+    this.#directoryWatch.track(to);
     const handle = this.#handles.get(from);
     if (handle !== undefined) {
       this.#handles.delete(from);
@@ -401,16 +403,16 @@ export class FileDisk implements Disk {
     const handle: Handle = { file: await this.#fileSystem.open(this.#path(name), mode), isDirty: false };
     assert(!this.#handles.has(name), 'operations on one file are serialized');
     this.#handles.set(name, handle);
-    this.#watch.track(name);
-    await this.#closeIdle(name);
+    this.#directoryWatch.track(name);
+    await this.#evictIdleHandle(name);
     return handle;
   }
 
-  async #closeIdle(except: string): Promise<void> {
+  async #evictIdleHandle(except: string): Promise<void> {
     if (this.#handles.size <= MAX_OPEN_FILES) return;
     for (const [name, handle] of this.#handles) {
       // Keep descriptors that have unsynced writes or may be used by an operation in progress.
-      if (name === except || handle.isDirty || this.#tails.has(name)) continue;
+      if (name === except || handle.isDirty || this.#queueTails.has(name)) continue;
       await this.#closeHandle(name);
       return;
     }
@@ -462,7 +464,7 @@ function asFailure(operation: DiskOperation, error: unknown): Failure {
   return { type: 'error', code: String(error.code), message: `${operation.type}${file} failed: ${error.message}` };
 }
 
-export function openError(directory: string, error: unknown): unknown {
+export function toOpenError(directory: string, error: unknown): unknown {
   if (error instanceof PolderError || !(error instanceof Error) || !('code' in error)) return error;
   const cause = error;
   switch (error.code) {

@@ -44,7 +44,7 @@ const { O_APPEND, O_CREAT, O_NONBLOCK, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = f
 /** macOS and the BSDs lock a file when it is opened with this flag. Node has no constant for it. */
 const O_EXLOCK = 0x20;
 
-const FLAGS = {
+const OPEN_FLAGS = {
   append: O_RDWR | O_CREAT | O_APPEND,
   existing: O_RDWR | O_APPEND,
   directory: O_RDONLY,
@@ -53,7 +53,7 @@ const FLAGS = {
 } as const;
 
 /** Up to this size, a blocking write to the page cache is faster than handing the write to the thread pool. */
-const MAX_SYNC_WRITE_BYTES = 64 * 1024;
+const MAX_BLOCKING_WRITE_BYTES = 64 * 1024;
 
 /**
  * Uses the callback API, because every log write goes through this class. node:fs/promises would roughly double the
@@ -67,7 +67,7 @@ class RealFile implements OpenFile {
   }
 
   writeNow(bytes: Uint8Array): number {
-    return bytes.length > MAX_SYNC_WRITE_BYTES ? 0 : writeSync(this.#handle.fd, bytes);
+    return bytes.length > MAX_BLOCKING_WRITE_BYTES ? 0 : writeSync(this.#handle.fd, bytes);
   }
 
   write(bytes: Uint8Array, offset: number, length: number): Promise<{ bytesWritten: number }> {
@@ -116,7 +116,7 @@ class RealFile implements OpenFile {
 
 const unixFileSystem: FileSystem = {
   locksFiles: process.platform !== 'linux',
-  open: async (path, mode) => new RealFile(await fs.open(path, FLAGS[mode], FILE_MODE)),
+  open: async (path, mode) => new RealFile(await fs.open(path, OPEN_FLAGS[mode], FILE_MODE)),
   mkdir: (path) => fs.mkdir(path, { recursive: true, mode: 0o700 }),
   rename: (from, to) => fs.rename(from, to),
   unlink: (path) => fs.unlink(path),
@@ -128,7 +128,7 @@ const unixFileSystem: FileSystem = {
 export const realFileSystem: FileSystem = process.platform === 'win32' ? windowsFileSystem(fs) : unixFileSystem;
 
 /** Makes existing files unreadable by other users of the machine. Files that belong to another user keep their mode. */
-export async function protectFiles(directory: string): Promise<void> {
+export async function restrictPermissions(directory: string): Promise<void> {
   // Windows has no such modes.
   if (process.platform === 'win32') return;
   for (const entry of await fs.readdir(directory, { withFileTypes: true })) {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { crc32c, PolderError, text, utf8 } from '@polder/core';
 import { unknownFormatError } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
-import { areKindsCompatible, describeState, findStateKind, type StateKind } from './state-kind.ts';
+import { areKindsCompatible, describeStateKind, findStateKind, type StateKind } from './state-kind.ts';
 import { syncDirectory } from './sync-directory.ts';
 
 export const IDENTITY_FILE = 'identity.json';
@@ -69,9 +69,9 @@ const RAFT = 'raft';
  * Reads and validates the identity, or creates one. Throws `WrongDirectory`, `WrongConsensus`, `WrongState`,
  * `CorruptIdentity`, `CorruptLog`, `UnknownFormat` or a file system error.
  */
-export async function readOrMakeIdentity(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
+export async function readOrCreateIdentity(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
   const storedIdentity = await readIdentity(path, fileSystem);
-  if (storedIdentity === null) return makeIdentity(path, owner, fileSystem);
+  if (storedIdentity === null) return createIdentity(path, owner, fileSystem);
   checkOwner(path, storedIdentity, owner);
   const checkedIdentity = await checkLogSegments(path, storedIdentity, fileSystem);
   return owner.state === undefined ? checkedIdentity : checkStateKind(path, checkedIdentity, owner.state, fileSystem);
@@ -126,7 +126,7 @@ async function checkStateKind(
 ): Promise<Identity> {
   const storedKind = storedIdentity.state ?? (await findStateKind(path, fileSystem)) ?? state;
   if (!areKindsCompatible(storedKind, state)) {
-    const problem = `${path} contains ${describeState(storedKind)}, but was opened for ${describeState(state)}`;
+    const problem = `${path} contains ${describeStateKind(storedKind)}, but was opened for ${describeStateKind(state)}`;
     throw new PolderError('WrongState', `${problem}. Nothing was changed. Choose another data directory.`);
   }
   // The kinds are compatible, so they differ only if one of them includes the state machine's name. Record the longer,
@@ -187,11 +187,11 @@ export function newDirectoryId(): number {
   return randomInt(1, 2 ** 48 - 1);
 }
 
-export async function makeIdentity(
+export async function createIdentity(
   path: string,
   owner: Owner,
   fileSystem: FileSystem,
-  directory = newDirectoryId(),
+  directoryId = newDirectoryId(),
 ): Promise<Identity> {
   if ((await fileSystem.readdir(path)).some(isLogSegment)) {
     const problem = `${join(path, IDENTITY_FILE)} is missing, although the directory contains a log`;
@@ -201,7 +201,7 @@ export async function makeIdentity(
   const identity: Identity = {
     cluster,
     member,
-    directory,
+    directory: directoryId,
     ...(consensus === RAFT ? {} : { consensus }),
     ...(state === undefined ? {} : { state }),
     ...(joins || replaces ? { joins: true } : {}),

@@ -24,7 +24,7 @@ async function openWithLog() {
   for (const file of ['log-1.wal', 'log-2.wal']) await run(append(file));
   await run({ type: 'syncDirectory' });
   const lossError = new Promise<Error>((resolve) => disk.onLost(resolve));
-  return { path, disk, run, lost: lossError };
+  return { path, disk, run, lossError };
 }
 
 test.each<[string, (path: string) => void]>([
@@ -41,7 +41,7 @@ test.each<[string, (path: string) => void]>([
     },
   ],
 ])('a disk reports the loss and accepts no more writes when %s', async (_, causeLoss) => {
-  const { path, disk, run, lost: lossError } = await openWithLog();
+  const { path, disk, run, lossError } = await openWithLog();
   causeLoss(path);
   expect(await lossError).toMatchObject({ code: 'DirectoryLost' });
   expect(await run(append('log-2.wal'))).toMatchObject({ type: 'error', code: 'DirectoryLost' });
@@ -58,7 +58,7 @@ test('the identity is never written into a directory that has replaced the origi
 });
 
 test('a directory that lost a segment cannot be reopened until the segment is restored', async () => {
-  const { path, disk, run, lost: lossError } = await openWithLog();
+  const { path, disk, run, lossError } = await openWithLog();
   await run({ type: 'remove', file: 'log-1.wal' });
   await run(append('log-3.wal'));
   renameSync(join(path, 'log-3.wal'), `${path}.wal`);
@@ -85,14 +85,17 @@ test.each([
   ['"member":"a"', '"member":"c"'],
   ['"number":1', '"number":3'],
   ['"cluster":"test"', '"cluster":"tesu"'],
-])("an identity with a bit flip from %s to %s is reported as corrupt, not as another member's", async (intact, flipped) => {
-  const { path, disk } = await openWithLog();
-  disk.recordMemberId(1);
-  await disk.close();
-  const file = join(path, 'identity.json');
-  writeFileSync(file, readFileSync(file, 'utf8').replace(intact, flipped));
-  await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptIdentity' });
-});
+])(
+  "an identity with a bit flip from %s to %s is reported as corrupt, not as another member's",
+  async (intact, flipped) => {
+    const { path, disk } = await openWithLog();
+    disk.recordMemberId(1);
+    await disk.close();
+    const file = join(path, 'identity.json');
+    writeFileSync(file, readFileSync(file, 'utf8').replace(intact, flipped));
+    await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptIdentity' });
+  },
+);
 
 test('quarantining loses no file, wherever it is interrupted', async () => {
   for (let failAt = 1, isInterrupted = true; isInterrupted; failAt++) {

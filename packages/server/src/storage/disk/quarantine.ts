@@ -11,7 +11,7 @@ import { lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DirectoryLock } from './directory-lock.ts';
 import type { FileSystem } from './file-system.ts';
-import { IDENTITY_FILE, isLogSegment, makeIdentity, type Owner, readIdentity } from './identity.ts';
+import { createIdentity, IDENTITY_FILE, isLogSegment, type Owner, readIdentity } from './identity.ts';
 import { syncDirectory } from './sync-directory.ts';
 
 const UNFINISHED_FOLDER = 'replaced.part';
@@ -42,9 +42,9 @@ export async function quarantineFiles(directory: string, owner: Owner, fileSyste
     }
     await syncDirectory(unfinishedFolder, fileSystem);
     const formerIdentity = await readIdentity(unfinishedFolder, fileSystem).catch(() => null);
-    await makeIdentity(directory, { ...owner, replaces: true }, fileSystem, formerIdentity?.successor);
+    await createIdentity(directory, { ...owner, replaces: true }, fileSystem, formerIdentity?.successor);
     const numbers = names.flatMap((name) => FINISHED_FOLDER.exec(name)?.[1] ?? []).map(Number);
-    await keepLargest(numbers.map((number) => join(directory, `replaced-${number}`)));
+    await deleteAllButLargest(numbers.map((number) => join(directory, `replaced-${number}`)));
     const finishedFolder = join(directory, `replaced-${Math.max(0, ...numbers) + 1}`);
     await fileSystem.rename(unfinishedFolder, finishedFolder);
     await syncDirectory(directory, fileSystem);
@@ -55,7 +55,7 @@ export async function quarantineFiles(directory: string, owner: Owner, fileSyste
 }
 
 /** Size matters more than age, because recent folders may be nearly empty while an older folder has the data. */
-async function keepLargest(folders: readonly string[]): Promise<void> {
+async function deleteAllButLargest(folders: readonly string[]): Promise<void> {
   const sizedFolders = await Promise.all(folders.map(async (path) => ({ path, bytes: await folderSize(path) })));
   for (const { path } of sizedFolders.toSorted((a, b) => b.bytes - a.bytes).slice(1)) {
     await rm(path, { recursive: true, force: true });

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 
 const SOCKET_NAME_PATTERN = /^lock-(\d{1,15})\.sock$/;
 /** Maximum attempts while other processes contend for the lock. */
-const ATTEMPTS = 10;
+const MAX_ATTEMPTS = 10;
 
 export interface SocketLock {
   release(): Promise<void>;
@@ -22,27 +22,27 @@ export interface SocketLock {
 export async function acquireSocketLock(directory: string): Promise<SocketLock | null> {
   const handle = await open(directory, 'r');
   try {
-    return await new Candidate(directory, handle).acquire();
+    return await new LockContender(directory, handle).acquire();
   } finally {
     await handle.close();
   }
 }
 
-class Candidate {
+class LockContender {
   readonly #directory: string;
   /** The directory's path through /proc/self/fd, because socket addresses are limited to 107 bytes. */
-  readonly #address: string;
+  readonly #shortDirectoryPath: string;
   readonly #tempName = `lock-${randomUUID()}.draft`;
 
   constructor(directory: string, handle: FileHandle) {
     this.#directory = directory;
-    this.#address = `/proc/self/fd/${handle.fd}`;
+    this.#shortDirectoryPath = `/proc/self/fd/${handle.fd}`;
   }
 
   async acquire(): Promise<SocketLock | null> {
     // The socket listens before it gets its numbered name, so a numbered socket that refuses connections belongs to a
     // dead process.
-    const server = await listen(join(this.#address, this.#tempName));
+    const server = await listen(join(this.#shortDirectoryPath, this.#tempName));
     let number: number | null = null;
     try {
       await chmod(join(this.#directory, this.#tempName), 0o600);
@@ -63,7 +63,7 @@ class Candidate {
 
   /** Links the socket under the next free number. Returns null if another process's socket is alive. */
   async #claimNumber(): Promise<number | null> {
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const numbersBefore = await this.#listNumbers();
       if (await this.#isHeldByOther(numbersBefore, 0)) return null;
       const ownNumber = Math.max(0, ...numbersBefore) + 1;
@@ -93,7 +93,7 @@ class Candidate {
 
   #isAlive(number: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const socket = connect(join(this.#address, `lock-${number}.sock`));
+      const socket = connect(join(this.#shortDirectoryPath, `lock-${number}.sock`));
       socket.once('connect', () => {
         socket.destroy();
         resolve(true);

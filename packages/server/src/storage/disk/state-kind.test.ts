@@ -13,7 +13,12 @@ beforeEach(() => {
   dataDirectory = temporaryDirectory();
 });
 
-const counter = () => ({ apply: ({ add }: { add: number }) => add, snapshot: () => 1, restore() {}, view: () => 1 });
+const createCounter = () => ({
+  apply: ({ add }: { add: number }) => add,
+  snapshot: () => 1,
+  restore() {},
+  view: () => 1,
+});
 const SMALL_LOG = { sizes: { snapshotEntries: 3, trailingEntries: 0, segmentBytes: 100 } };
 
 async function writeStore(storage: 'lmdb' | 'memory', puts: number): Promise<void> {
@@ -23,7 +28,7 @@ async function writeStore(storage: 'lmdb' | 'memory', puts: number): Promise<voi
 }
 
 async function writeMachine(commands: number): Promise<void> {
-  const machine = await startReplicated({ dataDirectory, stateMachine: counter }, SMALL_LOG);
+  const machine = await startReplicated({ dataDirectory, stateMachine: createCounter }, SMALL_LOG);
   for (let i = 0; i < commands; i++) await machine.propose({ add: i });
   await machine.close();
 }
@@ -47,7 +52,7 @@ describe('a data directory', () => {
     await populate();
     for (const prepareIdentity of [async () => {}, removeRecordedKind]) {
       await prepareIdentity();
-      await expect(startReplicated({ dataDirectory, stateMachine: counter })).rejects.toMatchObject({
+      await expect(startReplicated({ dataDirectory, stateMachine: createCounter })).rejects.toMatchObject({
         code: 'WrongState',
       });
     }
@@ -84,7 +89,7 @@ it('a member that runs a state machine is rejected by its store peers, which kee
   const stores = await Promise.all(members.map(({ name }) => startMember({ name, members, network, timing })));
   await stores[0]?.put('order', 'paid');
   await stores.pop()?.close();
-  const machine = await startReplicated({ name: 'c', members, network, timing, stateMachine: counter });
+  const machine = await startReplicated({ name: 'c', members, network, timing, stateMachine: createCounter });
   await expect(machine.propose({ add: 1 }, { timeoutMs: 300 })).rejects.toMatchObject({ outcome: expect.any(String) });
   await stores[0]?.put('order', 'sent');
   await Promise.all([machine, ...stores].map((member) => member.close()));

@@ -32,7 +32,7 @@ export function areKindsCompatible(one: string, other: string): boolean {
 }
 
 /** Describes the kind for error messages. */
-export function describeState(kind: string): string {
+export function describeStateKind(kind: string): string {
   if (kind === 'store') return 'the data of a store (startMember, polder serve)';
   return kind === MACHINE
     ? 'a state machine (startReplicated)'

@@ -6,17 +6,17 @@ import { type DiskOperation, type DiskResult, text, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
-import { WindowsCalls } from '../../testing/windows-calls.test-support.ts';
+import { WindowsFsEmulator } from '../../testing/windows-calls.test-support.ts';
 import { FileDisk } from './file-disk.ts';
 import { windowsFileSystem } from './windows-file-system.ts';
 
 const OWNER = { cluster: 'test', member: 'a' };
 let root: string;
-let windows: WindowsCalls;
+let windows: WindowsFsEmulator;
 
 beforeEach(() => {
   root = temporaryDirectory();
-  windows = new WindowsCalls();
+  windows = new WindowsFsEmulator();
 });
 
 function run(disk: FileDisk, operations: readonly DiskOperation[]): Promise<DiskResult[]> {

@@ -9,12 +9,15 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FileSystem, OpenFile } from './file-system.ts';
 
-export type FileCalls = Pick<typeof promises, 'open' | 'mkdir' | 'rename' | 'unlink' | 'readdir' | 'readFile' | 'stat'>;
+export type FsFunctions = Pick<
+  typeof promises,
+  'open' | 'mkdir' | 'rename' | 'unlink' | 'readdir' | 'readFile' | 'stat'
+>;
 
 const { O_CREAT, O_RDONLY, O_RDWR, O_TRUNC } = constants;
 /** libuv's flag for opening a file exclusively. Node has no constant for it. */
 export const UV_FS_O_EXLOCK = 0x1000_0000;
-const FLAGS = {
+const OPEN_FLAGS = {
   // Windows cannot truncate a file that was opened for appending.
   append: O_RDWR | O_CREAT,
   existing: O_RDWR,
@@ -27,12 +30,12 @@ const FLAGS = {
 const BUSY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 20;
 
-export function windowsFileSystem(calls: FileCalls): FileSystem {
+export function windowsFileSystem(calls: FsFunctions): FileSystem {
   return {
     locksFiles: true,
     open: async (path, mode) => {
       if (mode === 'directory') return new WindowsDirectory(await openDirectory(calls, path));
-      const handle = await calls.open(path, FLAGS[mode]);
+      const handle = await calls.open(path, OPEN_FLAGS[mode]);
       return new WindowsFile(handle, (await handle.stat()).size);
     },
     mkdir: (path) => calls.mkdir(path, { recursive: true }),
@@ -99,9 +102,9 @@ class WindowsDirectory extends WindowsFile {
   }
 }
 
-async function openDirectory({ open }: FileCalls, path: string): Promise<FileHandle> {
+async function openDirectory({ open }: FsFunctions, path: string): Promise<FileHandle> {
   try {
-    return await open(path, FLAGS.directory);
+    return await open(path, OPEN_FLAGS.directory);
   } catch (error) {
     if (!isDenied(error as NodeJS.ErrnoException)) throw error;
     return open(path, O_RDONLY);

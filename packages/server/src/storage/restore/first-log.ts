@@ -11,7 +11,7 @@ const MAX_FIRST_TERM = 65_521;
  * Derives the first term from a checksum of the data. Members restored from different files get different terms, so a
  * member stops when it hears from a leader that was restored from another file.
  */
-export function firstTerm(checksum: number): number {
+export function deriveFirstTerm(checksum: number): number {
   return 1 + (checksum % MAX_FIRST_TERM);
 }
 
@@ -23,7 +23,7 @@ export function firstStoreName(term: number): string {
  * This must be the last step of a restore: until the log names the store, the directory looks like that of an empty
  * member.
  */
-export async function recordInLog(
+export async function recordStoreInLog(
   disk: FileDisk,
   completions: Completions,
   term: number,
@@ -61,7 +61,7 @@ function throwIfFailed({ failure }: Log): void {
 /** Turns the token-based results of disk operations into promises. */
 export class Completions {
   #nextToken = 1;
-  #receive: ((token: number, result: DiskResult) => void) | null = null;
+  #onResult: ((token: number, result: DiskResult) => void) | null = null;
 
   submit(disk: FileDisk, operation: DiskOperation): number {
     const token = this.#nextToken++;
@@ -70,13 +70,13 @@ export class Completions {
   }
 
   deliver(token: number, result: DiskResult): void {
-    this.#receive?.(token, result);
+    this.#onResult?.(token, result);
   }
 
   async runOne(begin: (token: number) => void): Promise<DiskResult> {
     const token = this.#nextToken++;
     return new Promise((resolve) => {
-      this.#receive = (completedToken, result) => {
+      this.#onResult = (completedToken, result) => {
         if (completedToken === token) resolve(result);
       };
       begin(token);
@@ -85,13 +85,13 @@ export class Completions {
 
   /** Calls `begin`, and passes each result to `onResult` until `isDone` returns true. */
   async runUntil(
-    receive: (token: number, result: DiskResult) => void,
+    onResult: (token: number, result: DiskResult) => void,
     isDone: () => boolean,
     begin: () => void,
   ): Promise<void> {
     await new Promise<void>((resolve) => {
-      this.#receive = (token, result) => {
-        receive(token, result);
+      this.#onResult = (token, result) => {
+        onResult(token, result);
         if (isDone()) resolve();
       };
       begin();

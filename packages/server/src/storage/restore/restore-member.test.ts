@@ -39,11 +39,11 @@ async function createBackup(): Promise<{ file: string; observedRevision: number 
   return { file, observedRevision };
 }
 
-async function restoreCluster(file: string, bumps: readonly (number | undefined)[]): Promise<Member[]> {
+async function restoreCluster(file: string, revisionBumps: readonly (number | undefined)[]): Promise<Member[]> {
   const network = new LocalNetwork();
   const members = MEMBERS.map(async ({ name }, i) => {
     const dataDirectory = join(directory, name);
-    const bump = bumps[i];
+    const bump = revisionBumps[i];
     const bumpOption = bump === undefined ? {} : { bumpRevision: bump };
     await restoreMember({ file, dataDirectory, cluster: 'new', member: name, ...bumpOption });
     const started = await startMember({

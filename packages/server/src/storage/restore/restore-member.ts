@@ -1,11 +1,11 @@
 /** Creates the data directory of a new cluster's member from a backup file. */
 import { CRASH_TOLERANT_PROTOCOLS, type DiskResult, PolderError, SnapshotDecoder } from '@polder/core';
 import { DurableKvStateMachine, KvSnapshotRestorer } from '@polder/core/kv';
-import { COUNT, checkArgument, fields, oneOf, TEXT } from '../../base/arguments.ts';
+import { COUNT, checkArgument, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { FileDisk } from '../disk/file-disk.ts';
 import { LmdbStorage } from '../lmdb-storage.ts';
-import { Completions, firstStoreName, firstTerm, recordInLog } from './first-log.ts';
+import { Completions, deriveFirstTerm, firstStoreName, recordStoreInLog } from './first-log.ts';
 
 export interface RestoreOptions {
   /** A file from `polder snapshot save` or `etcdctl snapshot save`. */
@@ -27,12 +27,12 @@ export interface RestoreOptions {
   readonly bumpRevision?: number;
 }
 
-const OPTIONS = fields<RestoreOptions>(
+const OPTIONS_VALIDATOR = fields<RestoreOptions>(
   {
-    file: TEXT,
-    dataDirectory: TEXT,
-    cluster: TEXT,
-    member: TEXT,
+    file: WELL_FORMED_STRING,
+    dataDirectory: WELL_FORMED_STRING,
+    cluster: WELL_FORMED_STRING,
+    member: WELL_FORMED_STRING,
     consensus: oneOf(...CRASH_TOLERANT_PROTOCOLS),
     bumpRevision: COUNT,
   },
@@ -43,8 +43,8 @@ const OPTIONS = fields<RestoreOptions>(
 );
 
 /** Maximum bytes staged in memory before they are flushed to the store. */
-const STAGED_BYTES_MAX = 16 * 1024 * 1024;
-const BUMP_REVISION = 1_000_000_000;
+const MAX_STAGED_BYTES = 16 * 1024 * 1024;
+const DEFAULT_REVISION_BUMP = 1_000_000_000;
 
 /**
  * Restores a member from a backup, and resolves when the directory is durable. If it rejects, the directory contains
@@ -52,9 +52,9 @@ const BUMP_REVISION = 1_000_000_000;
  * `FileDisk.open`.
  */
 export async function restoreMember(options: RestoreOptions): Promise<void> {
-  checkArgument(OPTIONS, options, 'options');
-  const { file, dataDirectory, cluster, member, consensus = 'raft', bumpRevision = BUMP_REVISION } = options;
-  const term = firstTerm((await checksumOfBackup(file)) + bumpRevision);
+  checkArgument(OPTIONS_VALIDATOR, options, 'options');
+  const { file, dataDirectory, cluster, member, consensus = 'raft', bumpRevision = DEFAULT_REVISION_BUMP } = options;
+  const term = deriveFirstTerm((await checksumOfBackup(file)) + bumpRevision);
   const disk = await FileDisk.open(dataDirectory, { cluster, member, consensus, state: 'store' });
   const completions = new Completions();
   disk.onComplete((token, result) => completions.deliver(token, result));
@@ -65,7 +65,7 @@ export async function restoreMember(options: RestoreOptions): Promise<void> {
   try {
     const machine = new DurableKvStateMachine({ storage });
     await fillStore(machine, completions, { file, term, skippedRevisions: bumpRevision });
-    await recordInLog(disk, completions, term);
+    await recordStoreInLog(disk, completions, term);
   } finally {
     await storage.close();
     await disk.close();
@@ -87,7 +87,7 @@ async function fillStore(
   const decoder = new SnapshotDecoder(new KvSnapshotRestorer(machine.staging, { skippedRevisions }));
   for await (const chunk of readBackup(file)) {
     decoder.write(chunk);
-    if (machine.stagedBytes >= STAGED_BYTES_MAX) await runStoreOperation((token) => machine.flushStage(token));
+    if (machine.stagedBytes >= MAX_STAGED_BYTES) await runStoreOperation((token) => machine.flushStage(token));
   }
   decoder.end();
   await runStoreOperation((token) => machine.finishStage(token, term));

@@ -17,7 +17,7 @@ export interface CorruptionAlarms {
   disarm(id: bigint): boolean;
 }
 
-export const HASHES_DIFFER =
+export const HASH_MISMATCH_REASON =
   'the members’ data may differ, so the cluster rejects writes. Compare "etcdctl endpoint hashkv --cluster", ' +
   'replace the wrong members, then run "etcdctl alarm disarm"';
 
@@ -27,5 +27,5 @@ export const HASHES_DIFFER =
  */
 export function checkNotCorrupt({ stopsWrites }: CorruptionAlarms, request: KvRequest): void {
   if (!stopsWrites || (request.type === 'client' ? request.request : request).type === 'auth') return;
-  throw new OperationError('CorruptCluster', 'notApplied', `The alarm CORRUPT is raised: ${HASHES_DIFFER}.`);
+  throw new OperationError('CorruptCluster', 'notApplied', `The alarm CORRUPT is raised: ${HASH_MISMATCH_REASON}.`);
 }

@@ -28,7 +28,7 @@ async function startCluster(settings: Settings) {
   const directory = join(root, 'm3');
   const findFile = (pattern: RegExp): string =>
     join(directory, readdirSync(directory).find((name) => pattern.test(name)) ?? 'missing');
-  return { m1, m2, m3, start, directory, findFile, store: () => findFile(/^store-\d+-\d+$/) };
+  return { m1, m2, m3, start, directory, findFile, findStoreFile: () => findFile(/^store-\d+-\d+$/) };
 }
 
 /** Writes enough entries to trigger a snapshot. */
@@ -48,9 +48,11 @@ const fetchMetrics = async (member: Member): Promise<string> => (await fetch(`${
 
 /** Reads may fail for a while, but the first successful read must return the right value. */
 async function expectBalance(member: Member): Promise<void> {
-  let found: string | null = null;
-  await expect.poll(async () => (found = text((await member.get('balance'))?.value ?? new Uint8Array()))).toBeDefined();
-  expect(found).toBe(BALANCE);
+  let balance: string | null = null;
+  await expect
+    .poll(async () => (balance = text((await member.get('balance'))?.value ?? new Uint8Array())))
+    .toBeDefined();
+  expect(balance).toBe(BALANCE);
 }
 
 /** Corrupts the value in place, because the file may be memory-mapped. */
@@ -63,33 +65,33 @@ function corruptBalance(path: string): void {
   closeSync(file);
 }
 
-async function expectRepaired(member: Member, repairs: number, peers: readonly Member[]): Promise<void> {
+async function expectRepaired(member: Member, repairCount: number, peers: readonly Member[]): Promise<void> {
   await expectBalance(member);
-  await expect.poll(() => fetchMetrics(member)).toContain(`polder_store_repairs_total ${repairs}`);
+  await expect.poll(() => fetchMetrics(member)).toContain(`polder_store_repairs_total ${repairCount}`);
   for (const each of [member, ...peers]) await expect.poll(() => fetchAlarms(each)).toEqual([]);
   await expect.poll(async () => (await fetch(`${member.clientUrl}/health`)).status).toBe(200);
   expect(member.membership.nextMember).toBe(4);
 }
 
 test("a bit flip in a running member's store is repaired, and so is a second bit flip", async () => {
-  const { m1, m2, m3, store } = await startCluster({ autoReplace: true });
-  for (const repairs of [1, 2]) {
+  const { m1, m2, m3, findStoreFile } = await startCluster({ autoReplace: true });
+  for (const repairCount of [1, 2]) {
     // Defragment waits for a checkpoint, so the value is then read from the file.
     expect((await post(m3, 'maintenance/defragment')).status).toBe(200);
-    corruptBalance(store());
-    await expectRepaired(m3, repairs, [m1, m2]);
+    corruptBalance(findStoreFile());
+    await expectRepaired(m3, repairCount, [m1, m2]);
   }
 });
 
 test('startup repairs bit flips, broken pages and a missing store without replacing the member', async () => {
-  const { m1, m2, m3, start, store, directory } = await startCluster({ autoReplace: true });
+  const { m1, m2, m3, start, findStoreFile, directory } = await startCluster({ autoReplace: true });
   const breakPages = (path: string): void => writeFileSync(path, readFileSync(path).fill(0x55, 8_192));
   let member = m3;
-  for (const damage of [corruptBalance, corruptBalance, breakPages, breakPages, rmSync]) {
+  for (const damageFile of [corruptBalance, corruptBalance, breakPages, breakPages, rmSync]) {
     await post(member, 'maintenance/defragment');
     await member.close();
-    const path = store();
-    damage(path);
+    const path = findStoreFile();
+    damageFile(path);
     writeFileSync(join(directory, 'page-check'), `${path.slice(directory.length + 1)} closed\n`);
     member = await start('m3');
     await expectRepaired(member, 1, [m1, m2]);
@@ -106,10 +108,10 @@ test('a damaged snapshot is repaired without replacing the member', async () => 
 });
 
 test('a member under repair rejects Defragment, and caches the users from its snapshot', async () => {
-  const { m1, m2, m3, start, store, directory } = await startCluster({});
+  const { m1, m2, m3, start, findStoreFile, directory } = await startCluster({});
   await post(m3, 'maintenance/defragment');
   await Promise.all([m1, m2, m3].map((member) => member.close({ handOver: false })));
-  rmSync(store());
+  rmSync(findStoreFile());
   const repairing = await start('m3');
   await expect.poll(() => fetchMetrics(repairing)).toContain('polder_corrupt_alarms 1');
   expect((await post(repairing, 'maintenance/defragment')).status).toBe(503);
@@ -128,17 +130,17 @@ test('a damaged log raises CORRUPT on the other members until the damaged member
   const { m1, m2, m3, start, findFile, directory } = await startCluster({});
   const { header } = (await (await post(m3, 'maintenance/status')).json()) as { header: { member_id: string } };
   await m3.close();
-  const log = findFile(/^log-/);
-  writeFileSync(log, readFileSync(log).fill(0x55, 20, 60));
+  const logPath = findFile(/^log-/);
+  writeFileSync(logPath, readFileSync(logPath).fill(0x55, 20, 60));
   writeFileSync(join(directory, 'page-check'), 'store-0-0 closed\n');
   // Retry, because the damaged member waits only briefly for its peers to be notified. On a busy machine that wait may
   // be too short.
-  const alarmsAfterStart = async (): Promise<object[][]> => {
+  const startAndFetchAlarms = async (): Promise<object[][]> => {
     await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptLog' });
     return Promise.all([m1, m2].map(fetchAlarms));
   };
   const alarms = [{ memberID: header.member_id, alarm: 'CORRUPT' }];
-  await expect.poll(alarmsAfterStart).toEqual([alarms, alarms]);
+  await expect.poll(startAndFetchAlarms).toEqual([alarms, alarms]);
   await expect.poll(() => m1.put('writes', 'continue')).toBeDefined();
   await start('m3', { autoReplace: true });
   for (const member of [m1, m2]) await expect.poll(() => fetchAlarms(member)).toEqual([]);
@@ -167,13 +169,13 @@ test('the last member of a cluster that has shrunk keeps a damaged snapshot in p
 });
 
 test('a member that has reached its quota keeps its NOSPACE alarm during a repair', async () => {
-  const { m1, m2, m3, start, store } = await startCluster({});
+  const { m1, m2, m3, start, findStoreFile } = await startCluster({});
   await m3.close();
   const fullMember = await start('m3', { quotaBytes: 100 });
   await expectBalance(fullMember);
   await Promise.all([m1, m2].map((member) => member.close({ handOver: false })));
   await post(fullMember, 'maintenance/defragment');
-  corruptBalance(store());
+  corruptBalance(findStoreFile());
   await expect(fullMember.get('balance', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
   await expect.poll(() => fetchMetrics(fullMember)).toContain('polder_store_repairing 1');
   expect(await (await post(fullMember, 'maintenance/status')).text()).toMatch(/alarm:NOSPACE.*alarm:CORRUPT/);

@@ -19,22 +19,22 @@ const RESPONSE_TIMEOUT_MS = 2 * CATCH_UP_MS;
 const SLOW_PEER_FACTOR = 5;
 /** Requests are retransmitted, because they may be lost, or reach a peer that is still starting or busy. */
 const RETRANSMIT_MS = 1_000;
-const MESSAGE = { request: 0, hash: 1, declined: 2 } as const;
+const MESSAGE_TYPE = { request: 0, hash: 1, declined: 2 } as const;
 
-export interface HashedView extends VersionsView {
+export interface HashableView extends VersionsView {
   /** Called if reading this view fails. */
   readonly onError: (error: unknown) => void;
 }
 
 export interface HashExchangeOptions {
-  readonly self: number;
+  readonly selfId: number;
   readonly openChannel: (
     channel: number,
-    onFrame: (from: number, directory: number, frame: Uint8Array) => void,
+    onFrame: (from: number, directoryId: number, frame: Uint8Array) => void,
   ) => Network;
   readonly isMember: (id: number) => boolean;
   /** Opens a view of this member's versions, or returns null if they must not be read now. */
-  readonly openView: () => HashedView | null;
+  readonly openView: () => HashableView | null;
   /** Resolves when this member has reached a revision. */
   readonly waitForRevision: (revision: number, signal: AbortSignal) => Promise<void>;
   readonly onRequest: (from: number) => void;
@@ -76,7 +76,7 @@ export class HashExchange {
    * cannot be read now.
    */
   async collect(peers: readonly number[]): Promise<CollectedHashes | null> {
-    const { self, openView, signal } = this.#options;
+    const { selfId, openView, signal } = this.#options;
     const view = openView();
     if (view === null) return null;
     const { revision, compacted } = view;
@@ -89,22 +89,22 @@ export class HashExchange {
       onComplete: () => completion.abort(),
     };
     this.#round = round;
-    const request = (): void => {
-      for (const peer of round.pendingPeers) this.#send(peer, MESSAGE.request, round, 0);
+    const sendRequests = (): void => {
+      for (const peer of round.pendingPeers) this.#send(peer, MESSAGE_TYPE.request, round, 0);
     };
-    const retransmission = setInterval(request, RETRANSMIT_MS).unref();
+    const retransmitTimer = setInterval(sendRequests, RETRANSMIT_MS).unref();
     try {
-      request();
+      sendRequests();
       const startMs = performance.now();
       const ownHash = await hashAndClose(view, round, signal);
       if (ownHash === null) return null;
-      round.hashes.set(self, ownHash);
-      const limitMs = RESPONSE_TIMEOUT_MS + SLOW_PEER_FACTOR * (performance.now() - startMs);
+      round.hashes.set(selfId, ownHash);
+      const timeoutMs = RESPONSE_TIMEOUT_MS + SLOW_PEER_FACTOR * (performance.now() - startMs);
       const options = { signal: AbortSignal.any([signal, completion.signal]), ref: false };
-      if (round.pendingPeers.size > 0) await sleep(limitMs, undefined, options).catch(() => undefined);
+      if (round.pendingPeers.size > 0) await sleep(timeoutMs, undefined, options).catch(() => undefined);
       return round;
     } finally {
-      clearInterval(retransmission);
+      clearInterval(retransmitTimer);
       this.#round = null;
     }
   }
@@ -119,11 +119,11 @@ export class HashExchange {
   #onFrame(from: number, frame: Uint8Array): void {
     const message = decode(frame);
     if (message === null || !this.#options.isMember(from)) return;
-    if (message.type === MESSAGE.request) return void this.#serve(from, message);
+    if (message.type === MESSAGE_TYPE.request) return void this.#serve(from, message);
     const round = this.#round;
     if (round?.revision !== message.revision || round.compacted !== message.compacted) return;
     if (!round.pendingPeers.delete(from)) return;
-    if (message.type === MESSAGE.hash) round.hashes.set(from, message.hash);
+    if (message.type === MESSAGE_TYPE.hash) round.hashes.set(from, message.hash);
     if (round.pendingPeers.size === 0) round.onComplete();
   }
 
@@ -131,25 +131,25 @@ export class HashExchange {
     if (this.#peersBeingServed.has(peer)) return;
     this.#peersBeingServed.add(peer);
     this.#options.onRequest(peer);
-    const hash = await this.#hashAt(target);
+    const hash = await this.#computeHash(target);
     this.#peersBeingServed.delete(peer);
     if (!this.#options.signal.aborted)
-      this.#send(peer, hash === null ? MESSAGE.declined : MESSAGE.hash, target, hash ?? 0);
+      this.#send(peer, hash === null ? MESSAGE_TYPE.declined : MESSAGE_TYPE.hash, target, hash ?? 0);
   }
 
-  async #hashAt(target: HashTarget): Promise<number | null> {
+  async #computeHash(target: HashTarget): Promise<number | null> {
     const { openView, waitForRevision, signal } = this.#options;
     await waitForRevision(target.revision, AbortSignal.timeout(CATCH_UP_MS)).catch(() => undefined);
     const view = openView();
     if (view === null) return null;
     if (canHashAt(view, target)) return hashAndClose(view, target, signal);
-    close(view);
+    closeView(view);
     return null;
   }
 }
 
 async function hashAndClose(
-  view: HashedView,
+  view: HashableView,
   { revision, compacted }: HashTarget,
   signal: AbortSignal,
 ): Promise<number | null> {
@@ -161,11 +161,11 @@ async function hashAndClose(
     view.onError(error);
     return null;
   } finally {
-    close(view);
+    closeView(view);
   }
 }
 
-function close({ current, past }: VersionsView): void {
+function closeView({ current, past }: VersionsView): void {
   current.close();
   past.close();
 }

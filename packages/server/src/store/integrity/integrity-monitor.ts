@@ -8,18 +8,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isUnclaimed, PolderError, protocolOf } from '@polder/core';
 import {
   CHECKSUM_RULES,
-  corruptStore,
+  compareHashes,
+  corruptStoreError,
   DurableKvStateMachine,
   type HashVerdict,
   isCorruptStore,
-  judgeHashes,
   type OpenStore,
 } from '@polder/core/kv';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { KvHost } from '../member-store.ts';
-import { type CorruptionAlarms, HASHES_DIFFER } from './alarms.ts';
-import { type CollectedHashes, HashExchange, type HashedView } from './hash-exchange.ts';
+import { type CorruptionAlarms, HASH_MISMATCH_REASON } from './alarms.ts';
+import { type CollectedHashes, type HashableView, HashExchange } from './hash-exchange.ts';
 
 const IDLE_MS = 1_000;
 /**
@@ -36,7 +36,13 @@ const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
  * Pacing of hash comparisons. The initial delay grows with the size of the store, so that comparisons do not slow down
  * a rolling restart. The pause after a comparison is at least `pauseFactor` times its duration.
  */
-const COMPARE = { firstMs: 3_000, firstMsPerByte: 1e-3, everyMs: 300_000, restFactor: 50, retryMs: 1_000 } as const;
+const COMPARE = {
+  initialDelayMs: 3_000,
+  initialDelayMsPerByte: 1e-3,
+  intervalMs: 300_000,
+  pauseFactor: 50,
+  retryMs: 1_000,
+} as const;
 /** Errors that only mean that the store was replaced or closed during a step. */
 const INTERRUPTION_CODES: readonly unknown[] = ['StateReplaced', 'ABORT_ERR'];
 
@@ -49,9 +55,9 @@ export function isDamaged(host: KvHost): boolean {
 export class IntegrityMonitor {
   readonly #host: KvHost;
   readonly #alarms: CorruptionAlarms;
-  readonly #stopped = new AbortController();
+  readonly #stopController = new AbortController();
   readonly #exchange: HashExchange;
-  readonly #comparisons: Record<HashVerdict['type'], number> = { agreed: 0, incomplete: 0, mismatch: 0 };
+  readonly #comparisonCounts: Record<HashVerdict['type'], number> = { agreed: 0, incomplete: 0, mismatch: 0 };
   #scrubbedBytes = 0;
   #scrubPasses = 0;
   #passStartMs: number | null = null;
@@ -68,20 +74,20 @@ export class IntegrityMonitor {
   constructor(host: KvHost, alarms: CorruptionAlarms) {
     this.#host = host;
     this.#alarms = alarms;
-    const delayMs = COMPARE.firstMs + host.machine.sizeBytes() * COMPARE.firstMsPerByte;
-    this.#nextComparisonMs = performance.now() + Math.min(delayMs, COMPARE.everyMs);
+    const delayMs = COMPARE.initialDelayMs + host.machine.sizeBytes() * COMPARE.initialDelayMsPerByte;
+    this.#nextComparisonMs = performance.now() + Math.min(delayMs, COMPARE.intervalMs);
     this.#exchange = new HashExchange({
-      self: host.options.self.id,
+      selfId: host.options.self.id,
       openChannel: (...channel) => host.openChannel(...channel),
       isMember: (id) => host.clusterMembers.byId(id) !== undefined,
       openView: () => this.#openView(),
       waitForRevision: (revision, signal) => host.until(() => host.machine.revision() >= revision, { signal }),
       onRequest: (from) => {
-        if (from === host.status().leader) this.#nextComparisonMs = performance.now() + COMPARE.everyMs;
+        if (from === host.status().leader) this.#nextComparisonMs = performance.now() + COMPARE.intervalMs;
       },
-      signal: this.#stopped.signal,
+      signal: this.#stopController.signal,
     });
-    host.onClose(async () => this.#stopped.abort());
+    host.onClose(async () => this.#stopController.abort());
     void this.#runLoop(() => this.#runMaintenanceStep());
     void this.#runLoop(() => this.#compareIfDue());
   }
@@ -89,7 +95,7 @@ export class IntegrityMonitor {
   write(out: Exposition): void {
     const { stopsWrites } = this.#alarms;
     const hasChecksums = this.#store?.checksums.state === 'complete';
-    const comparisons = Object.entries(this.#comparisons).map(([result, count]) => [{ result }, count] as const);
+    const comparisons = Object.entries(this.#comparisonCounts).map(([result, count]) => [{ result }, count] as const);
     out.gauge(
       'polder_store_checksums_complete',
       '1 if all data in the store on disk has checksums.',
@@ -122,11 +128,11 @@ export class IntegrityMonitor {
    */
   get #mayCompare(): boolean {
     const host = this.#host;
-    if (this.#stopped.signal.aborted || protocolOf(host.options.consensus).signs) return false;
+    if (this.#stopController.signal.aborted || protocolOf(host.options.consensus).signs) return false;
     return host.machine.rules.agreed >= CHECKSUM_RULES && !isDamaged(host);
   }
 
-  #openView(): HashedView | null {
+  #openView(): HashableView | null {
     if (!this.#mayCompare) return null;
     const store = this.#store;
     return { ...this.#host.machine.versions.view(), onError: (error) => this.#onError(error, store) };
@@ -134,7 +140,7 @@ export class IntegrityMonitor {
 
   /** Runs `step` in a loop. `step` returns the pause before its next run, in milliseconds. */
   async #runLoop(step: () => number | Promise<number>): Promise<void> {
-    const { signal } = this.#stopped;
+    const { signal } = this.#stopController;
     for (let pauseMs: number = SCRUB.pauseMs; ; ) {
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
       if (signal.aborted) return;
@@ -153,9 +159,10 @@ export class IntegrityMonitor {
    * malformed entry must be reported here.
    */
   #onError(error: unknown, store: OpenStore | null): void {
-    if (this.#stopped.signal.aborted || INTERRUPTION_CODES.includes((error as { code?: unknown }).code)) return;
+    if (this.#stopController.signal.aborted || INTERRUPTION_CODES.includes((error as { code?: unknown }).code)) return;
     const isMalformed = error instanceof PolderError && error.code === 'MalformedBytes';
-    const damage = isMalformed && store !== null ? corruptStore(store.name, 'an entry is malformed', error) : error;
+    const damage =
+      isMalformed && store !== null ? corruptStoreError(store.name, 'an entry is malformed', error) : error;
     if (isCorruptStore(damage)) store?.reportDamage(damage);
     const message = isCorruptStore(damage)
       ? 'a background check has found damage'
@@ -205,21 +212,21 @@ export class IntegrityMonitor {
     const store = this.#store;
     const startMs = performance.now();
     if (!this.#mayCompare || startMs < this.#retryAtMs) return IDLE_MS;
-    const awaitsChecksums = store?.checksums.needsBackfill === true && this.#backfillApprovedStore !== store;
+    const needsBackfillApproval = store?.checksums.needsBackfill === true && this.#backfillApprovedStore !== store;
     const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonMs;
-    const members = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
-    if (!awaitsChecksums && !(isDue && members.length > 1)) return IDLE_MS;
+    const memberIds = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
+    if (!needsBackfillApproval && !(isDue && memberIds.length > 1)) return IDLE_MS;
     const collected = await this.#exchange.collect(
       host
         .reachable()
         .map(({ id }) => id)
-        .filter((id) => members.includes(id)),
+        .filter((id) => memberIds.includes(id)),
     );
     if (collected === null || !this.#mayCompare) return IDLE_MS;
-    const verdict = judgeHashes(members, collected.hashes);
+    const verdict = compareHashes(memberIds, collected.hashes);
     this.#onVerdict(verdict, collected);
     const endMs = performance.now();
-    const pauseMs = Math.max(COMPARE.everyMs, COMPARE.restFactor * (endMs - startMs));
+    const pauseMs = Math.max(COMPARE.intervalMs, COMPARE.pauseFactor * (endMs - startMs));
     if (verdict.type === 'agreed') {
       this.#backfillApprovedStore = store;
       this.#retries = 0;
@@ -236,7 +243,7 @@ export class IntegrityMonitor {
    */
   #onVerdict(verdict: HashVerdict, { revision, compacted, hashes }: CollectedHashes): void {
     const { cluster, logger } = this.#host.options;
-    this.#comparisons[verdict.type]++;
+    this.#comparisonCounts[verdict.type]++;
     const hashesByName = [...hashes].map(([id, hash]) => [this.#host.addressesOf(id)?.name ?? id, hash] as const);
     const fields = { revision, compactRevision: compacted, hashes: Object.fromEntries(hashesByName) };
     if (verdict.type === 'agreed') this.#hasSeenMismatch = false;
@@ -253,7 +260,7 @@ export class IntegrityMonitor {
       logger.warn(fields, 'the members’ hashes differ; comparing them again');
       return;
     }
-    logger.error({ ...fields, code: 'CorruptCluster' }, `raising the alarm CORRUPT: ${HASHES_DIFFER}`);
+    logger.error({ ...fields, code: 'CorruptCluster' }, `raising the alarm CORRUPT: ${HASH_MISMATCH_REASON}`);
     const ids = verdict.outliers.map((id) => memberId64(cluster, id));
     for (const id of ids.length === 0 ? [0n] : ids) this.#alarms.raise(id);
   }

@@ -62,12 +62,12 @@ async function fetchMetric(member: Member, series: string): Promise<number> {
   return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length));
 }
 
-const metricReader = (series: string) => (): Promise<number[]> =>
+const createMetricReader = (series: string) => (): Promise<number[]> =>
   Promise.all(members.map((member) => fetchMetric(member, series)));
-const readChecksumFlags = metricReader('polder_store_checksums_complete');
+const readChecksumFlags = createMetricReader('polder_store_checksums_complete');
 const countComparisons = async (result: string): Promise<number> =>
-  (await metricReader(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);
-const fetchStatus = async (member: Member, path: string): Promise<number> =>
+  (await createMetricReader(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);
+const fetchHttpStatus = async (member: Member, path: string): Promise<number> =>
   (await fetch(`${member.clientUrl}${path}`)).status;
 const readBalance = async (member: Member): Promise<string> =>
   text((await member.get('balance'))?.value ?? new Uint8Array());
@@ -82,8 +82,8 @@ function corruptBalance(name: string): void {
 describe('a cluster from a release without checksums', () => {
   /** Unpacks the directories of three members, with 200 keys, a large value, a long key, a lease and history. */
   beforeEach(() => {
-    const packed = readFileSync(join(import.meta.dirname, 'rules-3-cluster.fixture.json.gz'));
-    for (const [path, base64] of Object.entries(JSON.parse(gunzipSync(packed).toString()) as Record<string, string>)) {
+    const archive = readFileSync(join(import.meta.dirname, 'rules-3-cluster.fixture.json.gz'));
+    for (const [path, base64] of Object.entries(JSON.parse(gunzipSync(archive).toString()) as Record<string, string>)) {
       mkdirSync(join(directory, path, '..'), { recursive: true });
       writeFileSync(join(directory, path), base64, 'base64');
     }
@@ -113,7 +113,7 @@ describe('a cluster from a release without checksums', () => {
       message: 'etcdserver: corrupt cluster',
     });
     expect(await post(m2, 'maintenance/status')).toMatchObject({ errors: [expect.stringContaining('alarm:CORRUPT')] });
-    const probes = ['/health', '/health?exclude=CORRUPT', '/readyz', '/livez'].map((path) => fetchStatus(m1, path));
+    const probes = ['/health', '/health?exclude=CORRUPT', '/readyz', '/livez'].map((path) => fetchHttpStatus(m1, path));
     expect(await Promise.all(probes)).toEqual([503, 200, 503, 200]);
     expect(await Promise.all(members.map(readBalance))).toEqual(['amount=1000', 'amount=1000', 'amount=9000']);
     expect(await readChecksumFlags()).toEqual([0, 0, 0]);
@@ -140,11 +140,11 @@ test('a new cluster has checksums from its first checkpoint, and a flipped bit r
   expect(await fetchMetric(m3, 'polder_store_checksums_complete')).toBe(1);
   await m3.close();
   corruptBalance('m3');
-  const damaged = await start('m3');
-  members = [m1, m2, damaged];
-  expect(await readBalance(damaged).catch(() => 'rejected')).toMatch(/^(amount=1000|rejected)$/);
+  const damagedMember = await start('m3');
+  members = [m1, m2, damagedMember];
+  expect(await readBalance(damagedMember).catch(() => 'rejected')).toMatch(/^(amount=1000|rejected)$/);
   await m2.put('k', 'v');
-  expect([await readBalance(m1), await fetchStatus(m1, '/health')]).toEqual(['amount=1000', 200]);
+  expect([await readBalance(m1), await fetchHttpStatus(m1, '/health')]).toEqual(['amount=1000', 200]);
 });
 
 test.each(['raft', 'paxos'] as const)(
@@ -167,12 +167,12 @@ test('Defragment after a compaction lowers dbSize, and the data survives a resta
   const member = await startMember(options);
   members = [member];
   for (let i = 0; i < 50; i++) await member.put('large', new Uint8Array(100_000).fill(i));
-  const dbSize = async (): Promise<number> =>
+  const fetchDbSize = async (): Promise<number> =>
     Number((await post<{ dbSize: string }>(member, 'maintenance/status')).dbSize);
-  await expect.poll(dbSize).toBeGreaterThan(5_000_000);
+  await expect.poll(fetchDbSize).toBeGreaterThan(5_000_000);
   await member.compact(member.status().revision);
   expect(await post(member, 'maintenance/defragment')).toEqual({});
-  expect(await dbSize()).toBeLessThan(500_000);
+  expect(await fetchDbSize()).toBeLessThan(500_000);
   await member.put('after', 'v');
   await stopAll();
   const restarted = await startMember(options);

@@ -63,8 +63,8 @@ describe('etcd’s Lease service', () => {
     expect([99n, 100n]).toContain(leaseInfo.TTL);
     expect(leaseInfo.keys.map((key) => new TextDecoder().decode(key))).toEqual(['attached']);
     expect((await timeToLive(ID)).keys).toEqual([]);
-    const listed = rpc.LeaseLeasesResponse.decode(await call('LeaseLeases', new Uint8Array(0)));
-    expect(listed.leases).toEqual([{ ID }]);
+    const listResponse = rpc.LeaseLeasesResponse.decode(await call('LeaseLeases', new Uint8Array(0)));
+    expect(listResponse.leases).toEqual([{ ID }]);
     const { revision } = member.status();
     expect((await revoke(ID)).header?.revision).toBe(BigInt(revision) + 1n);
     expect(await member.get('attached')).toBeNull();
@@ -101,10 +101,10 @@ describe('etcd’s Lease service', () => {
     stream.on('trailers', (trailers) => {
       status = trailers['grpc-status'];
     });
-    let responses = 0;
+    let responseCount = 0;
     const frames = new FrameReader(1_000);
-    for await (const chunk of stream as AsyncIterable<Uint8Array>) responses += [...frames.push(chunk)].length;
-    expect([responses, status]).toEqual([count, '0']);
+    for await (const chunk of stream as AsyncIterable<Uint8Array>) responseCount += [...frames.push(chunk)].length;
+    expect([responseCount, status]).toEqual([count, '0']);
     session.close();
   });
 
@@ -113,8 +113,8 @@ describe('etcd’s Lease service', () => {
     try {
       const lease = etcd.lease(2);
       await lease.put('by etcd3').value('here');
-      const [found] = (await member.range({ prefix: 'by etcd3' })).kvs;
-      expect(BigInt.asUintN(64, found?.lease ?? 0n).toString()).toBe(String(await lease.grant()));
+      const [pair] = (await member.range({ prefix: 'by etcd3' })).kvs;
+      expect(BigInt.asUintN(64, pair?.lease ?? 0n).toString()).toBe(String(await lease.grant()));
       await lease.keepaliveOnce();
       await lease.revoke();
       expect(await member.get('by etcd3')).toBeNull();

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 
 const LEADER = { role: 'leader', term: 3, leader: 1 } as const;
-const EXPIRED_US = 61_000_000;
+const AFTER_EXPIRY_US = 61_000_000;
 
 it('a keep-alive does not renew a lease whose revocation is proposed but not yet applied', async () => {
   const machine = new KvStateMachine();
@@ -11,12 +11,12 @@ it('a keep-alive does not renew a lease whose revocation is proposed but not yet
   machine.apply({ term: 3, index: 1, origin: { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 }, command });
   const lessor = new Lessor();
   lessor.onTurn(0, LEADER, machine);
-  expect(lessor.onTurn(EXPIRED_US, LEADER, machine)).toHaveLength(1);
+  expect(lessor.onTurn(AFTER_EXPIRY_US, LEADER, machine)).toHaveLength(1);
   const host: LeaseHost = {
     options: {} as LeaseHost['options'],
     isCutOff: false,
     status: () => LEADER as ReturnType<LeaseHost['status']>,
-    nowUs: () => EXPIRED_US,
+    nowUs: () => AFTER_EXPIRY_US,
     openChannel: () => ({ send: () => {} }),
     onClose: () => {},
     read: async (query) => ({ term: 3, index: machine.appliedIndex(), value: machine.query(query) }),

@@ -39,30 +39,30 @@ function createFollower() {
 
 test('a keep-alive without a response is retried at the new leader, and the late response is ignored', async () => {
   const { keeper, sent, status, respond } = createFollower();
-  const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
+  const renewal = keeper.keepAlive(7n, LONG_TIMEOUT);
   status.leader = 3;
-  const send = sent.push.bind(sent);
+  const originalPush = sent.push.bind(sent);
   sent.push = (request) => {
-    const length = send(request);
+    const length = originalPush(request);
     respond(2, 60);
     respond(3, 0);
     return length;
   };
-  expect(await renewed).toBe(0);
+  expect(await renewal).toBe(0);
 });
 
 test('malformed frames and request types from newer releases are ignored', async () => {
   const { keeper, sent, deliver, respond } = createFollower();
-  const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
+  const renewal = keeper.keepAlive(7n, LONG_TIMEOUT);
   deliver(new Uint8Array(0));
   deliver(Uint8Array.of(99, 1));
   respond(2, 60);
-  expect([await renewed, sent.length]).toEqual([60, 1]);
+  expect([await renewal, sent.length]).toEqual([60, 1]);
 });
 
 test('a keep-alive in flight has an unknown outcome when its member stops', async () => {
   const { keeper, close } = createFollower();
-  const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
+  const renewal = keeper.keepAlive(7n, LONG_TIMEOUT);
   await close();
-  await expect(renewed).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown' });
+  await expect(renewal).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown' });
 });

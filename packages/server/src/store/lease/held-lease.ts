@@ -28,9 +28,9 @@ export class HeldLease implements AsyncDisposable {
       closeMs: CLOSE_TIMEOUT_MS,
       signal: keeper.closed,
       lossError: (reason) => {
-        const name = BigInt.asUintN(64, id).toString(16);
+        const hexId = BigInt.asUintN(64, id).toString(16);
         const advice = 'Grant another lease, and write its keys again.';
-        return new PolderError('LeaseLost', `Lease ${name} is lost: ${reason}. ${advice}`);
+        return new PolderError('LeaseLost', `Lease ${hexId} is lost: ${reason}. ${advice}`);
       },
     });
   }

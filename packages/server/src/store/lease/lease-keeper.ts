@@ -27,7 +27,7 @@ export class LeaseKeeper {
   readonly #host: LeaseHost;
   readonly #lessor: Lessor;
   readonly #network: Network;
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
   readonly #pendingRequests = new Map<number, (seconds: number | null) => void>();
   /**
    * The next request id. It starts at a random value, so that responses from before a restart are not mistaken for new
@@ -44,7 +44,7 @@ export class LeaseKeeper {
 
   /** Aborted when the member closes. The abort reason is a `LeaseLost` error. */
   get closed(): AbortSignal {
-    return this.#closed.signal;
+    return this.#closeController.signal;
   }
 
   /**
@@ -80,7 +80,8 @@ export class LeaseKeeper {
   ): Promise<number> {
     const deadlineMs = performance.now() + timeoutMs;
     for (let remainingMs = timeoutMs; ; remainingMs = deadlineMs - performance.now()) {
-      if (this.#closed.signal.aborted) throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
+      if (this.#closeController.signal.aborted)
+        throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
       if (signal?.aborted === true) throw abortError(signal, true);
       if (remainingMs <= 0) throw timeoutError();
       if (this.#host.isCutOff) throw noQuorumError();
@@ -102,7 +103,7 @@ export class LeaseKeeper {
   async #serve(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     // A linearizable read succeeds only at the current leader, after it has applied all earlier grants.
     const lookup = await this.#host.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
-    if (lookup === null || !this.#lessor.leads) return null;
+    if (lookup === null || !this.#lessor.isLeader) return null;
     if (lookup.value.type === 'error') return 0;
     if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
     const { response } = lookup.value;
@@ -137,14 +138,14 @@ export class LeaseKeeper {
       return;
     }
     void this.#serve(frame.requestType, frame.id, RESPONSE_TIMEOUT_MS).then((seconds) => {
-      if (!this.#closed.signal.aborted)
+      if (!this.#closeController.signal.aborted)
         this.#network.send(from, encodeLeaseFrame({ type: 'answer', requestId, seconds }));
     });
   }
 
   #close(): void {
     const message = 'The lease is lost: its member has stopped. Grant another lease, and write its keys again.';
-    this.#closed.abort(new PolderError('LeaseLost', message));
+    this.#closeController.abort(new PolderError('LeaseLost', message));
     for (const settle of [...this.#pendingRequests.values()]) settle(null);
   }
 }

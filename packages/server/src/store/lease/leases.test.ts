@@ -44,16 +44,16 @@ describe('a held lease', () => {
 
   it('disposing a lease deletes its keys', async () => {
     const { leader } = await startCluster();
-    let held: HeldLease;
+    let disposedLease: HeldLease;
     {
       await using lease = await leader.grantLease({ ttlSeconds: 10 });
       await leader.put('service/a', 'here', { lease });
       expect((await leader.get('service/a'))?.lease).toBe(lease.id);
-      held = lease;
+      disposedLease = lease;
     }
     expect(await leader.get('service/a')).toBeNull();
-    expect(held.lost.aborted).toBe(false);
-    const putAfterClose = leader.put('service/a', 'here', { lease: held });
+    expect(disposedLease.lost.aborted).toBe(false);
+    const putAfterClose = leader.put('service/a', 'here', { lease: disposedLease });
     await expect(putAfterClose).rejects.toMatchObject({ code: 'LeaseNotFound', outcome: 'notApplied' });
   });
 
@@ -63,13 +63,13 @@ describe('a held lease', () => {
     const lease = await leader.grantLease({ ttlSeconds: 10 });
     for (const key of ['service/a', 'service/b']) await leader.put(key, '', { lease });
     await lease.close();
-    const seen: string[] = [];
+    const events: string[] = [];
     for await (const event of watch) {
-      seen.push(`${event.type} ${text(event.key)} ${event.revision}`);
-      if (seen.length === 4) break;
+      events.push(`${event.type} ${text(event.key)} ${event.revision}`);
+      if (events.length === 4) break;
     }
     const { revision } = leader.status();
-    expect(seen.slice(2)).toEqual([`delete service/a ${revision}`, `delete service/b ${revision}`]);
+    expect(events.slice(2)).toEqual([`delete service/a ${revision}`, `delete service/b ${revision}`]);
   });
 
   it('a lease reports its loss when somebody else revokes it', async () => {

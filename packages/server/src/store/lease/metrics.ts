@@ -1,8 +1,8 @@
 import type { LeaseCounts } from '@polder/core/kv';
 import type { Exposition } from '../../metrics/exposition.ts';
 
-export function writeLeaseMetrics(leases: number, counts: LeaseCounts, out: Exposition): void {
-  out.gauge('polder_leases', 'Current leases.', leases);
+export function writeLeaseMetrics(leaseCount: number, counts: LeaseCounts, out: Exposition): void {
+  out.gauge('polder_leases', 'Current leases.', leaseCount);
   out.counter('etcd_debugging_lease_granted_total', 'Leases granted.', counts.granted);
   out.counter('etcd_debugging_lease_revoked_total', 'Leases revoked or expired.', counts.revoked);
   out.counter(

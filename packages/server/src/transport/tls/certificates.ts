@@ -5,7 +5,7 @@ import { isIP } from 'node:net';
 import type { ClientCredentials } from '@polder/client/grpc/client';
 import { PolderError } from '@polder/core';
 import { toOpenSslCiphers } from './cipher-suites.ts';
-import { nodeTls } from './node-tls.ts';
+import { loadNodeTls } from './node-tls.ts';
 import { Revocations } from './revocations.ts';
 
 /** Paths of PEM files. They are read for each new connection, so replaced files take effect without a restart. */
@@ -67,7 +67,7 @@ export interface TlsLogger {
 export class Certificates {
   readonly logger: TlsLogger;
   /** Whether a client certificate's common name is used as the user name. */
-  readonly nameUsers: boolean;
+  readonly usesCommonNameAsUser: boolean;
   /** The `ciphers` option for Node's TLS functions. */
   readonly ciphers: { readonly ciphers?: string };
   readonly #files: TlsFiles & Pick<PeerTlsFiles, 'allowedCn'>;
@@ -80,8 +80,8 @@ export class Certificates {
   constructor(files: ClientTlsFiles | PeerTlsFiles, logger: TlsLogger) {
     this.#files = files;
     this.ciphers = files.cipherSuites === undefined ? {} : { ciphers: toOpenSslCiphers(files.cipherSuites) };
-    this.nameUsers = 'clientCertAuth' in files && files.clientCertAuth === true;
-    if (this.nameUsers && files.trustedCaFile === undefined) {
+    this.usesCommonNameAsUser = 'clientCertAuth' in files && files.clientCertAuth === true;
+    if (this.usesCommonNameAsUser && files.trustedCaFile === undefined) {
       throw invalidCertificate(
         'clientCertAuth needs a trustedCaFile: without one, clients are not asked for a certificate',
       );
@@ -95,7 +95,7 @@ export class Certificates {
     this.logger = logger;
     this.#current = readCredentials(files);
     validateCredentials(this.#current, files);
-    this.#warnOfExpiry();
+    this.#warnIfExpired();
     this.#revocations = this.#openRevocations();
   }
 
@@ -128,17 +128,17 @@ export class Certificates {
   }
 
   /** Returns OpenSSL's code for why the other side's certificate is rejected, or null. */
-  whyRejected(raw: Buffer): string | null {
-    if (!this.#isAllowed(raw)) return 'CERT_NAME_NOT_ALLOWED';
+  findRejectionCode(certificateDer: Buffer): string | null {
+    if (!this.#hasAllowedName(certificateDer)) return 'CERT_NAME_NOT_ALLOWED';
     if (this.#revocations === null) return null;
     this.#revocations.refresh(this.#current.ca ?? '');
-    return this.#revocations.rejectionCode(raw);
+    return this.#revocations.findRejectionCode(certificateDer);
   }
 
-  #isAllowed(raw: Buffer): boolean {
+  #hasAllowedName(certificateDer: Buffer): boolean {
     const { allowedCn, allowedHostname } = this.#files;
     if (allowedCn === undefined && allowedHostname === undefined) return true;
-    const certificate = new X509Certificate(raw);
+    const certificate = new X509Certificate(certificateDer);
     if (allowedHostname === undefined) return certificate.toLegacyObject().subject.CN === allowedCn;
     const matchedName =
       isIP(allowedHostname) === 0 ? certificate.checkHost(allowedHostname) : certificate.checkIP(allowedHostname);
@@ -146,7 +146,7 @@ export class Certificates {
   }
 
   /** Expiry of the revocation lists as a Unix time in seconds, or null if there are none or they do not expire. */
-  listsExpireSeconds(): number | null {
+  crlExpirySeconds(): number | null {
     this.#revocations?.refresh(this.current().ca ?? '');
     const seconds = this.#revocations?.expirySeconds() ?? Number.POSITIVE_INFINITY;
     return Number.isFinite(seconds) ? seconds : null;
@@ -161,13 +161,13 @@ export class Certificates {
     validateCredentials(credentials, this.#files);
     this.#current = credentials;
     this.logger.info({ certFile: this.#files.certFile }, 'new certificates are in use');
-    this.#warnOfExpiry();
+    this.#warnIfExpired();
   }
 
   /**
    * Warns if the certificate has expired. As in etcd, the certificate stays in use, and peers log why they reject it.
    */
-  #warnOfExpiry(): void {
+  #warnIfExpired(): void {
     const { validTo } = new X509Certificate(this.#current.cert);
     if (Date.parse(validTo) > Date.now()) return;
     this.logger.warn({ validTo }, `${this.#files.certFile} has expired, so other machines will reject it. Replace it`);
@@ -194,8 +194,8 @@ function readPemFile(path: string, description: string): string {
   }
 }
 
-function areCredentialsEqual(one: Credentials, other: Credentials): boolean {
-  return one.cert === other.cert && one.key === other.key && one.ca === other.ca;
+function areCredentialsEqual(a: Credentials, b: Credentials): boolean {
+  return a.cert === b.cert && a.key === b.key && a.ca === b.ca;
 }
 
 /** Throws `InvalidCertificate` for problems that would make every handshake fail. */
@@ -210,7 +210,7 @@ function validateCredentials(
     throw invalidCertificate(`the key ${keyFile} does not belong to the certificate ${certFile}: use a matching pair`);
   }
   parseOrThrow(certFile, 'a certificate that can be used', () =>
-    nodeTls().createSecureContext({ cert, key, ...(ca === undefined ? {} : { ca }) }),
+    loadNodeTls().createSecureContext({ cert, key, ...(ca === undefined ? {} : { ca }) }),
   );
 }
 

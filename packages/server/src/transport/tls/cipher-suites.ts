@@ -1,7 +1,7 @@
 /** Maps the cipher suite names of etcd's `--cipher-suites`, which are those of Go and the RFCs, to OpenSSL's names. */
 
 /** The suites of TLS 1.2 that both Go and OpenSSL have. */
-const SUITES = new Map([
+const TLS12_SUITES = new Map([
   ['TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256', 'ECDHE-ECDSA-AES128-GCM-SHA256'],
   ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384', 'ECDHE-ECDSA-AES256-GCM-SHA384'],
   ['TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256', 'ECDHE-ECDSA-CHACHA20-POLY1305'],
@@ -27,10 +27,10 @@ const SUITES = new Map([
 const TLS13_SUITES = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
 
 export function isCipherSuite(name: unknown): boolean {
-  return typeof name === 'string' && (SUITES.has(name) || TLS13_SUITES.includes(name));
+  return typeof name === 'string' && (TLS12_SUITES.has(name) || TLS13_SUITES.includes(name));
 }
 
 /** Returns the value for the `ciphers` option of Node's TLS functions. */
 export function toOpenSslCiphers(suites: readonly string[]): string {
-  return [...TLS13_SUITES, ...suites.flatMap((suite) => SUITES.get(suite) ?? [])].join(':');
+  return [...TLS13_SUITES, ...suites.flatMap((suite) => TLS12_SUITES.get(suite) ?? [])].join(':');
 }

@@ -5,7 +5,7 @@ import type * as Tls from 'node:tls';
  * Loads `node:tls` lazily. The module costs 5 MB and a fifth of the startup time, and only members with certificates
  * need it.
  */
-export function nodeTls(): typeof Tls {
+export function loadNodeTls(): typeof Tls {
   return process.getBuiltinModule('node:tls');
 }
 

@@ -13,8 +13,8 @@ test.each([
   ['Ed25519', {}],
 ])('reads a revocation list signed with %s', async (name, options) => {
   const signingAlgorithm = { name, ...options };
-  const generated = await webcrypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify']);
-  const keys = generated as webcrypto.CryptoKeyPair;
+  const keyPair = await webcrypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify']);
+  const keys = keyPair as webcrypto.CryptoKeyPair;
   const caCertificate = await X509CertificateGenerator.createSelfSigned({ name: 'CN=ca', keys, signingAlgorithm });
   const ca = new X509Certificate(caCertificate.toString('pem'));
   const entries = [{ serialNumber: SERIAL }];
@@ -30,7 +30,7 @@ test.each([
   const { publicKey } = generateKeyPairSync('rsa-pss', { modulusLength: 2048, ...sha512Only });
   const authorities = [{ publicKey } as unknown as X509Certificate, ca];
   expect(readRevocationList(der, authorities)).toMatchObject({ ca, serials: new Set([SERIAL]) });
-  const last = der.length - 1;
-  der[last] = (der[last] ?? 0) ^ 1;
+  const lastIndex = der.length - 1;
+  der[lastIndex] = (der[lastIndex] ?? 0) ^ 1;
   expect(readRevocationList(der, authorities)).toBeNull();
 });

@@ -15,7 +15,7 @@ export interface RevocationList {
 }
 
 /** The offsets of a DER element. Elements are not sliced into buffers, because a list can have 100,000 entries. */
-interface Element {
+interface DerElement {
   readonly tag: number;
   /** Offset of the element's header. */
   readonly headerStart: number;
@@ -26,11 +26,11 @@ interface Element {
 
 const [INTEGER, BIT_STRING, UTC_TIME, GENERALIZED_TIME, SEQUENCE] = [0x02, 0x03, 0x17, 0x18, 0x30];
 /** Matches a revocation list in PEM. Some tools omit "X509" from the label. */
-const PEM = /-----BEGIN (?:X509 )?CRL-----([^-]+)-----END (?:X509 )?CRL-----/g;
+const CRL_PEM_BLOCK = /-----BEGIN (?:X509 )?CRL-----([^-]+)-----END (?:X509 )?CRL-----/g;
 
 /** Returns the revocation lists in a file, each in DER. A PEM file can contain several. */
 export function splitLists(file: Buffer): Buffer[] {
-  const pemBlocks = [...file.toString('latin1').matchAll(PEM)];
+  const pemBlocks = [...file.toString('latin1').matchAll(CRL_PEM_BLOCK)];
   return pemBlocks.length === 0 ? [file] : pemBlocks.map(([, base64 = '']) => Buffer.from(base64, 'base64'));
 }
 
@@ -43,15 +43,17 @@ export function readRevocationList(der: Buffer, authorities: readonly X509Certif
   const parts = readChildren(der, signedPart, SEQUENCE);
   // The version is optional. It is followed by the signature algorithm, the issuer and `thisUpdate`.
   if (parts[0]?.tag === INTEGER) parts.shift();
-  const [, , , next, afterNext] = parts;
-  const hasNextUpdate = next?.tag === UTC_TIME || next?.tag === GENERALIZED_TIME;
-  const revoked = hasNextUpdate ? afterNext : next;
-  const serials = revoked?.tag === SEQUENCE ? readSerials(der, revoked) : new Set<string>();
-  const nextUpdateMs = hasNextUpdate ? parseTime(next.tag, readContent(der, next, next.tag)) : Number.POSITIVE_INFINITY;
+  const [, , , firstOptional, secondOptional] = parts;
+  const hasNextUpdate = firstOptional?.tag === UTC_TIME || firstOptional?.tag === GENERALIZED_TIME;
+  const revokedEntries = hasNextUpdate ? secondOptional : firstOptional;
+  const serials = revokedEntries?.tag === SEQUENCE ? readSerials(der, revokedEntries) : new Set<string>();
+  const nextUpdateMs = hasNextUpdate
+    ? parseTime(firstOptional.tag, readContent(der, firstOptional, firstOptional.tag))
+    : Number.POSITIVE_INFINITY;
   // A bit string begins with the number of unused bits.
-  const bytes = readContent(der, signature, BIT_STRING).subarray(1);
+  const signatureBytes = readContent(der, signature, BIT_STRING).subarray(1);
   const data = der.subarray(signedPart?.headerStart, signedPart?.end);
-  const ca = authorities.find(({ publicKey }) => isSignatureValid(data, publicKey, bytes));
+  const ca = authorities.find(({ publicKey }) => isSignatureValid(data, publicKey, signatureBytes));
   return ca === undefined ? null : { ca, serials, nextUpdateMs };
 }
 
@@ -62,7 +64,7 @@ export function normalizeSerial(hexadecimal: string): string {
 }
 
 /** Reads the revoked serial numbers, one from the start of each entry. */
-function readSerials(der: Buffer, { contentStart, end }: Element): Set<string> {
+function readSerials(der: Buffer, { contentStart, end }: DerElement): Set<string> {
   const serials = new Set<string>();
   for (let offset = contentStart; offset < end; ) {
     const entry = readElement(der, offset);
@@ -91,25 +93,25 @@ function isSignatureValid(data: Buffer, key: KeyObject, signature: Buffer): bool
   return digests.some((digest) => paddings.some((padding) => verify(digest, data, { key, ...padding }, signature)));
 }
 
-function readChildren(der: Buffer, parent: Element | undefined, tag: number): Element[] {
+function readChildren(der: Buffer, parent: DerElement | undefined, tag: number): DerElement[] {
   if (parent?.tag !== tag) throw new RangeError('a DER element is missing or has the wrong tag');
-  const children: Element[] = [];
+  const children: DerElement[] = [];
   for (let offset = parent.contentStart; offset < parent.end; offset = children.at(-1)?.end ?? parent.end)
     children.push(readElement(der, offset));
   return children;
 }
 
-function readContent(der: Buffer, element: Element | undefined, tag: number): Buffer {
+function readContent(der: Buffer, element: DerElement | undefined, tag: number): Buffer {
   if (element?.tag !== tag) throw new RangeError('a DER element is missing or has the wrong tag');
   return der.subarray(element.contentStart, element.end);
 }
 
 /** Reads the header of an element: a tag, and a length in one or more bytes. */
-function readElement(der: Buffer, headerStart: number): Element {
-  const first = der.readUInt8(headerStart + 1);
-  const lengthBytes = first < 0x80 ? 0 : first - 0x80;
+function readElement(der: Buffer, headerStart: number): DerElement {
+  const firstLengthByte = der.readUInt8(headerStart + 1);
+  const lengthBytes = firstLengthByte < 0x80 ? 0 : firstLengthByte - 0x80;
   const contentStart = headerStart + 2 + lengthBytes;
-  const end = contentStart + (lengthBytes === 0 ? first : der.readUIntBE(headerStart + 2, lengthBytes));
+  const end = contentStart + (lengthBytes === 0 ? firstLengthByte : der.readUIntBE(headerStart + 2, lengthBytes));
   if (end > der.length) throw new RangeError('it is truncated');
   return { tag: der.readUInt8(headerStart), headerStart, contentStart, end };
 }

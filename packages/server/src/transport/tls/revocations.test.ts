@@ -9,8 +9,8 @@ import { Certificates } from './certificates.ts';
 let directory: string;
 let authority: TestAuthority;
 let otherAuthority: TestAuthority;
-let good: IssuedFiles;
-let bad: IssuedFiles;
+let validCert: IssuedFiles;
+let revokedCert: IssuedFiles;
 let crlFile: string;
 let warnings: string[] = [];
 const logger = {
@@ -24,8 +24,8 @@ beforeAll(async () => {
   crlFile = join(directory, 'crl.pem');
   authority = await TestAuthority.create(directory);
   otherAuthority = await TestAuthority.create(directory, 'stranger');
-  good = await authority.issue('good');
-  bad = await authority.issue('bad');
+  validCert = await authority.issue('good');
+  revokedCert = await authority.issue('bad');
 });
 
 beforeEach(() => {
@@ -33,45 +33,49 @@ beforeEach(() => {
 });
 
 function loadCertificates(trustedCaFile = authority.caFile): Certificates {
-  return new Certificates({ ...good, trustedCaFile, crlFile }, logger);
+  return new Certificates({ ...validCert, trustedCaFile, crlFile }, logger);
 }
 
 function rejectionCode(certificates: Certificates, { certFile }: IssuedFiles): string | null {
-  return certificates.whyRejected(new X509Certificate(readFileSync(certFile)).raw);
+  return certificates.findRejectionCode(new X509Certificate(readFileSync(certFile)).raw);
 }
 
 test('a list in PEM or DER is used as soon as the file is replaced', async () => {
   await authority.revoke(crlFile, []);
   const certificates = loadCertificates();
-  expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, null]);
-  await authority.revoke(crlFile, [bad]);
-  expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
+  expect([rejectionCode(certificates, validCert), rejectionCode(certificates, revokedCert)]).toEqual([null, null]);
+  await authority.revoke(crlFile, [revokedCert]);
+  expect([rejectionCode(certificates, validCert), rejectionCode(certificates, revokedCert)]).toEqual([
+    null,
+    'CERT_REVOKED',
+  ]);
   const base64 = readFileSync(crlFile, 'utf8').replaceAll(/-----[^-]+-----/g, '');
   await authority.revoke(crlFile, []);
-  expect(rejectionCode(certificates, bad)).toBeNull();
+  expect(rejectionCode(certificates, revokedCert)).toBeNull();
   writeFileSync(crlFile, Buffer.from(base64, 'base64'));
-  expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
+  expect([rejectionCode(certificates, validCert), rejectionCode(certificates, revokedCert)]).toEqual([
+    null,
+    'CERT_REVOKED',
+  ]);
   expect(warnings).toEqual([]);
 });
 
 test('a file can have the lists of several CAs, and each applies only to its own CA', async () => {
   const bothCasFile = join(directory, 'both.crt');
   writeFileSync(bothCasFile, [authority, otherAuthority].map(({ caFile }) => readFileSync(caFile, 'utf8')).join('\n'));
-  const foreign = await otherAuthority.issue('alien');
+  const foreignCert = await otherAuthority.issue('alien');
   // Serial numbers are unique only within one CA.
-  await otherAuthority.revoke(crlFile, [good, foreign]);
+  await otherAuthority.revoke(crlFile, [validCert, foreignCert]);
   expect([
-    rejectionCode(loadCertificates(bothCasFile), good),
-    rejectionCode(loadCertificates(bothCasFile), foreign),
+    rejectionCode(loadCertificates(bothCasFile), validCert),
+    rejectionCode(loadCertificates(bothCasFile), foreignCert),
   ]).toEqual([null, 'CERT_REVOKED']);
-  const first = readFileSync(crlFile);
-  await authority.revoke(crlFile, [bad]);
-  appendFileSync(crlFile, first);
-  expect([good, bad, foreign].map((each) => rejectionCode(loadCertificates(bothCasFile), each))).toEqual([
-    null,
-    'CERT_REVOKED',
-    'CERT_REVOKED',
-  ]);
+  const otherCaList = readFileSync(crlFile);
+  await authority.revoke(crlFile, [revokedCert]);
+  appendFileSync(crlFile, otherCaList);
+  expect(
+    [validCert, revokedCert, foreignCert].map((each) => rejectionCode(loadCertificates(bothCasFile), each)),
+  ).toEqual([null, 'CERT_REVOKED', 'CERT_REVOKED']);
 });
 
 test('a certificate from an untrusted CA is rejected, because its revocation status is unknown', async () => {
@@ -80,9 +84,9 @@ test('a certificate from an untrusted CA is rejected, because its revocation sta
 });
 
 test('an unusable list is rejected at startup, and at runtime the previous list stays in use', async () => {
-  await authority.revoke(crlFile, [bad]);
+  await authority.revoke(crlFile, [revokedCert]);
   const validList = readFileSync(crlFile);
-  const running = loadCertificates();
+  const certificates = loadCertificates();
   for (const [content, message] of [
     ['', 'is empty'],
     ['hello', 'has no valid revocation list'],
@@ -92,11 +96,11 @@ test('an unusable list is rejected at startup, and at runtime the previous list 
     writeFileSync(crlFile, content);
     expect(() => loadCertificates(), message).toThrow(expect.objectContaining({ code: 'InvalidCertificate' }));
     expect(() => loadCertificates()).toThrow(message);
-    expect([rejectionCode(running, good), rejectionCode(running, bad), rejectionCode(running, bad)]).toEqual([
-      null,
-      'CERT_REVOKED',
-      'CERT_REVOKED',
-    ]);
+    expect([
+      rejectionCode(certificates, validCert),
+      rejectionCode(certificates, revokedCert),
+      rejectionCode(certificates, revokedCert),
+    ]).toEqual([null, 'CERT_REVOKED', 'CERT_REVOKED']);
     expect(warnings.at(-1)).toContain(message);
   }
   expect(new Set(warnings).size, 'a problem is logged once').toBe(warnings.length);
@@ -105,16 +109,19 @@ test('an unusable list is rejected at startup, and at runtime the previous list 
   expect(() => loadCertificates()).toThrow('No trusted CA has signed');
   rmSync(crlFile);
   expect(() => loadCertificates()).toThrow('Cannot read the revocation list');
-  expect(rejectionCode(running, bad)).toBe('CERT_REVOKED');
+  expect(rejectionCode(certificates, revokedCert)).toBe('CERT_REVOKED');
   await authority.revoke(crlFile, []);
-  expect(rejectionCode(running, bad)).toBeNull();
-  expect(() => new Certificates({ ...good, crlFile }, logger)).toThrow('crlFile needs a trustedCaFile');
+  expect(rejectionCode(certificates, revokedCert)).toBeNull();
+  expect(() => new Certificates({ ...validCert, crlFile }, logger)).toThrow('crlFile needs a trustedCaFile');
 });
 
 test('an expired list stays in use, with one warning', async () => {
-  await authority.revoke(crlFile, [bad], { expired: true });
+  await authority.revoke(crlFile, [revokedCert], { expired: true });
   const certificates = loadCertificates();
-  expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
+  expect([rejectionCode(certificates, validCert), rejectionCode(certificates, revokedCert)]).toEqual([
+    null,
+    'CERT_REVOKED',
+  ]);
   expect(warnings).toEqual([expect.stringContaining('has expired')]);
-  expect(certificates.listsExpireSeconds()).toBeLessThan(Date.now() / 1_000);
+  expect(certificates.crlExpirySeconds()).toBeLessThan(Date.now() / 1_000);
 });

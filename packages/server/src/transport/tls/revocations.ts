@@ -5,14 +5,14 @@ import { PolderError } from '@polder/core';
 import type { TlsLogger } from './certificates.ts';
 import { normalizeSerial, type RevocationList, readRevocationList, splitLists } from './revocation-list.ts';
 
-const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const CERTIFICATE_PEM_BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 export class Revocations {
   readonly #file: string;
   readonly #logger: TlsLogger;
   /** The file's fingerprint (inode, size and times) when the lists were last read. */
   #loadedFingerprint = '';
-  #ca = '';
+  #caPem = '';
   #authorities: readonly X509Certificate[] = [];
   #lists: readonly RevocationList[] = [];
   /** The last logged problem with the file, so that each problem is logged only once. */
@@ -51,8 +51,8 @@ export class Revocations {
    * looked up among the trusted CAs, because some versions of Node do not expose the chain that a client sent
    * (nodejs/node#65579).
    */
-  rejectionCode(raw: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
-    let certificate = new X509Certificate(raw);
+  findRejectionCode(certificateDer: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
+    let certificate = new X509Certificate(certificateDer);
     for (const _ of this.#authorities) {
       if (this.#isRevoked(certificate)) return 'CERT_REVOKED';
       const child = certificate;
@@ -72,10 +72,10 @@ export class Revocations {
   /** Loads the lists if the file or the CAs have changed, and returns whether it did. */
   #load(ca: string): boolean {
     const fingerprint = this.#readFingerprint();
-    if (fingerprint === this.#loadedFingerprint && ca === this.#ca) return false;
-    const authorities = (ca.match(CERTIFICATE) ?? []).map(parseCertificate);
+    if (fingerprint === this.#loadedFingerprint && ca === this.#caPem) return false;
+    const authorities = (ca.match(CERTIFICATE_PEM_BLOCK) ?? []).map(parseCertificate);
     this.#lists = this.#readLists(authorities);
-    [this.#loadedFingerprint, this.#ca, this.#authorities] = [fingerprint, ca, authorities];
+    [this.#loadedFingerprint, this.#caPem, this.#authorities] = [fingerprint, ca, authorities];
     return true;
   }
 
@@ -132,12 +132,12 @@ export class Revocations {
    */
   #logProblem(problem: string): void {
     const isExpired = this.expirySeconds() * 1_000 <= Date.now();
-    const current =
+    const warning =
       problem === '' && isExpired
         ? `The revocation list ${this.#file} has expired. It remains in use, but later revocations have no effect. Replace it.`
         : problem;
-    if (current !== '' && current !== this.#loggedProblem) this.#logger.warn({ code: 'InvalidCertificate' }, current);
-    this.#loggedProblem = current;
+    if (warning !== '' && warning !== this.#loggedProblem) this.#logger.warn({ code: 'InvalidCertificate' }, warning);
+    this.#loggedProblem = warning;
   }
 }
 

@@ -2,11 +2,11 @@ import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { Server, TLSSocket } from 'node:tls';
-import { whyNotTrusted } from '@polder/client/grpc/reasons';
+import { explainTlsFailure } from '@polder/client/grpc/reasons';
 import type { Certificates, Credentials } from './certificates.ts';
-import { nodeTls } from './node-tls.ts';
+import { loadNodeTls } from './node-tls.ts';
 
-const WARN_EVERY_MS = 1_000;
+const MIN_WARNING_INTERVAL_MS = 1_000;
 
 export interface TlsServerOptions {
   readonly certificates: Certificates;
@@ -24,37 +24,38 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   const { certificates, protocols = [], handshakeTimeoutMs } = options;
   const { logger } = certificates;
   let activeCredentials = certificates.current();
-  const server = nodeTls().createServer({
+  const server = loadNodeTls().createServer({
     ...secureContextOptions(activeCredentials, certificates),
     requestCert: activeCredentials.ca !== undefined,
     rejectUnauthorized: true,
     ALPNProtocols: [...protocols],
   });
   /** Handshake timers, keyed by address, because Node does not link a TLS socket to its underlying TCP socket. */
-  const timers = new Map<string, NodeJS.Timeout>();
+  const handshakeTimers = new Map<string, NodeJS.Timeout>();
   const cancelHandshakeTimer = (address: string): void => {
-    clearTimeout(timers.get(address));
-    timers.delete(address);
+    clearTimeout(handshakeTimers.get(address));
+    handshakeTimers.delete(address);
   };
   // This must run before the server's own listener, which starts the handshake.
   server.prependListener('connection', (socket) => {
-    const latest = certificates.current();
-    if (latest !== activeCredentials) server.setSecureContext(secureContextOptions(latest, certificates));
-    activeCredentials = latest;
+    const latestCredentials = certificates.current();
+    if (latestCredentials !== activeCredentials)
+      server.setSecureContext(secureContextOptions(latestCredentials, certificates));
+    activeCredentials = latestCredentials;
     const address = connectionKey(socket);
     // Use a separate timer, because Node's own handshake timeout restarts with every byte.
     const timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
-    timers.set(address, timer);
+    handshakeTimers.set(address, timer);
     socket.once('close', () => {
-      if (timers.get(address) === timer) cancelHandshakeTimer(address);
+      if (handshakeTimers.get(address) === timer) cancelHandshakeTimer(address);
     });
   });
   let lastWarningMs = Number.NEGATIVE_INFINITY;
   const logRejection = (error: { code?: string; message: string }, remote: string | undefined): void => {
-    const reason = whyNotTrusted(error);
+    const reason = explainTlsFailure(error);
     const nowMs = performance.now();
     // TCP health checks are not worth a warning, and real failures are logged at most once a second.
-    if (reason === null || nowMs - lastWarningMs < WARN_EVERY_MS) {
+    if (reason === null || nowMs - lastWarningMs < MIN_WARNING_INTERVAL_MS) {
       return logger.debug({ error: error.message }, 'a connection ended in its handshake');
     }
     lastWarningMs = nowMs;
@@ -63,10 +64,10 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   server.on('secureConnection', (socket) => {
     cancelHandshakeTimer(connectionKey(socket));
     socket.on('error', () => socket.destroy());
-    const rejection =
-      activeCredentials.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
-    if (rejection === null) return onConnection(socket);
-    logRejection({ code: rejection, message: rejection }, socket.remoteAddress);
+    const rejectionCode =
+      activeCredentials.ca === undefined ? null : certificates.findRejectionCode(socket.getPeerCertificate().raw);
+    if (rejectionCode === null) return onConnection(socket);
+    logRejection({ code: rejectionCode, message: rejectionCode }, socket.remoteAddress);
     socket.destroy();
   });
   server.on('tlsClientError', (error, { authorizationError, remoteAddress }) => {

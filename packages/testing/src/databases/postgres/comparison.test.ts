@@ -6,11 +6,11 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CONVERSATIONS, createConversationRunner } from './conversations.test-support.ts';
+import { CONVERSATIONS_FIXTURE, createConversationRunner } from './conversations.test-support.ts';
 import { postgres } from './postgres.ts';
 import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 
-const { compared } = (await import(CONVERSATIONS.href)) as { readonly compared: object };
+const { compared } = (await import(CONVERSATIONS_FIXTURE.href)) as { readonly compared: object };
 const RESET_SCHEMA = 'drop schema public cascade; create schema public; grant usage on schema public to public';
 const SCHEMA_TO_DUMP = String.raw`
   create extension hstore; create extension pg_trgm; create extension "uuid-ossp";
@@ -41,7 +41,7 @@ describe.skipIf(!hasRealServer)('the simulated server matches the real server (a
 
   async function runOnRealServer(title: string, env: object = {}): Promise<string> {
     const options = { env: { ...realServer.env, CONVERSATION: title, ...env }, timeout: 60_000 };
-    const { stdout } = await promisify(execFile)(process.execPath, [fileURLToPath(CONVERSATIONS)], options);
+    const { stdout } = await promisify(execFile)(process.execPath, [fileURLToPath(CONVERSATIONS_FIXTURE)], options);
     expect(stdout).toMatch(/\["done"\]\n$/);
     return stdout.trimEnd();
   }

@@ -101,14 +101,14 @@ export const compared = {
     const pool = new pg.Pool({ max: 4 });
     openClients.push(pool);
     await pool.query('create table t as select 0 n');
-    const add = async (_, index) => {
+    const addInTransaction = async (_, index) => {
       const client = await pool.connect();
       await client.query('begin');
       await client.query('update t set n = n + $1', [index]);
       await client.query(index % 3 === 0 ? 'rollback' : 'commit');
       client.release();
     };
-    await Promise.all(Array.from({ length: 20 }, add));
+    await Promise.all(Array.from({ length: 20 }, addInTransaction));
     await printQuery(pool, 'table t');
   },
   'each connection has its own settings': async () => {
@@ -187,10 +187,10 @@ export const compared = {
     const [a, b] = await connectPair();
     await runAll(a, 'create table t (n int)', 'select pg_advisory_lock(7)');
     await runAll(b, 'begin', 'insert into t values (1)');
-    const waiting = b.query({ name: 'lock', text: 'select pg_advisory_xact_lock($1)', values: [7] });
+    const blockedQuery = b.query({ name: 'lock', text: 'select pg_advisory_xact_lock($1)', values: [7] });
     await sleep(100);
     await runAll(a, 'insert into t values (2)', 'table t', 'select pg_advisory_unlock(7)');
-    printJson((await waiting).rows);
+    printJson((await blockedQuery).rows);
     await runAll(b, 'commit', 'select n from t order by n');
   },
   'a lock wait ends on timeout or cancellation': async () => {
@@ -198,10 +198,10 @@ export const compared = {
     await printQuery(a, 'select pg_advisory_lock(7)');
     await runAll(b, 'begin', `set local lock_timeout = '50ms'`, 'select pg_advisory_lock(7)', 'select 1', 'rollback');
     await runAll(b, 'set statement_timeout = 300', 'select pg_advisory_lock(7)', 'reset all');
-    const waiting = b.query('select pg_advisory_lock(7)').catch(({ message }) => message);
+    const blockedQuery = b.query('select pg_advisory_lock(7)').catch(({ message }) => message);
     await sleep(300);
     await printQuery(a, 'select pg_cancel_backend($1)', [b.processID]);
-    printJson(await waiting);
+    printJson(await blockedQuery);
     const query = connectPostgresJs()`select pg_advisory_lock(7)`.execute();
     await sleep(500);
     void query.cancel();
@@ -234,18 +234,18 @@ export const compared = {
   'pg_sleep takes time, and does not block other connections': async () => {
     const [a, b] = await connectPair();
     const startMs = Date.now();
-    const sleeping = a.query(`select pg_sleep(1), clock_timestamp() - now() >= '1 s' later`);
+    const sleepQuery = a.query(`select pg_sleep(1), clock_timestamp() - now() >= '1 s' later`);
     await sleep(50);
     await printQuery(b, 'select 1');
-    printJson(Date.now() - startMs < 1_000, (await sleeping).rows, Date.now() - startMs >= 1_000);
+    printJson(Date.now() - startMs < 1_000, (await sleepQuery).rows, Date.now() - startMs >= 1_000);
     await runAll(a, `select pg_sleep_for('10 ms')`, 'set statement_timeout = 300', 'select pg_sleep(100)');
   },
   'the server terminates connections on request, and when idle in a transaction': async () => {
     const [a, b] = await connectPair();
     printJson((await a.query('select pg_backend_pid() pid')).rows[0].pid === a.processID);
-    const ended = once(a, 'error');
+    const termination = once(a, 'error');
     await printQuery(b, 'select pg_terminate_backend($1)', [a.processID]);
-    printJson((await ended)[0].code);
+    printJson((await termination)[0].code);
     await printQuery(b, 'select pg_terminate_backend(pg_backend_pid())');
     const c = await connect({ idle_in_transaction_session_timeout: 100 });
     await printQuery(c, 'begin');
@@ -269,8 +269,8 @@ export const compared = {
     );
     const stateQuery = `select current_setting('work_mem') a, nullif(current_setting('app.x', true), '') b, count(*) from t`;
     await a.query({ text: 'begin', queryMode: 'extended' });
-    const now = async () => (await a.query('select now()::text')).rows[0].now;
-    const startTime = await now();
+    const queryNow = async () => (await a.query('select now()::text')).rows[0].now;
+    const startTime = await queryNow();
     for (const sql of [
       `set local work_mem = '2MB'; notify news, 'a'`,
       `select set_config('app.x', 'y', true), pg_notify('news', 'b')`,
@@ -285,7 +285,7 @@ export const compared = {
       await runAll(b, stateQuery, 'insert into t default values returning id');
       await printQuery(a, stateQuery);
     }
-    printJson(startTime === (await now()), notifications);
+    printJson(startTime === (await queryNow()), notifications);
     await runAll(a, 'select id from t where at = now()', 'commit', stateQuery);
     await runAll(b, 'select count(distinct key) a, count(distinct r) b from t');
     printJson(notifications);
@@ -319,10 +319,10 @@ export const compared = {
       'select from t where n = 1 for update',
     );
     await runAll(b, 'begin', 'select pg_advisory_xact_lock(1)');
-    const first = printQuery(a, 'select pg_advisory_xact_lock(1)');
+    const victimQuery = printQuery(a, 'select pg_advisory_xact_lock(1)');
     await sleep(100);
     const { rowCount } = await b.query('delete from t');
-    await first;
+    await victimQuery;
     printJson(rowCount);
     await runAll(a, 'select 1', 'commit');
   },
@@ -332,35 +332,35 @@ export const compared = {
     for (const sql of ['select 1 n', 'insert into t values (2)']) {
       await runAll(a, 'begin', 'insert into t values (1)');
       let isAnswered = false;
-      const other = printQuery(b, sql).then(() => (isAnswered = true));
+      const concurrentQuery = printQuery(b, sql).then(() => (isAnswered = true));
       for (let round = 0; round < 500 && !isAnswered; round++) await sleep(3, await a.query('select'));
       await runAll(a, 'commit');
-      await other;
+      await concurrentQuery;
     }
   },
   'the first SERIALIZABLE transaction to commit wins, and the retry of the other succeeds': async () => {
     const [a, b] = await connectPair();
-    const work = ['begin isolation level serializable', 'insert into t select count(*) from t'];
+    const statements = ['begin isolation level serializable', 'insert into t select count(*) from t'];
     await runAll(a, 'create table t (n int)');
     for (const [winner, loser] of [
       [a, b],
       [b, a],
     ]) {
-      await runAll(a, ...work);
-      await runAll(b, ...work);
+      await runAll(a, ...statements);
+      await runAll(b, ...statements);
       await runAll(winner, 'commit');
       await loser.query('commit').catch(({ code }) => printJson(code));
-      await runAll(loser, ...work, 'commit', 'table t order by n');
+      await runAll(loser, ...statements, 'commit', 'table t order by n');
     }
   },
   'a first query that waits for a lock keeps its snapshot': async () => {
     const [a, b] = await connectPair();
     await runAll(a, 'create table t as select 1 n', 'begin', 'select from t for update', 'insert into t values (2)');
     await runAll(b, 'begin isolation level repeatable read');
-    const waiting = printQuery(b, 'select from t for update');
+    const blockedQuery = printQuery(b, 'select from t for update');
     await sleep(500);
     await a.query('commit');
-    await waiting;
+    await blockedQuery;
     await runAll(b, 'table t', 'commit');
   },
   'write skew fails under SERIALIZABLE, and not under REPEATABLE READ': async () => {
@@ -386,11 +386,9 @@ export const compared = {
   'Postgres.js: the pool works while a transaction or cursor is open': async () => {
     const sql = connectPostgresJs({ max: 3 });
     await sql`create table t (id serial primary key, n int)`;
-    await sql.begin(async (inner) => {
+    await sql.begin(async (tx) => {
       for (const n of [1, 2]) {
-        printJson(
-          await Promise.all([inner`insert into t (n) values (${n}) returning id`, inner`select count(*) from t`]),
-        );
+        printJson(await Promise.all([tx`insert into t (n) values (${n}) returning id`, tx`select count(*) from t`]));
         printJson(await sql`insert into t (n) values (${-n}) returning id`, await sql`select count(*) from t`);
       }
     });
@@ -412,9 +410,11 @@ export const compared = {
       printJson(await sql`insert into t ${sql({ tags: ['a', 'b'], data: { a: 1 } })} returning *`);
       printJson(await Promise.all(Array.from({ length: 12 }, (_, n) => sql`select ${n}::int * 2 n`)));
       printJson(await Promise.all([0, 1, 0, 2].map((n) => sql`select 2 / ${n}::int n`.catch(({ code }) => code))));
-      await sql.begin(async (inner) => {
-        await inner`insert into t default values`;
-        await inner.savepoint((point) => point`insert into t (id) values (1)`).catch(({ code }) => printJson(code));
+      await sql.begin(async (tx) => {
+        await tx`insert into t default values`;
+        await tx
+          .savepoint((savepoint) => savepoint`insert into t (id) values (1)`)
+          .catch(({ code }) => printJson(code));
       });
       for await (const rows of sql`select generate_series(1, 5) n`.cursor(2)) printJson(rows);
       for await (const line of await sql`copy (select id from t) to stdout`.readable()) printJson(String(line));
@@ -427,7 +427,7 @@ export const compared = {
   },
 };
 
-const simulatorOnly = {
+const simulatorOnlyScripts = {
   /** Runs the lines of `SQL`, alternating between two connections. */
   statements: async () => {
     const clients = await connectPair();
@@ -483,7 +483,7 @@ const simulatorOnly = {
   },
 };
 
-const conversation = { ...compared, ...simulatorOnly }[process.env.CONVERSATION];
+const conversation = { ...compared, ...simulatorOnlyScripts }[process.env.CONVERSATION];
 if (conversation !== undefined) {
   await sleep(10);
   await conversation();

@@ -1,10 +1,10 @@
 import { type FaultSource, formatStory, scenario, seconds } from '@polder/core/simulation';
 import { program } from '../../node/program.ts';
 import { play } from '../../runner/run.ts';
-import { tellRun } from '../../runner/story.ts';
+import { narrateRun } from '../../runner/story.ts';
 import type { Postgres } from './postgres.ts';
 
-export const CONVERSATIONS = new URL('conversations.fixture.mjs', import.meta.url);
+export const CONVERSATIONS_FIXTURE = new URL('conversations.fixture.mjs', import.meta.url);
 
 export interface ConversationOptions {
   /** The value of `SQL` in the program's environment. */
@@ -12,7 +12,7 @@ export interface ConversationOptions {
   readonly seed?: number;
   readonly faults?: readonly FaultSource[];
   /** Whether to return the lines of the run's formatted report instead of the program's output. */
-  readonly returnsStory?: boolean;
+  readonly returnsReport?: boolean;
 }
 
 /**
@@ -24,20 +24,20 @@ export async function createConversationRunner(
 ): Promise<(title: string, options?: ConversationOptions) => Promise<string[]>> {
   let lines: string[] = [];
   let env = {};
-  const replicas = await program(CONVERSATIONS, {
+  const replicas = await program(CONVERSATIONS_FIXTURE, {
     members: 1,
     hosts: { db },
     operation: () => null,
     env: () => ({ PGHOST: 'db', PGUSER: 'postgres', ...env }),
     print: (line) => void lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
-  return async (title, { sql = '', seed = 1, faults = [], returnsStory = false } = {}) => {
+  return async (title, { sql = '', seed = 1, faults = [], returnsReport = false } = {}) => {
     lines = [];
     env = { CONVERSATION: title, SQL: sql };
     const budget = { damagedMembers: 1, driftPpm: 500 };
     const conversationScenario = scenario({ replicas, budget, faultPhaseUs: seconds(10) }).faults(...faults);
-    if (returnsStory) {
-      const { story } = await tellRun(conversationScenario, seed);
+    if (returnsReport) {
+      const { story } = await narrateRun(conversationScenario, seed);
       return formatStory(story, { members: 2, widthColumns: 2_000 }).split('\n');
     }
     const { violation } = await play(conversationScenario, seed);

@@ -28,7 +28,7 @@ interface FileNode {
   readonly stream_ops: { write: (stream: { node: FileNode }, ...rest: unknown[]) => number };
 }
 
-interface Files {
+interface EmscriptenFs {
   readonly root: FileNode;
   streams: ({ readonly shared: object } | null)[];
   nameTable: unknown[];
@@ -39,24 +39,24 @@ interface Files {
   createDevice(folder: string, name: string, read: () => number): void;
 }
 
-interface Instance {
-  readonly Module: { readonly FS: Files; readonly HEAPU8: Uint8Array };
+interface PgliteInstance {
+  readonly Module: { readonly FS: EmscriptenFs; readonly HEAPU8: Uint8Array };
   execProtocolRawStream(message: Uint8Array, options: object): Promise<void>;
   exec(sql: string): Promise<unknown>;
   dumpDataDir(compression: 'none'): Promise<Blob>;
   close(): Promise<void>;
 }
 
-interface Library {
-  readonly PGlite: { create(options: object): Promise<Instance>; readonly defaultStartParams: readonly string[] };
+interface PgliteModule {
+  readonly PGlite: { create(options: object): Promise<PgliteInstance>; readonly defaultStartParams: readonly string[] };
 }
 
-type Imports = Record<string, Record<string, unknown>>;
+type WasmImports = Record<string, Record<string, unknown>>;
 
 /** The parts of the `WebAssembly` global used here. Only TypeScript's browser libraries declare it. */
 declare const WebAssembly: {
   compile(bytes: Uint8Array): Promise<object>;
-  instantiate(module: object, imports: Imports): Promise<{ readonly exports: Globals }>;
+  instantiate(module: object, imports: WasmImports): Promise<{ readonly exports: Globals }>;
 };
 
 const PACKAGE = '@electric-sql/pglite';
@@ -78,11 +78,11 @@ const SETTINGS = [
 ];
 
 export class Engine {
-  environment: EngineEnvironment = fixedEnvironment();
-  #pglite!: Instance;
-  #restore: (() => void) | null = null;
-  #triedLoadAfterCheckpoint = false;
-  #probe: LockProbe | null = null;
+  environment: EngineEnvironment = createSetupEnvironment();
+  #pglite!: PgliteInstance;
+  #restoreCheckpoint: (() => void) | null = null;
+  #hasRejectedLibraryLoad = false;
+  #lockProbe: LockProbe | null = null;
   #awaitedLock: AwaitedLock | null = null;
 
   /** Starts PGlite with the given extensions from its `contrib` folder. */
@@ -90,19 +90,19 @@ export class Engine {
     const library = (await import(PACKAGE).catch((cause) => {
       const advice = `Install it: npm install --save-dev ${PACKAGE}@0.6`;
       throw new PolderError('MissingPackage', `The simulator runs PostgreSQL with ${PACKAGE}. ${advice}`, { cause });
-    })) as Library;
+    })) as PgliteModule;
     const folder = dirname(createRequire(import.meta.url).resolve(PACKAGE));
     const pgliteWasmModule = await WebAssembly.compile(await readFile(join(folder, 'pglite.wasm')));
     const engine = new Engine();
-    const instantiateWasm = (imports: Imports, done: (instance: object, module: object) => void): object => {
+    const instantiateWasm = (imports: WasmImports, done: (instance: object, module: object) => void): object => {
       void WebAssembly.instantiate(pgliteWasmModule, engine.#patchImports(imports)).then((instance) => {
-        engine.#probe = new LockProbe(() => getMemory(imports), instance.exports);
+        engine.#lockProbe = new LockProbe(() => getMemory(imports), instance.exports);
         done(instance, pgliteWasmModule);
       });
       return {};
     };
     const setup = (_: unknown, options: { readonly preRun: readonly unknown[] }): object => {
-      const preRun = [...options.preRun, ({ FS }: Instance['Module']) => engine.#patchFileSystem(FS)];
+      const preRun = [...options.preRun, ({ FS }: PgliteInstance['Module']) => engine.#patchFileSystem(FS)];
       return { emscriptenOpts: { ...options, instantiateWasm, preRun } };
     };
     engine.#pglite = await library.PGlite.create({
@@ -111,7 +111,7 @@ export class Engine {
       startParams: [...library.PGlite.defaultStartParams, ...SETTINGS.flatMap((setting) => ['-c', setting])],
       extensions: { polder: { name: 'polder', setup }, ...(await importExtensions(extensions)) },
     });
-    engine.#probe?.calibrate((sql) => engine.exchange([message('Q', sql)]));
+    engine.#lockProbe?.calibrate((sql) => engine.exchange([message('Q', sql)]));
     return engine;
   }
 
@@ -122,7 +122,7 @@ export class Engine {
     const onRawData = (bytes: Uint8Array): void => void parts.push(bytes.slice());
     // The call completes synchronously. If PostgreSQL exits, the caller notices the missing response.
     this.#pglite.execProtocolRawStream(encodeMessages(messages), { syncToFs: false, onRawData }).catch(() => {});
-    this.#awaitedLock = this.#probe?.takeAwaitedLock() ?? null;
+    this.#awaitedLock = this.#lockProbe?.takeAwaitedLock() ?? null;
     return parseMessages(Buffer.concat(parts)).messages;
   }
 
@@ -139,33 +139,33 @@ export class Engine {
    * Whether PostgreSQL has tried to load a library after `checkpoint`. Such an attempt is made to fail, because `reset`
    * could not undo the load.
    */
-  get triedLoadAfterCheckpoint(): boolean {
-    return this.#triedLoadAfterCheckpoint;
+  get hasRejectedLibraryLoad(): boolean {
+    return this.#hasRejectedLibraryLoad;
   }
 
   /** Snapshots the current state for `reset`. */
   checkpoint(): void {
     const { FS, HEAPU8 } = this.#pglite.Module;
     const [restoreMemory, restoreFiles] = [snapshotMemory(HEAPU8), snapshotFiles(FS)];
-    this.#restore = () => {
+    this.#restoreCheckpoint = () => {
       restoreMemory(this.#pglite.Module.HEAPU8);
       restoreFiles();
     };
   }
 
   reset(): void {
-    this.#triedLoadAfterCheckpoint = false;
-    this.#restore?.();
+    this.#hasRejectedLibraryLoad = false;
+    this.#restoreCheckpoint?.();
   }
 
-  #patchImports(imports: Imports): Imports {
+  #patchImports(imports: WasmImports): WasmImports {
     const { env = {}, wasi_snapshot_preview1: wasi = {} } = imports;
     const nowMs = (): number => {
-      this.#probe?.check();
+      this.#lockProbe?.cancelIfWaiting();
       return this.environment.nowUs() / 1_000;
     };
     const memory = (): ArrayBuffer => getMemory(imports);
-    const load = env['_dlopen_js'] as (handle: number) => number;
+    const dlopen = env['_dlopen_js'] as (handle: number) => number;
     const overrides = {
       emscripten_date_now: nowMs,
       emscripten_get_now: () => this.environment.nowUs() / 1_000,
@@ -179,22 +179,22 @@ export class Engine {
       },
       // Statements take no virtual time, so none of PostgreSQL's own timeouts expire.
       _setitimer_js: () => {
-        this.#probe?.onTimer();
+        this.#lockProbe?.onTimer();
         return 0;
       },
       _dlopen_js: (handle: number) => {
-        this.#triedLoadAfterCheckpoint = this.#restore !== null;
-        return this.#triedLoadAfterCheckpoint ? 0 : load(handle);
+        this.#hasRejectedLibraryLoad = this.#restoreCheckpoint !== null;
+        return this.#hasRejectedLibraryLoad ? 0 : dlopen(handle);
       },
     };
     // Libraries take their imports from the same objects, and Emscripten needs the signature of each function.
     for (const [name, override] of Object.entries(overrides)) {
-      for (const each of new Set([env, wasi])) each[name] = Object.assign(override, each[name]);
+      for (const importTable of new Set([env, wasi])) importTable[name] = Object.assign(override, importTable[name]);
     }
     return imports;
   }
 
-  #patchFileSystem(files: Files): void {
+  #patchFileSystem(files: EmscriptenFs): void {
     for (const name of ['random', 'urandom']) {
       files.unlink(`/dev/${name}`);
       files.createDevice('/dev', name, () => this.environment.randomByte());
@@ -212,11 +212,11 @@ export class Engine {
   }
 }
 
-function getMemory({ env = {} }: Imports): ArrayBuffer {
+function getMemory({ env = {} }: WasmImports): ArrayBuffer {
   return (env['memory'] as { readonly buffer: ArrayBuffer }).buffer;
 }
 
-function fixedEnvironment(): EngineEnvironment {
+function createSetupEnvironment(): EngineEnvironment {
   let [nowUs, state] = [SCHEMA_CREATION_US, 1];
   return {
     nowUs: () => nowUs++,
@@ -244,7 +244,7 @@ async function importExtensions(names: readonly string[]): Promise<Record<string
 }
 
 /** Returns the files of a new database. They are cached in `node_modules/.cache`, because `initdb` takes seconds. */
-async function loadEmptyDatabase({ PGlite }: Library, folder: string, pgliteWasmModule: object): Promise<Blob> {
+async function loadEmptyDatabase({ PGlite }: PgliteModule, folder: string, pgliteWasmModule: object): Promise<Blob> {
   const { version } = JSON.parse(await readFile(join(folder, '../package.json'), 'utf8'));
   const file = join(folder, `../../../.cache/polder/pglite-${version}.tar`);
   const cached = await readFile(file).catch(() => null);
@@ -276,21 +276,21 @@ function snapshotMemory(memory: Uint8Array): (memory: Uint8Array) => void {
 }
 
 /** Returns a function that restores the current files and descriptors. Files are copied on write. */
-function snapshotFiles(files: Files): () => void {
-  const fields = new Map<object, object>();
-  const folders = new Map<FileNode, Record<string, FileNode>>();
-  const shared = new Set<unknown>();
+function snapshotFiles(files: EmscriptenFs): () => void {
+  const savedFields = new Map<object, object>();
+  const savedFolders = new Map<FileNode, Record<string, FileNode>>();
+  const copyOnWriteBuffers = new Set<unknown>();
   const saveNode = (node: FileNode): void => {
-    fields.set(node, { ...node });
+    savedFields.set(node, { ...node });
     const { contents } = node;
-    if (ArrayBuffer.isView(contents)) shared.add(contents);
+    if (ArrayBuffer.isView(contents)) copyOnWriteBuffers.add(contents);
     else if (contents !== undefined) {
-      folders.set(node, { ...contents });
+      savedFolders.set(node, { ...contents });
       for (const child of Object.values(contents)) saveNode(child);
     }
   };
   saveNode(files.root);
-  for (const stream of files.streams) if (stream) fields.set(stream.shared, { ...stream.shared });
+  for (const stream of files.streams) if (stream) savedFields.set(stream.shared, { ...stream.shared });
   const streams = files.streams.map((stream) => stream && ([stream, { ...stream }] as const));
   const nameTable = [...files.nameTable];
   // All regular files share one operations table, so patching it once covers them all.
@@ -298,12 +298,12 @@ function snapshotFiles(files: Files): () => void {
   const { write } = operations;
   operations.write = (stream, ...rest) => {
     const { node } = stream;
-    if (shared.has(node.contents)) node.contents = Uint8Array.prototype.slice.call(node.contents);
+    if (copyOnWriteBuffers.has(node.contents)) node.contents = Uint8Array.prototype.slice.call(node.contents);
     return write(stream, ...rest);
   };
   return () => {
-    for (const [object, saved] of fields) Object.assign(object, saved);
-    for (const [folder, children] of folders) folder.contents = { ...children };
+    for (const [object, saved] of savedFields) Object.assign(object, saved);
+    for (const [folder, children] of savedFolders) folder.contents = { ...children };
     files.streams = streams.map((savedStream) => savedStream && Object.assign(...savedStream));
     files.nameTable = [...nameTable];
   };

@@ -26,27 +26,27 @@ export interface Backends {
 }
 
 export function handleHostCall(args: readonly (string | null)[], execution: Execution, backends: Backends): string {
-  const [operation, first = '', second = '', ...rest] = args as readonly string[];
+  const [operation, arg1 = '', arg2 = '', ...rest] = args as readonly string[];
   const { transaction, effects } = execution;
   const { session } = transaction;
   switch (operation) {
     case 'lock':
     case 'try': {
-      const lock = { key: first, mode: second, scope: rest[0] as Lock['scope'] };
+      const lock = { key: arg1, mode: arg2, scope: rest[0] as Lock['scope'] };
       if (findAdvisoryHolders(backends.sessions, lock, session).length === 0) {
         session.locks = [...session.locks, lock];
         return 't';
       }
       if (operation === 'try') return 'f';
-      if (session.wait?.error != null) return `!${session.wait.error}`;
+      if (session.lockWait?.error != null) return `!${session.lockWait.error}`;
       execution.blockedOn = { lock, timeouts: rest.slice(1) };
       return `!${CANCELLED}`;
     }
     case 'unlock': {
       const index = session.locks.findIndex(
-        ({ key, mode, scope }) => key === first && mode === second && scope === 'session',
+        ({ key, mode, scope }) => key === arg1 && mode === arg2 && scope === 'session',
       );
-      if (index < 0) return `?you don't own a lock of type ${second}`;
+      if (index < 0) return `?you don't own a lock of type ${arg2}`;
       session.locks = session.locks.toSpliced(index, 1);
       return 't';
     }
@@ -54,22 +54,22 @@ export function handleHostCall(args: readonly (string | null)[], execution: Exec
       session.locks = session.locks.filter(({ scope }) => scope !== 'session');
       return 't';
     case 'sleep':
-      return sleep(transaction, 1_000_000 * Number(first), 1_000 * parseTimeoutMs(second));
+      return sleep(transaction, 1_000_000 * Number(arg1), 1_000 * parseTimeoutMs(arg2));
     case 'set':
-      effects.push(`select polder_set_config(${quote(first)}, ${quote(second)}, ${rest[0] === 'true'})`);
+      effects.push(`select polder_set_config(${quote(arg1)}, ${quote(arg2)}, ${rest[0] === 'true'})`);
       if (rest[0] === 'true') return 't';
       transaction.changesSettings = true;
-      if (first?.includes('.')) backends.customSettingNames.add(first);
+      if (arg1?.includes('.')) backends.customSettingNames.add(arg1);
       return 't';
     case 'notify':
-      effects.push(`select pg_notify(${quote(first)}, ${quote(second)})`);
+      effects.push(`select pg_notify(${quote(arg1)}, ${quote(arg2)})`);
       return 't';
     case 'pid':
       return String(session.pid);
     case 'channels':
       return JSON.stringify([...session.channels]);
     default:
-      return signal(transaction, operation === 'cancel', Number(first), backends);
+      return signalBackend(transaction, operation === 'cancel', Number(arg1), backends);
   }
 }
 
@@ -77,7 +77,7 @@ function quote(value: string | null): string {
   return value === null ? 'null' : quoteLiteral(value);
 }
 
-function signal(transaction: Transaction, isCancelOnly: boolean, pid: number, backends: Backends): string {
+function signalBackend(transaction: Transaction, isCancelOnly: boolean, pid: number, backends: Backends): string {
   const target = [...backends.sessions].find((session) => session.pid === pid);
   if (target === undefined) return `?PID ${pid} is not a PostgreSQL backend process`;
   if (target === transaction.session) {
@@ -89,9 +89,9 @@ function signal(transaction: Transaction, isCancelOnly: boolean, pid: number, ba
 }
 
 /** Implements `pg_sleep` without blocking: advances the statement's clock and delays its response instead. */
-function sleep(transaction: Transaction, durationUs: number, limitUs: number): string {
+function sleep(transaction: Transaction, durationUs: number, timeoutUs: number): string {
   const untilUs = transaction.sleptUs + Math.min(Math.ceil(Math.max(0, durationUs || 0)), 2 ** 48);
-  const isTooLong = limitUs > 0 && untilUs > limitUs;
-  transaction.sleptUs = isTooLong ? limitUs : untilUs;
-  return isTooLong ? `!${STATEMENT_TIMEOUT}` : 't';
+  const isTimedOut = timeoutUs > 0 && untilUs > timeoutUs;
+  transaction.sleptUs = isTimedOut ? timeoutUs : untilUs;
+  return isTimedOut ? `!${STATEMENT_TIMEOUT}` : 't';
 }

@@ -17,20 +17,20 @@ const HOST_CALL_FUNCTION = `
     return answer;
   end $$`;
 
-function replaceFunction(name: string, parameters: string, result: string, body: string): string {
+function replaceFunction(name: string, parameters: string, returnType: string, body: string): string {
   return `
     alter function pg_catalog.${name}(${parameters}) rename to polder_${name};
-    create function pg_catalog.${name}(${parameters}) returns ${result} language plpgsql
+    create function pg_catalog.${name}(${parameters}) returns ${returnType} language plpgsql
     ${['set_config', 'pg_notify'].includes(name) ? '' : 'strict'} as $$ begin ${body}; end $$`;
 }
 
-function replaceWithHostCall(name: string, parameters: string, result: string, args: string): string {
+function replaceWithHostCall(name: string, parameters: string, returnType: string, args: string): string {
   const hostCall = `polder_ask(${args})`;
   return replaceFunction(
     name,
     parameters,
-    result,
-    result === 'void' ? `perform ${hostCall}` : `return ${hostCall}::${result}`,
+    returnType,
+    returnType === 'void' ? `perform ${hostCall}` : `return ${hostCall}::${returnType}`,
   );
 }
 
@@ -40,24 +40,29 @@ const ADVISORY_LOCK_FUNCTIONS = [
   ['bigint', '$1::text'],
   ['integer, integer', `$1 || ' ' || $2`],
 ].flatMap(([parameters = '', key]) =>
-  ['', '_shared'].flatMap((shared) => {
-    const lock = `${key}, '${shared === '' ? 'ExclusiveLock' : 'ShareLock'}'`;
+  ['', '_shared'].flatMap((modeSuffix) => {
+    const lockArgs = `${key}, '${modeSuffix === '' ? 'ExclusiveLock' : 'ShareLock'}'`;
     return [
       replaceWithHostCall(
-        `pg_advisory_lock${shared}`,
+        `pg_advisory_lock${modeSuffix}`,
         parameters,
         'void',
-        `'lock', ${lock}, 'session', ${TIMEOUT_SETTINGS}`,
+        `'lock', ${lockArgs}, 'session', ${TIMEOUT_SETTINGS}`,
       ),
       replaceWithHostCall(
-        `pg_advisory_xact_lock${shared}`,
+        `pg_advisory_xact_lock${modeSuffix}`,
         parameters,
         'void',
-        `'lock', ${lock}, 'transaction', ${TIMEOUT_SETTINGS}`,
+        `'lock', ${lockArgs}, 'transaction', ${TIMEOUT_SETTINGS}`,
       ),
-      replaceWithHostCall(`pg_try_advisory_lock${shared}`, parameters, 'boolean', `'try', ${lock}, 'session'`),
-      replaceWithHostCall(`pg_try_advisory_xact_lock${shared}`, parameters, 'boolean', `'try', ${lock}, 'transaction'`),
-      replaceWithHostCall(`pg_advisory_unlock${shared}`, parameters, 'boolean', `'unlock', ${lock}`),
+      replaceWithHostCall(`pg_try_advisory_lock${modeSuffix}`, parameters, 'boolean', `'try', ${lockArgs}, 'session'`),
+      replaceWithHostCall(
+        `pg_try_advisory_xact_lock${modeSuffix}`,
+        parameters,
+        'boolean',
+        `'try', ${lockArgs}, 'transaction'`,
+      ),
+      replaceWithHostCall(`pg_advisory_unlock${modeSuffix}`, parameters, 'boolean', `'unlock', ${lockArgs}`),
     ];
   }),
 );
@@ -164,7 +169,7 @@ const MULTIPLEXER_HELPERS = [
 ];
 
 /** The statements that install the functions. Each replaced function stays available with the prefix `polder_`. */
-export const FUNCTIONS = [
+export const INSTALL_FUNCTIONS_SQL = [
   HOST_CALL_FUNCTION,
   ...ADVISORY_LOCK_FUNCTIONS,
   replaceWithHostCall('pg_advisory_unlock_all', '', 'void', `'unlock all'`),

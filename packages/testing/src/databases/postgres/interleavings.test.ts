@@ -30,12 +30,12 @@ const { connect, outcomeOf } = (await import(FIXTURE.href)) as {
   connect(options: object): Promise<Client>;
   outcomeOf(client: Client, statement: Statement): Promise<string>;
 };
-const SEEDS = Number(process.env['POSTGRES_SEEDS'] ?? 25);
+const SEED_COUNT = Number(process.env['POSTGRES_SEEDS'] ?? 25);
 /**
  * Seeds in which `LOCK TABLE` conflicts with the lock of a zero-row statement in a transaction that has a savepoint.
  */
-const RARE_SEEDS = [154, 216];
-const SESSIONS = 3;
+const EDGE_CASE_SEEDS = [154, 216];
+const SESSION_COUNT = 3;
 const SCHEMA = `
   create table accounts (id int primary key, n int check (n < 90));
   insert into accounts select generate_series(1, 3), 0;
@@ -82,7 +82,7 @@ function generatePlan(seed: number): Statement[][] {
     [0, 0, 1, 30],
     [0, 2, 30, 200],
   ]);
-  return Array.from({ length: SESSIONS }, (_, session) =>
+  return Array.from({ length: SESSION_COUNT }, (_, session) =>
     [1, 2, 3, 4]
       .flatMap((index) => randomTransaction(`${session}-${index}`))
       .map((sql, index) => ({
@@ -127,7 +127,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
   beforeAll(async () => {
     realServer = await startRealServer();
     const options = { host: realServer.env.PGHOST, port: realServer.env.PGPORT, user: 'postgres', lock_timeout: 5 };
-    clients = await Promise.all(Array.from({ length: SESSIONS }, () => connect(options)));
+    clients = await Promise.all(Array.from({ length: SESSION_COUNT }, () => connect(options)));
   });
   afterAll(async () => {
     await Promise.all(clients.map((client) => client.end()));
@@ -135,12 +135,12 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
   });
 
   it('the simulator and the real server give the same results for the same interleaving', {
-    timeout: 120_000 + 5_000 * SEEDS,
+    timeout: 120_000 + 5_000 * SEED_COUNT,
   }, async () => {
     const simulate = await createSimulator();
     const seenOutcomes = new Set<string>();
     let [unsupportedRuns, waits] = [0, 0];
-    for (const seed of new Set([...RARE_SEEDS, ...Array.from({ length: SEEDS }, (_, i) => i + 1)])) {
+    for (const seed of new Set([...EDGE_CASE_SEEDS, ...Array.from({ length: SEED_COUNT }, (_, i) => i + 1)])) {
       const plan = generatePlan(seed);
       const { order, outcomes, violation, ...counts } = await simulate(plan, seed);
       waits += counts.waits;
@@ -169,7 +169,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
       }
       expect(simulated, `seed ${seed}`).toEqual(expected);
     }
-    expect(unsupportedRuns).toBeLessThan(SEEDS / 10);
+    expect(unsupportedRuns).toBeLessThan(SEED_COUNT / 10);
     expect([...seenOutcomes]).toEqual(expect.arrayContaining(['23505', '25P02', '40001']));
     expect(waits).toBeGreaterThan(0);
   });

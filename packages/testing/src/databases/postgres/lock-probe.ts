@@ -23,26 +23,26 @@ const MAX_PGPROC_WORDS = 200;
 const LOCKTAG = { relation: 0, transaction: 5 };
 
 export class LockProbe {
-  readonly #memory: () => ArrayBuffer;
+  readonly #getMemory: () => ArrayBuffer;
   readonly #globals: Globals;
   /** The address of `MyProc->waitProcLock`, or zero before calibration. The next field is `waitLockMode`. */
-  #address = 0;
+  #waitFieldAddress = 0;
   /** The contents of `MyProc`, as 32-bit words, before the wait that `calibrate` provokes. */
   #wordsBeforeWait: number[] | null = null;
   #awaitedLock: AwaitedLock | null = null;
 
-  constructor(memory: () => ArrayBuffer, globals: Globals) {
-    this.#memory = memory;
+  constructor(getMemory: () => ArrayBuffer, globals: Globals) {
+    this.#getMemory = getMemory;
     this.#globals = globals;
   }
 
   /** Locates the wait fields of `PGPROC` by provoking a lock wait, because the layout differs between versions. */
-  calibrate(run: (sql: string) => void): void {
-    run(`begin; select pg_advisory_xact_lock(0); prepare transaction 'probe'`);
+  calibrate(runSql: (sql: string) => void): void {
+    runSql(`begin; select pg_advisory_xact_lock(0); prepare transaction 'probe'`);
     this.#wordsBeforeWait = this.#readProcWords();
-    run('select pg_advisory_xact_lock(0)');
-    run(`rollback prepared 'probe'`);
-    assert(this.#address !== 0, 'calibration locates the lock wait fields of PGPROC');
+    runSql('select pg_advisory_xact_lock(0)');
+    runSql(`rollback prepared 'probe'`);
+    assert(this.#waitFieldAddress !== 0, 'calibration locates the lock wait fields of PGPROC');
   }
 
   /** Called when PostgreSQL sets a timer. During calibration, that is the `deadlock_timeout` of the provoked wait. */
@@ -53,13 +53,13 @@ export class LockProbe {
     const offset = words.findIndex(
       (word, offset) => word === EXCLUSIVE_LOCK && wordsBeforeWait[offset - 1] === 0 && words[offset - 1] !== 0,
     );
-    if (offset > 0) this.#address = this.#readWord(this.#globals.MyProc.value) + 4 * (offset - 1);
+    if (offset > 0) this.#waitFieldAddress = this.#readWord(this.#globals.MyProc.value) + 4 * (offset - 1);
     this.#wordsBeforeWait = null;
     this.#setCancelPending(1);
   }
 
-  check(): void {
-    const procLock = this.#address === 0 ? 0 : this.#readWord(this.#address);
+  cancelIfWaiting(): void {
+    const procLock = this.#waitFieldAddress === 0 ? 0 : this.#readWord(this.#waitFieldAddress);
     if (procLock === 0) return;
     // A PROCLOCK starts with a pointer to its LOCK, and a LOCK starts with its LOCKTAG.
     const tag = this.#readWord(procLock);
@@ -67,7 +67,11 @@ export class LockProbe {
     if (type === LOCKTAG.transaction) this.#awaitedLock = { type: 'transaction', xid: this.#readWord(tag) };
     else if (type !== LOCKTAG.relation) this.#awaitedLock = { type: 'other' };
     else
-      this.#awaitedLock = { type: 'relation', oid: this.#readWord(tag + 4), mode: this.#readWord(this.#address + 4) };
+      this.#awaitedLock = {
+        type: 'relation',
+        oid: this.#readWord(tag + 4),
+        mode: this.#readWord(this.#waitFieldAddress + 4),
+      };
     this.#setCancelPending(1);
   }
 
@@ -81,17 +85,17 @@ export class LockProbe {
 
   #setCancelPending(value: number): void {
     const { InterruptPending, QueryCancelPending, MyLatch } = this.#globals;
-    const view = new DataView(this.#memory());
+    const view = new DataView(this.#getMemory());
     for (const offset of [InterruptPending.value, QueryCancelPending.value, this.#readWord(MyLatch.value)]) {
       view.setInt32(offset, value, true);
     }
   }
 
   #readProcWords(): number[] {
-    return [...new Uint32Array(this.#memory(), this.#readWord(this.#globals.MyProc.value), MAX_PGPROC_WORDS)];
+    return [...new Uint32Array(this.#getMemory(), this.#readWord(this.#globals.MyProc.value), MAX_PGPROC_WORDS)];
   }
 
   #readWord(address: number): number {
-    return new DataView(this.#memory()).getUint32(address, true);
+    return new DataView(this.#getMemory()).getUint32(address, true);
   }
 }

@@ -7,7 +7,7 @@ export const STATEMENT_TIMEOUT = '57014canceling statement due to statement time
 export const DEADLOCK = '40P01deadlock detected';
 const LOCK_TIMEOUT = '55P03canceling statement due to lock timeout';
 const SHORT_TIMEOUT_MS = 1_000;
-const SET_TIMEOUT = /\b(?:lock|statement)_timeout\W+(?:to\W+|E')?(\d+ ?[a-z]*)/gi;
+const TIMEOUT_ASSIGNMENT = /\b(?:lock|statement)_timeout\W+(?:to\W+|E')?(\d+ ?[a-z]*)/gi;
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** Returns the other connections that hold an advisory lock conflicting with the requested lock. */
@@ -18,8 +18,8 @@ export function findAdvisoryHolders(sessions: Iterable<Session>, { key, mode }: 
 
 /** Whether the connection is part of a cycle in the wait-for graph. */
 export function isDeadlocked(session: Session): boolean {
-  const getBlockers = ({ pauseReason, wait }: Session): readonly Session[] =>
-    (pauseReason === 'lock' && wait?.holders()) || [];
+  const getBlockers = ({ pauseReason, lockWait }: Session): readonly Session[] =>
+    (pauseReason === 'lock' && lockWait?.getHolders()) || [];
   const reachableSessions = new Set(getBlockers(session));
   for (const holder of reachableSessions) for (const next of getBlockers(holder)) reachableSessions.add(next);
   return reachableSessions.has(session);
@@ -36,7 +36,9 @@ export function getWaitTimeout(timeouts: readonly string[]): { readonly ms: numb
 
 /** Whether the connection's settings, or one of the statements, limit lock waits to at most `SHORT_TIMEOUT_MS`. */
 export function hasShortTimeout({ settings }: Session, statements: readonly string[]): boolean {
-  const statementTimeouts = statements.flatMap((sql) => [...sql.matchAll(SET_TIMEOUT)].map(([, value]) => value));
+  const statementTimeouts = statements.flatMap((sql) =>
+    [...sql.matchAll(TIMEOUT_ASSIGNMENT)].map(([, value]) => value),
+  );
   return [settings.get('lock_timeout'), settings.get('statement_timeout'), ...statementTimeouts]
     .map((value = '0') => parseTimeoutMs(value.replace(' ', '')))
     .some((ms) => ms > 0 && ms <= SHORT_TIMEOUT_MS);

@@ -18,9 +18,9 @@ export function message(type: string, ...parts: readonly (string | number | Uint
 export function encodeMessages(messages: readonly Message[]): Buffer {
   return Buffer.concat(
     messages.flatMap(({ type, body }) => {
-      const head = Buffer.alloc(5, type);
-      head.writeInt32BE(4 + body.length, 1);
-      return [head, body];
+      const header = Buffer.alloc(5, type);
+      header.writeInt32BE(4 + body.length, 1);
+      return [header, body];
     }),
   );
 }

@@ -15,9 +15,9 @@ import type { Engine } from './engine.ts';
 import type { AwaitedLock } from './lock-probe.ts';
 import { type Message, message, parseErrorFields, readCString } from './messages.ts';
 import { getRequiredKeys } from './plain-statements.ts';
-import { Divergence, FAILING_MESSAGE, FAILING_QUERY, replay } from './replay.ts';
+import { Divergence, FAILING_EXECUTE, FAILING_QUERY, replay } from './replay.ts';
 import { getCommandTags, type Session } from './session.ts';
-import { AS_SUPERUSER, queryRows, SqlError } from './settings.ts';
+import { BECOME_SUPERUSER_SQL, queryRows, SqlError } from './settings.ts';
 import { type Routines, takesSnapshot } from './sql-text.ts';
 import {
   emptyTape,
@@ -56,7 +56,7 @@ interface Suspension {
    * A description of state, such as a cursor, that a replay could not reproduce after another transaction writes. Null
    * if there is no such state.
    */
-  fragility: string | null;
+  fragileState: string | null;
   /** Why the transaction cannot be resumed, or null. */
   divergence: Divergence | null;
 }
@@ -71,7 +71,7 @@ const LOCK_CONFLICTS = ['8', '78', '5678', '45678', '34678', '345678', '2345678'
 export class Multiplexer {
   readonly #engine: Engine;
   readonly #routines: Routines;
-  readonly #randomSeed: () => number;
+  readonly #nextRandomSeed: () => number;
   readonly #suspensions = new Map<Transaction, Suspension>();
   /** The settings currently applied to the engine, as returned by `Settings.apply`. Null if they have changed since. */
   #appliedSettings: string | null = null;
@@ -82,13 +82,13 @@ export class Multiplexer {
   #checkpoint: { readonly sequences: Map<string, string>; readonly seed: number; readonly logIndex: number } | null =
     null;
   #lastGid = 0;
-  readonly #gids = new Map<number, string>();
+  readonly #gidsByXid = new Map<number, string>();
 
   /** Discards the transactions of the server's previous incarnation. */
-  constructor(engine: Engine, routines: Routines, randomSeed: () => number) {
+  constructor(engine: Engine, routines: Routines, nextRandomSeed: () => number) {
     this.#engine = engine;
     this.#routines = routines;
-    this.#randomSeed = randomSeed;
+    this.#nextRandomSeed = nextRandomSeed;
     this.rollBack();
     this.#becomeSuperuser();
     for (const [gid] of this.#query('select gid from pg_prepared_xacts')) this.#query(`rollback prepared '${gid}'`);
@@ -96,7 +96,7 @@ export class Multiplexer {
 
   /** Whether the engine holds any prepared transaction. */
   get hasGuards(): boolean {
-    return this.#gids.size > 0;
+    return this.#gidsByXid.size > 0;
   }
 
   /** Applies a connection's settings to the engine. Throws `SqlError` if its startup message had an invalid setting. */
@@ -106,7 +106,7 @@ export class Multiplexer {
     this.#appliedSettings = session.settings.apply(current);
   }
 
-  forgetSettings(): void {
+  invalidateSettings(): void {
     this.#appliedSettings = null;
   }
 
@@ -115,7 +115,7 @@ export class Multiplexer {
    * statements.
    */
   rollBack(): void {
-    for (const each of [FAILING_MESSAGE, message('S'), message('Q', 'rollback')]) this.#engine.exchange([each]);
+    for (const each of [FAILING_EXECUTE, message('S'), message('Q', 'rollback')]) this.#engine.exchange([each]);
   }
 
   /** Called before a transaction gets the engine. `mayStayOpen` is true if it may outlast its first messages. */
@@ -128,7 +128,7 @@ export class Multiplexer {
   /** Whether the running transaction is safe to suspend because it has only read, under READ COMMITTED. */
   canYield(transaction: Transaction): boolean {
     const { log, status } = transaction;
-    if (transaction.hasCommitted || transaction.firstUnsyncedIndex < log.length) return false;
+    if (transaction.hasCommittedMidway || transaction.firstUnsyncedIndex < log.length) return false;
     if (status === 'E') return !transaction.hasSavepoint;
     if (!transaction.isPinned && log.some(isQuery)) this.#inspect(transaction);
     return !transaction.isPinned;
@@ -140,8 +140,8 @@ export class Multiplexer {
    * replay may hit conflicts that the original would not have hit.
    */
   isPlain(transaction: Transaction): boolean {
-    const { log, status, hasCommitted, firstUnsyncedIndex } = transaction;
-    if (status !== 'T' || hasCommitted || firstUnsyncedIndex < log.length || hasCursor(log) || !log.some(isQuery))
+    const { log, status, hasCommittedMidway, firstUnsyncedIndex } = transaction;
+    if (status !== 'T' || hasCommittedMidway || firstUnsyncedIndex < log.length || hasCursor(log) || !log.some(isQuery))
       return false;
     const requiredKeys = log
       .filter(isStep)
@@ -156,14 +156,14 @@ export class Multiplexer {
 
   /** Whether a write by another transaction would make this transaction impossible to resume. */
   isFragile(transaction: Transaction): boolean {
-    return (this.#suspensions.get(transaction)?.fragility ?? null) !== null;
+    return (this.#suspensions.get(transaction)?.fragileState ?? null) !== null;
   }
 
   /** Called before a statement that may write. */
   onWrite(writer: Transaction): void {
     for (const [transaction, suspension] of this.#suspensions) {
-      if (transaction === writer || suspension.fragility === null) continue;
-      suspension.divergence ??= new Divergence(`it has ${suspension.fragility}, and another connection has written`);
+      if (transaction === writer || suspension.fragileState === null) continue;
+      suspension.divergence ??= new Divergence(`it has ${suspension.fragileState}, and another connection has written`);
     }
   }
 
@@ -174,13 +174,13 @@ export class Multiplexer {
   suspend(transaction: Transaction, abortedSql: string | null): string[] {
     const isAborted = abortedSql !== null;
     const suspension = this.#getSuspension(transaction);
-    const unsynced = transaction.log.splice(transaction.firstUnsyncedIndex);
+    const unsyncedEntries = transaction.log.splice(transaction.firstUnsyncedIndex);
     const hasFailed = transaction.status === 'E';
     let timeouts: string[] = [];
     let sequences: Map<string, string> | null = null;
     try {
-      if (hasFailed) this.#dropFailure(transaction);
-      if (isAborted || hasFailed || unsynced.length > 0) {
+      if (hasFailed) this.#dropFailedSteps(transaction);
+      if (isAborted || hasFailed || unsyncedEntries.length > 0) {
         this.rollBack();
         sequences = this.#closeSegment(transaction);
         this.#replay(transaction, transaction.log);
@@ -188,17 +188,17 @@ export class Multiplexer {
         if (isAborted && takesSnapshot(abortedSql)) this.#keepSnapshot(transaction);
       }
       if (transaction.log.some(isQuery)) this.#inspect(transaction);
-      if (transaction.isPinned && transaction.log.some(isQuery)) this.#guard(transaction, suspension);
+      if (transaction.isPinned && transaction.log.some(isQuery)) this.#createGuard(transaction, suspension);
       else {
         this.#engine.exchange([message('Q', 'rollback')]);
         transaction.log = pruneQueries(transaction.log);
       }
     } catch (error) {
-      this.#noteDivergence(suspension, error);
+      this.#recordDivergence(suspension, error);
     }
     if (sequences !== null) this.#restoreSequences(transaction, sequences);
-    transaction.log.push(...unsynced);
-    if (suspension.horizon === null && hasCursor(transaction.log)) suspension.fragility = 'a cursor';
+    transaction.log.push(...unsyncedEntries);
+    if (suspension.horizon === null && hasCursor(transaction.log)) suspension.fragileState = 'a cursor';
     if (transaction.changesSettings) this.#appliedSettings = null;
     return timeouts;
   }
@@ -215,18 +215,18 @@ export class Multiplexer {
     const commitsGuard = ending === 'commit' && transaction.status === 'T' && isGuardComplete && !isOlderThanHorizon;
     suspension.guard = this.#finishPrepared(guard, commitsGuard ? 'commit' : 'rollback');
     suspension.tableGuard = this.#finishPrepared(suspension.tableGuard);
-    if (commitsGuard || ending === 'rollback') this.#forgetWork(transaction);
+    if (commitsGuard || ending === 'rollback') this.#resetToBegin(transaction);
     const { divergence } = suspension;
-    Object.assign(suspension, { isGuardComplete: false, fragility: null, divergence: null });
+    Object.assign(suspension, { isGuardComplete: false, fragileState: null, divergence: null });
     const deleted = suspension.digest === null ? null : suspension.deletedRows;
     const expectedChecksum = deleted && this.#checksumRowPositions(deleted.tables) - deleted.checksum;
     const sequences = transaction.isPinned ? this.#readSequences() : null;
     this.begin(transaction, sequences === null);
     try {
       if (divergence !== null) throw divergence;
-      const synced = transaction.log.slice(0, transaction.firstUnsyncedIndex);
-      this.#replay(transaction, synced);
-      if (suspension.digest !== null && horizon === null && suspension.digest !== this.#digest()) {
+      const syncedEntries = transaction.log.slice(0, transaction.firstUnsyncedIndex);
+      this.#replay(transaction, syncedEntries);
+      if (suspension.digest !== null && horizon === null && suspension.digest !== this.#readDigest()) {
         throw new Divergence('it writes different rows when the simulator replays it');
       }
       if (deleted !== null && this.#checksumRowPositions(deleted.tables) !== expectedChecksum) {
@@ -234,13 +234,13 @@ export class Multiplexer {
       }
       if (sequences !== null) this.#startSegment(transaction, sequences);
       if (transaction.status === 'E') this.#engine.exchange([FAILING_QUERY]);
-      replay(this.#engine, transaction.log.slice(synced.length), this.#replayOptions(transaction));
+      replay(this.#engine, transaction.log.slice(syncedEntries.length), this.#replayOptions(transaction));
       return null;
     } catch (error) {
       if (!(error instanceof Divergence)) throw error;
       this.rollBack();
       if (sequences !== null) this.#restoreSequences(transaction, sequences);
-      this.#forgetWork(transaction);
+      this.#resetToBegin(transaction);
       this.applySettings(transaction.session);
       this.#replay(transaction, transaction.log);
       return error;
@@ -263,8 +263,8 @@ export class Multiplexer {
   /**
    * Acquires the table locks of other transactions' pruned queries. Only DDL and `LOCK` can conflict with these locks.
    */
-  guardTables(next: Transaction): void {
-    for (const suspension of this.#findUnguarded(next)) {
+  guardTables(nextTransaction: Transaction): void {
+    for (const suspension of this.#findUnguarded(nextTransaction)) {
       this.#becomeSuperuser();
       this.#query('begin');
       for (const sql of suspension.tableLocks) this.#engine.exchange([message('Q', sql)]);
@@ -275,7 +275,7 @@ export class Multiplexer {
 
   /** Returns the suspended transactions that hold a lock. Call only while no transaction is running. */
   findLockHolders(lock: AwaitedLock): Transaction[] {
-    let xids = lock.type === 'transaction' ? [lock.xid] : [...this.#gids.keys()];
+    let xids = lock.type === 'transaction' ? [lock.xid] : [...this.#gidsByXid.keys()];
     if (lock.type === 'relation') {
       const modes = (LOCK_CONFLICTS[lock.mode - 1] ?? '')
         .split('')
@@ -301,18 +301,18 @@ export class Multiplexer {
       isolation: READ_COMMITTED,
       digest: null,
       deletedRows: null,
-      fragility: null,
+      fragileState: null,
       divergence: null,
     };
     this.#suspensions.set(transaction, suspension);
     return suspension;
   }
 
-  #findUnguarded(except: Transaction): Suspension[] {
+  #findUnguarded(excluded: Transaction): Suspension[] {
     return [...this.#suspensions]
       .filter(
         ([transaction, suspension]) =>
-          transaction !== except && suspension.tableLocks.size > 0 && suspension.tableGuard === null,
+          transaction !== excluded && suspension.tableLocks.size > 0 && suspension.tableGuard === null,
       )
       .map(([, suspension]) => suspension);
   }
@@ -343,10 +343,10 @@ export class Multiplexer {
   }
 
   /** Turns the running transaction into its guard, a prepared transaction that keeps holding its locks. */
-  #guard(transaction: Transaction, suspension: Suspension): void {
+  #createGuard(transaction: Transaction, suspension: Suspension): void {
     const isStrict = suspension.isolation !== READ_COMMITTED;
     const isSerializable = suspension.isolation === 'serializable';
-    suspension.digest = isStrict ? null : this.#digest();
+    suspension.digest = isStrict ? null : this.#readDigest();
     const tables = isStrict ? null : String(this.#query('select polder_written()'));
     const checksumAfterDeletes = tables === null ? 0n : this.#checksumRowPositions(tables);
     if (isSerializable) this.rollBack();
@@ -359,13 +359,13 @@ export class Multiplexer {
       // A serializable horizon also keeps the predicate locks of the transactions that commit after it.
       this.#query(`begin isolation level ${suspension.isolation} read write`);
       suspension.horizon = this.#prepare();
-      if (suspension.horizon === null) suspension.fragility = 'a snapshot';
+      if (suspension.horizon === null) suspension.fragileState = 'a snapshot';
     }
     if (suspension.guard !== null) return;
     this.#replay(transaction, transaction.log, true);
     suspension.guard = this.#prepare();
     this.#restoreSequences(transaction, sequences);
-    if (suspension.guard === null) suspension.fragility = 'a temporary table, `NOTIFY` or a deferred constraint';
+    if (suspension.guard === null) suspension.fragileState = 'a temporary table, `NOTIFY` or a deferred constraint';
   }
 
   /** Prepares the running transaction and returns its ID. If PostgreSQL refuses, rolls back and returns null. */
@@ -379,20 +379,20 @@ export class Multiplexer {
       return null;
     }
     const xid = Number(responses.find(({ type }) => type === 'D')?.body.toString('latin1', 6));
-    this.#gids.set(xid, gid);
+    this.#gidsByXid.set(xid, gid);
     return xid;
   }
 
   #finishPrepared(xid: number | null, action: 'commit' | 'rollback' = 'rollback'): null {
     if (xid === null) return null;
     this.#becomeSuperuser();
-    this.#query(`${action} prepared '${this.#gids.get(xid)}'`);
-    this.#gids.delete(xid);
+    this.#query(`${action} prepared '${this.#gidsByXid.get(xid)}'`);
+    this.#gidsByXid.delete(xid);
     return null;
   }
 
   /** Discards all of a transaction's work, leaving only its `BEGIN`. */
-  #forgetWork(transaction: Transaction): void {
+  #resetToBegin(transaction: Transaction): void {
     const suspension = this.#getSuspension(transaction);
     transaction.log = transaction.hasBegun ? [{ sql: 'begin', kind: 'control' }] : [];
     transaction.isPinned = false;
@@ -402,26 +402,26 @@ export class Multiplexer {
   }
 
   /** Removes the failed step and all later steps from the log, so that the replayed transaction can run queries. */
-  #dropFailure(transaction: Transaction): void {
+  #dropFailedSteps(transaction: Transaction): void {
     if (!transaction.hasSavepoint) {
       this.rollBack();
-      this.#forgetWork(transaction);
+      this.#resetToBegin(transaction);
       this.applySettings(transaction.session);
       return;
     }
     const from = 1 + transaction.log.findLastIndex((entry) => !isStep(entry) || statusAfter(entry) === 'T');
-    const failed = transaction.log.splice(from);
-    transaction.log.push(...pruneQueries(failed));
-    const savepoint = failed.findLastIndex(
+    const failedEntries = transaction.log.splice(from);
+    transaction.log.push(...pruneQueries(failedEntries));
+    const savepoint = failedEntries.findLastIndex(
       (entry) => isStep(entry) && getCommandTags(entry.responses).includes('SAVEPOINT'),
     );
-    const lostWrite = failed
+    const lostWrite = failedEntries
       .slice(0, savepoint + 1)
       .find((entry) => isStep(entry) && entry.mayWrite && getCommandTags(entry.responses).length > 0);
     if (lostWrite !== undefined && isStep(lostWrite)) throw Divergence.forStatement(lostWrite.text);
   }
 
-  #noteDivergence(suspension: Suspension, error: unknown): void {
+  #recordDivergence(suspension: Suspension, error: unknown): void {
     if (!(error instanceof Divergence || error instanceof SqlError)) throw error;
     this.rollBack();
     suspension.divergence = error instanceof Divergence ? error : Divergence.forStatement('', error.response);
@@ -461,7 +461,7 @@ export class Multiplexer {
    */
   #writeSnapshot(horizon: number, isSerializable: boolean): string {
     const [folder, database, backend, lastLocalXid] = this.#query('select * from polder_backend()')[0] as string[];
-    const running = [...this.#gids.keys()].filter((xid) => xid < horizon);
+    const runningXids = [...this.#gidsByXid.keys()].filter((xid) => xid < horizon);
     const lines = [
       ...[
         `vxid:${backend}/${Number(lastLocalXid) + 1}`,
@@ -470,8 +470,8 @@ export class Multiplexer {
         `iso:${isSerializable ? 3 : 2}`,
         'ro:0',
       ],
-      ...[`xmin:${Math.min(horizon, ...running)}`, `xmax:${horizon}`, `xcnt:${running.length}`],
-      ...[...running.map((xid) => `xip:${xid}`), 'sof:1', 'sxcnt:0', 'rec:0', ''],
+      ...[`xmin:${Math.min(horizon, ...runningXids)}`, `xmax:${horizon}`, `xcnt:${runningXids.length}`],
+      ...[...runningXids.map((xid) => `xip:${xid}`), 'sof:1', 'sxcnt:0', 'rec:0', ''],
     ];
     this.#engine.writeFile(`${folder}/pg_snapshots/0`, lines.join('\n'));
     return '0';
@@ -485,7 +485,7 @@ export class Multiplexer {
 
   /** Undoes the rewinds of a replay, and returns the new seed of `random()`. */
   #restoreSequences(transaction: Transaction, sequences: ReadonlyMap<string, string>): number {
-    const seed = this.#randomSeed();
+    const seed = this.#nextRandomSeed();
     const advancedOids = this.#suspensions.get(transaction)?.advancedSequences;
     this.#query(rewindSql(new Map([...sequences].filter(([oid]) => advancedOids?.has(oid))), seed));
     return seed;
@@ -516,14 +516,14 @@ export class Multiplexer {
     return BigInt(String(this.#query(`select polder_positions('${tables}')`)));
   }
 
-  #digest(): string {
+  #readDigest(): string {
     return String(this.#query('select polder_digest()'));
   }
 
   #becomeSuperuser(): void {
-    if (this.#appliedSettings === AS_SUPERUSER) return;
-    this.#query(AS_SUPERUSER);
-    this.#appliedSettings = AS_SUPERUSER;
+    if (this.#appliedSettings === BECOME_SUPERUSER_SQL) return;
+    this.#query(BECOME_SUPERUSER_SQL);
+    this.#appliedSettings = BECOME_SUPERUSER_SQL;
   }
 
   #query(sql: string): (string | null)[][] {

@@ -8,11 +8,11 @@ import type { Routines } from './sql-text.ts';
 
 const TABLE = String.raw`(?:\w+\.)?(\w+)(?: (?:as )?\w+)?`;
 const VALUE = String.raw`(?:\$?\d+|'')`;
-const BY_KEY = String.raw`where \(?(?:\w+\.){0,2}(\w+) ?= ?${VALUE}\)?`;
-const LOCKING = '(?:update|no key update|share|key share)';
+const WHERE_KEY_EQUALS = String.raw`where \(?(?:\w+\.){0,2}(\w+) ?= ?${VALUE}\)?`;
+const LOCK_STRENGTH = '(?:update|no key update|share|key share)';
 const INSERT = /^insert into [\w.]+(?: as \w+)? ?(?:\([^()]*\) ?)?(?:default )?values\b(.*)$/;
-const UPDATE = new RegExp(`^update ${TABLE} set (.*) ${BY_KEY}( returning .*)?$`);
-const SELECT = new RegExp(`^select (.*?) ?from ${TABLE} ${BY_KEY}(?: limit ${VALUE})? for ${LOCKING}$`);
+const UPDATE = new RegExp(`^update ${TABLE} set (.*) ${WHERE_KEY_EQUALS}( returning .*)?$`);
+const SELECT = new RegExp(`^select (.*?) ?from ${TABLE} ${WHERE_KEY_EQUALS}(?: limit ${VALUE})? for ${LOCK_STRENGTH}$`);
 /** Matches SQL that reads other rows or calls a function that a replay may not reproduce. */
 const IMPURE = /\b(?:select|from|table|conflict)\b|\b(?!(?:now|gen_random_uuid|coalesce|lower|upper)\()\w+ ?\(/;
 /** Matches SQL that exposes transaction IDs or row locations, which differ on replay. */
@@ -41,6 +41,6 @@ function getKeysForWrite(sql: string): string[] | null {
 
 /** Empties string literals, unquotes identifiers, collapses whitespace and converts to lower case. */
 function normalize(sql: string): string {
-  const bare = sql.replace(/'(?:[^']|'')*'|"/g, (token) => (token === '"' ? '' : `''`));
-  return bare.replace(/\s+/g, ' ').trim().toLowerCase();
+  const unquoted = sql.replace(/'(?:[^']|'')*'|"/g, (token) => (token === '"' ? '' : `''`));
+  return unquoted.replace(/\s+/g, ' ').trim().toLowerCase();
 }

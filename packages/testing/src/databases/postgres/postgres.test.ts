@@ -2,7 +2,7 @@ import { type FaultSource, scenario, seconds } from '@polder/core/simulation';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { program } from '../../node/program.ts';
 import { run } from '../../runner/run.ts';
-import { CONVERSATIONS, createConversationRunner } from './conversations.test-support.ts';
+import { CONVERSATIONS_FIXTURE, createConversationRunner } from './conversations.test-support.ts';
 import { type Postgres, postgres } from './postgres.ts';
 
 const schema = `
@@ -33,7 +33,8 @@ function injectOnce(steps: ReturnType<FaultSource['plan']>): FaultSource[] {
   return [{ name: 'once', weight: 1, plan: () => pendingPlans.pop() ?? [] }];
 }
 
-const rows = (...numbers: number[]): string => JSON.stringify(['SELECT', numbers.length, numbers.map((n) => ({ n }))]);
+const formatRows = (...numbers: number[]): string =>
+  JSON.stringify(['SELECT', numbers.length, numbers.map((n) => ({ n }))]);
 
 it('gives the same results for a seed, regardless of earlier runs and of the engine instance', async () => {
   const sql = [
@@ -49,13 +50,13 @@ it('gives the same results for a seed, regardless of earlier runs and of the eng
   await runConversation('Postgres.js: pipelines, transactions, cursors and listening');
   await runConversation('statements', { sql: 'vacuum full\nbegin; delete from items' });
   expect(await runConversation('statements', { sql, seed: 5 })).toEqual(first);
-  const other = await createConversationRunner(postgres({ schema, extensions }));
-  expect(await other('statements', { sql, seed: 5 })).toEqual(first);
+  const runOnNewEngine = await createConversationRunner(postgres({ schema, extensions }));
+  expect(await runOnNewEngine('statements', { sql, seed: 5 })).toEqual(first);
 });
 
 it('lets each run create the common extensions and those listed in the options', async () => {
   const sql = `create extension "uuid-ossp"\ncreate extension citext; create extension intarray\nselect length(uuid_generate_v4()::text) n where 'a'::citext = 'A'`;
-  for (const seed of [1, 2]) expect(await runConversation('statements', { sql, seed })).toContain(rows(36));
+  for (const seed of [1, 2]) expect(await runConversation('statements', { sql, seed })).toContain(formatRows(36));
 });
 
 it('runs a list of migrations, each in one transaction if possible', async () => {
@@ -64,12 +65,12 @@ it('runs a list of migrations, each in one transaction if possible', async () =>
      insert into t values (1, 2); insert into t values (2, 1); set search_path = ''`,
     `alter type size add value 'm'; update t set size = 'm' where n = 2; create index concurrently on t (size)`,
   ];
-  const migrated = await createConversationRunner(postgres({ schema: migrations }));
-  expect(await migrated('statements', { sql: `select n from t where size = 'm'` })).toContain(rows(2));
+  const runOnMigratedSchema = await createConversationRunner(postgres({ schema: migrations }));
+  expect(await runOnMigratedSchema('statements', { sql: `select n from t where size = 'm'` })).toContain(formatRows(2));
 });
 
 it('serves clients that request TLS', async () => {
-  expect(await runConversation('encryption')).toEqual([rows(1), '[[{"n":2}]]', '["done"]']);
+  expect(await runConversation('encryption')).toEqual([formatRows(1), '[[{"n":2}]]', '["done"]']);
 });
 
 it.each([true, false])('keeps what was committed, and nothing else, after a crash (power loss: %s)', async (power) => {
@@ -78,7 +79,7 @@ it.each([true, false])('keeps what was committed, and nothing else, after a cras
     { afterUs: seconds(0.6), act: { type: 'restart', member: 2 } },
   ]);
   const lines = await runConversation('restart', { faults });
-  expect(lines.slice(-4, -1)).toEqual([rows(1, 2), rows(), '["SELECT",1,[{"pg_try_advisory_lock":true}]]']);
+  expect(lines.slice(-4, -1)).toEqual([formatRows(1, 2), formatRows(), '["SELECT",1,[{"pg_try_advisory_lock":true}]]']);
 });
 
 it('returns to the initial schema after its disk is wiped', async () => {
@@ -86,15 +87,15 @@ it('returns to the initial schema after its disk is wiped', async () => {
     { afterUs: seconds(0.5), act: { type: 'wipe', member: 2 } },
     { afterUs: seconds(0.6), act: { type: 'restart', member: 2 } },
   ]);
-  expect((await runConversation('restart', { faults })).slice(-4, -2)).toEqual([rows(1), rows(1)]);
+  expect((await runConversation('restart', { faults })).slice(-4, -2)).toEqual([formatRows(1), formatRows(1)]);
 });
 
 describe.each(['begin\ninsert into items values (2)\ncommit', 'insert into items values (2)'])(
   'lostCommit: %j',
   (sql) => {
     it.each([
-      ['before', 0, rows(1)],
-      ['after', 1, rows(1, 2)],
+      ['before', 0, formatRows(1)],
+      ['after', 1, formatRows(1, 2)],
     ])('resets the connection %s the commit takes effect', async (_moment, randomValue, expectedRows) => {
       const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
       expect((await runConversation('lost commits', { sql, faults })).slice(-3, -1)).toEqual([
@@ -108,7 +109,7 @@ describe.each(['begin\ninsert into items values (2)\ncommit', 'insert into items
 it('lostCommit hits a SELECT that writes, but not a read-only SELECT', async () => {
   const faults = injectOnce(db.lostCommit().plan(null as never, () => 1));
   const lines = await runConversation('lost commits', { sql: 'select 7 n\nselect add_item(2)', faults });
-  expect(lines.slice(0, -1)).toEqual([rows(7), '["ECONNRESET","read ECONNRESET"]', rows(1, 2)]);
+  expect(lines.slice(0, -1)).toEqual([formatRows(7), '["ECONNRESET","read ECONNRESET"]', formatRows(1, 2)]);
 });
 
 it.each([
@@ -139,11 +140,11 @@ it.each([
   ['begin; do $$ begin delete from items; end $$', 'deletes different rows'],
   ['begin; declare c cursor for table items', 'it has a cursor'],
 ])('rejects %j with a reason if a concurrent write changes its replay', async (firstSql, reason) => {
-  const last = (
+  const lastLine = (
     await runConversation('statements', { sql: `${firstSql}\ninsert into items values (7)\ntable items` })
   ).at(-1);
-  expect(last).toContain('NotSimulated: A transaction that stays open while other connections work');
-  expect(last).toContain(reason);
+  expect(lastLine).toContain('NotSimulated: A transaction that stays open while other connections work');
+  expect(lastLine).toContain(reason);
 });
 
 it('rejects a DO block that commits and then waits for a lock, instead of running it twice', async () => {
@@ -159,17 +160,17 @@ it.each([0, 1])('lostCommit hits the commit of a suspended transaction (moment %
     faults,
   });
   expect(lines.slice(-4, -1)).toEqual([
-    rows(1),
+    formatRows(1),
     '["ECONNRESET","read ECONNRESET"]',
-    randomValue ? rows(1, 2) : rows(1),
+    randomValue ? formatRows(1, 2) : formatRows(1),
   ]);
 });
 
 it.each([
   ['select n from items for update nowait', '55P03'],
   ['select lock_nowait()', '55P03'],
-  ['select n from items for update skip locked', rows()],
-  ['select pg_try_advisory_xact_lock(1)::int n', rows(0)],
+  ['select n from items for update skip locked', formatRows()],
+  ['select pg_try_advisory_xact_lock(1)::int n', formatRows(0)],
   ['set lock_timeout = 20\ndelete from items', '55P03'],
   [`begin; set local statement_timeout to '20ms'\ndelete from items`, '57014'],
   [`begin; select set_config('lock_timeout', '20', true)\ndelete from items`, '55P03'],
@@ -207,14 +208,16 @@ describe('two transactions that book the last seat', () => {
 });
 
 it('reports the source line of a query that waits for a lock', async () => {
-  const story = (await runConversation('a pool that waits for its own transaction', { returnsStory: true })).join('\n');
-  const [, line] = /runs `update items set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
-  expect(story).toMatch(new RegExp(`:${line} +await pool.query`));
-  expect(story).not.toMatch(/bytes|\\0/);
+  const report = (await runConversation('a pool that waits for its own transaction', { returnsReport: true })).join(
+    '\n',
+  );
+  const [, line] = /runs `update items set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(report) ?? [];
+  expect(report).toMatch(new RegExp(`:${line} +await pool.query`));
+  expect(report).not.toMatch(/bytes|\\0/);
 });
 
 it("the run's report lists the races that the simulation cannot find", async () => {
-  const replicas = await program(CONVERSATIONS, { members: 1, hosts: { db }, operation: () => null });
+  const replicas = await program(CONVERSATIONS_FIXTURE, { members: 1, hosts: { db }, operation: () => null });
   const { evidence } = await run(scenario({ replicas, faultPhaseUs: seconds(0.1) }), { seeds: 2 });
   expect(evidence?.blindSpots).toEqual([expect.stringContaining('races under SERIALIZABLE')]);
 });
@@ -227,7 +230,7 @@ it('rejects invalid options with a descriptive error', async () => {
   await expect(createConversationRunner(postgres({ schema: 'select 1;\ncreate tabel t ()' }))).rejects.toThrow(
     'line 2 of the string: syntax error at or near "tabel"',
   );
-  const programWithDuplicateHost = program(CONVERSATIONS, {
+  const programWithDuplicateHost = program(CONVERSATIONS_FIXTURE, {
     members: 1,
     hosts: { a: db, b: db },
     operation: () => null,

@@ -5,7 +5,7 @@ import { PolderError } from '@polder/core/base';
 import type { FaultSource } from '@polder/core/simulator';
 import type { HostService } from '../../node/program.ts';
 import { Engine, hasExtension } from './engine.ts';
-import { FUNCTIONS } from './functions.ts';
+import { INSTALL_FUNCTIONS_SQL } from './functions.ts';
 import { quoteLiteral } from './messages.ts';
 import { findCreatedExtensions, readScripts, runScript, type SchemaSource } from './schema.ts';
 import { type CommitMoment, type Database, Server } from './server.ts';
@@ -54,8 +54,8 @@ const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitMoment>> = {
  * `program` rejects with `MissingPackage`.
  */
 export function postgres(options: PostgresOptions = {}): Postgres {
-  const { schema = '', extensions = [], port = 5432, reliable = false, ...others } = options;
-  const [unknownOption] = Object.keys(others);
+  const { schema = '', extensions = [], port = 5432, reliable = false, ...unknownOptions } = options;
+  const [unknownOption] = Object.keys(unknownOptions);
   if (unknownOption !== undefined) {
     throwInvalidOptions(
       `postgres has no option "${unknownOption}". Its options are schema, extensions, port and reliable.`,
@@ -67,7 +67,7 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   let resetDatabase: () => Database;
   let member = 0;
   /** The database on the current disk. Each run starts with a new disk, and a wipe replaces the disk. */
-  let current: { readonly disk: object; readonly database: Database } | null = null;
+  let storage: { readonly disk: object; readonly database: Database } | null = null;
   return {
     reliable,
     blindSpots: [BLIND_SPOT],
@@ -83,8 +83,8 @@ export function postgres(options: PostgresOptions = {}): Postgres {
     },
     start: ({ host, load, onControl }) => {
       const disk = host.disk();
-      if (current?.disk !== disk) current = { disk, database: resetDatabase() };
-      const server = new Server(host, current.database);
+      if (storage?.disk !== disk) storage = { disk, database: resetDatabase() };
+      const server = new Server(host, storage.database);
       onControl(({ type }) => LOST_COMMIT_COMMANDS[type] && server.loseNextCommit(LOST_COMMIT_COMMANDS[type]));
       const { createServer } = load('node:net') as typeof net;
       const upgradeToTls = (plainSocket: net.Socket): tls.TLSSocket => {
@@ -96,13 +96,13 @@ export function postgres(options: PostgresOptions = {}): Postgres {
     lostCommit: () => ({
       name: 'lostCommit',
       weight: 2,
-      plan: (_scene, draw) => {
+      plan: (_scene, randomInt) => {
         if (member === 0)
           throwInvalidOptions('`lostCommit` has no server. Pass the server in the `hosts` option of `program`.');
         return [
           {
             afterUs: 0,
-            act: { type: 'control', member, command: { type: Object.keys(LOST_COMMIT_COMMANDS)[draw(2)] ?? '' } },
+            act: { type: 'control', member, command: { type: Object.keys(LOST_COMMIT_COMMANDS)[randomInt(2)] ?? '' } },
           },
         ];
       },
@@ -126,7 +126,7 @@ async function prepareDatabase(
   for (const name of [...LIBRARIES, ...extensionLibraries].filter((each) => libraries.includes(`${each}.so`))) {
     queryRows(engine, `load ${quoteLiteral(name)}`);
   }
-  queryRows(engine, FUNCTIONS);
+  queryRows(engine, INSTALL_FUNCTIONS_SQL);
   for (const script of scripts) runScript(engine, script);
   queryRows(engine, 'discard all');
   const sql = scripts.flatMap(({ statements }) => statements.map(({ text }) => text)).join(';\n');

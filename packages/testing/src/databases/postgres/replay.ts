@@ -30,7 +30,7 @@ export class Divergence extends Error {
  * where the server then skips to `Sync`.
  */
 export const FAILING_QUERY = message('Q', 'fail');
-export const FAILING_MESSAGE = message('E', 'no such portal', 0);
+export const FAILING_EXECUTE = message('E', 'no such portal', 0);
 
 const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
 /** Reads that must return the same result on replay, because they expose the transaction ID or change settings. */
@@ -76,11 +76,11 @@ function replayEntry(
     sendWithTape(engine, outgoingMessage, tape, startUs, isLockOnly);
   const sql = isStep(entry) ? entry.text : entry.sql;
   const statements = isLockOnly ? splitStatements(sql).map(({ text }) => text) : [];
-  const rewritten = statements
+  const lockOnlySql = statements
     .filter((text) => !/^(?:notify|listen|unlisten)\b/i.test(text))
     .map((text) => text.replace(/^((?:begin|start|set)\b.*)\bserializable\b/is, '$1repeatable read'));
-  if (rewritten.some((text, index) => text !== statements[index]) || rewritten.length < statements.length) {
-    if (rewritten.length > 0) send(message('Q', rewritten.join(';')), isStep(entry) ? entry.tape : undefined);
+  if (lockOnlySql.some((text, index) => text !== statements[index]) || lockOnlySql.length < statements.length) {
+    if (lockOnlySql.length > 0) send(message('Q', lockOnlySql.join(';')), isStep(entry) ? entry.tape : undefined);
   } else if (!isStep(entry)) {
     const error = findError(send(message('Q', sql)));
     if (error !== undefined && entry.kind === 'control') throw Divergence.forStatement(sql, error);
@@ -106,7 +106,7 @@ function replayStep(step: Step, send: (outgoingMessage: Message, tape?: Tape) =>
   }
   const error = findError(responses);
   if (findError(step.responses) !== undefined) {
-    if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE);
+    if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_EXECUTE);
   } else if (
     error !== undefined ||
     ((step.mayWrite || MUST_MATCH_ON_REPLAY.test(step.text)) &&
@@ -134,9 +134,9 @@ function sendWithTape(
     nowUs: () => tape.clockUs[clockIndex++] ?? tape.clockUs.at(-1) ?? startUs,
     randomByte: () => tape.randomBytes[randomIndex++] ?? liveEnvironment.randomByte(),
     handleHostCall: (request) => {
-      const recorded = tape.replies[replyIndex++] ?? 't';
+      const recordedReply = tape.replies[replyIndex++] ?? 't';
       if (isNotification(request)) notifications.push(request);
-      return isLockOnly && isNotification(request) ? 'f' : recorded;
+      return isLockOnly && isNotification(request) ? 'f' : recordedReply;
     },
   };
   try {

@@ -38,7 +38,7 @@ const REACTION_WINDOW_US = 3_000;
 
 /** A connection's pending messages, which are waiting for the engine. */
 interface Request {
-  readonly sinceUs: number;
+  readonly queuedAtUs: number;
   readonly mayWrite: boolean;
   /**
    * Whether the request is read-only, or fails instead of waiting for a lock. If such a request were delayed, it could
@@ -69,7 +69,7 @@ export class Scheduler {
     { readonly entry: LogEntry | undefined; readonly isPlain: boolean }
   >();
   /** Whether plain transactions yield in this run. Chosen randomly on first use. */
-  #doPlainTransactionsYield: boolean | null = null;
+  #isPlainYieldEnabled: boolean | null = null;
 
   constructor(
     transactions: ReadonlyMap<Session, Transaction>,
@@ -85,7 +85,7 @@ export class Scheduler {
 
   add(session: Session): void {
     const transaction = this.#transactions.get(session);
-    if (transaction?.isPinned === true && session.wait === null && !this.#queue.has(session)) {
+    if (transaction?.isPinned === true && session.lockWait === null && !this.#queue.has(session)) {
       const hasStalled = this.#lastAdmissionUs >= transaction.lastActiveUs + STALL_US;
       if (hasStalled && this.#host.nowUs() < this.#lastAdmissionUs + REACTION_WINDOW_US)
         this.#stallPoints.add(getStallPoint(transaction));
@@ -98,8 +98,8 @@ export class Scheduler {
       hasShortTimeout(session, [...pruneQueries(transaction?.log ?? []).map(({ sql }) => sql), ...texts]);
     const isAutocommit = transaction === undefined && !texts.some(beginsTransaction);
     const isPlain = isAutocommit || texts.every((text) => getRequiredKeys(text, this.#routines) !== null);
-    const sinceUs = this.#queue.get(session)?.sinceUs ?? this.#host.nowUs();
-    this.#queue.set(session, { sinceUs, mayWrite, isUrgent, isPlain });
+    const queuedAtUs = this.#queue.get(session)?.queuedAtUs ?? this.#host.nowUs();
+    this.#queue.set(session, { queuedAtUs, mayWrite, isUrgent, isPlain });
   }
 
   remove(session: Session): void {
@@ -107,7 +107,7 @@ export class Scheduler {
   }
 
   /** Returns the connection to run now. If none may run yet, returns how long to wait, in microseconds. */
-  next(running: Transaction | null): Session | number {
+  pickNext(running: Transaction | null): Session | number {
     if (this.#queue.size === 0) return Number.POSITIVE_INFINITY;
     const engineHolder = running === null || this.#multiplexer.canYield(running) ? null : running;
     if (engineHolder !== null) this.#classify(engineHolder);
@@ -116,7 +116,7 @@ export class Scheduler {
     );
     let delayUs = Number.POSITIVE_INFINITY;
     for (const [session, request] of this.#queue) {
-      const others = blockers.filter(
+      const requestBlockers = blockers.filter(
         (transaction) =>
           transaction.session !== session &&
           (request.mayWrite || transaction === engineHolder) &&
@@ -124,7 +124,7 @@ export class Scheduler {
       );
       const dueUs = Math.max(
         0,
-        ...others.map((transaction) => this.#preemptibleAtUs(transaction, request, transaction === running)),
+        ...requestBlockers.map((transaction) => this.#preemptibleAtUs(transaction, request, transaction === running)),
       );
       if (dueUs <= this.#host.nowUs()) return session;
       delayUs = Math.min(delayUs, dueUs - this.#host.nowUs());
@@ -146,9 +146,9 @@ export class Scheduler {
 
   #classify(running: Transaction): void {
     const entry = running.log.at(-1);
-    if (this.#doPlainTransactionsYield === false || this.#classifications.get(running)?.entry === entry) return;
+    if (this.#isPlainYieldEnabled === false || this.#classifications.get(running)?.entry === entry) return;
     const isPlain = running.log.length <= LONG_LOG_ENTRIES && this.#multiplexer.isPlain(running);
-    if (isPlain) this.#doPlainTransactionsYield ??= this.#host.draw(2) === 0;
+    if (isPlain) this.#isPlainYieldEnabled ??= this.#host.draw(2) === 0;
     this.#classifications.set(running, { entry, isPlain });
   }
 
@@ -159,7 +159,7 @@ export class Scheduler {
    */
   #yieldsTo(transaction: Transaction, request: Request): boolean {
     const classification = this.#classifications.get(transaction);
-    if (!this.#doPlainTransactionsYield || !classification?.isPlain || classification.entry !== transaction.log.at(-1))
+    if (!this.#isPlainYieldEnabled || !classification?.isPlain || classification.entry !== transaction.log.at(-1))
       return false;
     if (this.#multiplexer.isFragile(transaction)) return false;
     return request.isPlain || this.#queue.get(transaction.session)?.isPlain === false;
@@ -175,17 +175,17 @@ export class Scheduler {
     );
   }
 
-  #preemptibleAtUs(transaction: Transaction, { sinceUs, mayWrite, isUrgent }: Request, isRunning: boolean): number {
+  #preemptibleAtUs(transaction: Transaction, { queuedAtUs, mayWrite, isUrgent }: Request, isRunning: boolean): number {
     const { lastActiveUs, preemptedBy, log } = transaction;
-    if (transaction.hasCommitted || (mayWrite && this.#multiplexer.isFragile(transaction))) {
-      return Math.min(lastActiveUs + FRAGILE_STALL_US, sinceUs + FRAGILE_MAX_WAIT_US);
+    if (transaction.hasCommittedMidway || (mayWrite && this.#multiplexer.isFragile(transaction))) {
+      return Math.min(lastActiveUs + FRAGILE_STALL_US, queuedAtUs + FRAGILE_MAX_WAIT_US);
     }
-    const urgentAtUs = Math.min(lastActiveUs, sinceUs) + STALL_US;
+    const urgentAtUs = Math.min(lastActiveUs, queuedAtUs) + STALL_US;
     if (preemptedBy === 'all' || (preemptedBy === 'urgent' && isUrgent)) {
       return isRunning && log.length > LONG_LOG_ENTRIES ? urgentAtUs : 0;
     }
     if (this.#stallPoints.size > 0 && this.#stallPoints.has(getStallPoint(transaction))) return 0;
-    return isUrgent ? urgentAtUs : sinceUs + MAX_WRITE_WAIT_US;
+    return isUrgent ? urgentAtUs : queuedAtUs + MAX_WRITE_WAIT_US;
   }
 }
 

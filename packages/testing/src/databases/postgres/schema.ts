@@ -17,7 +17,7 @@ export interface Script {
 }
 
 const COPY_FILE = '/tmp/copy';
-const NAME = String.raw`(?:"(?:[^"]|"")+"|[\w$]+)`;
+const IDENTIFIER = String.raw`(?:"(?:[^"]|"")+"|[\w$]+)`;
 const CREATE_EXTENSION = /^create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-]+)/i;
 /**
  * Statements to skip: the server already has its one database and its superuser, and meta-commands are only for `psql`.
@@ -25,7 +25,7 @@ const CREATE_EXTENSION = /^create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-
 const SKIPPED_STATEMENT =
   /^(?:\\(?:restrict|unrestrict|connect|c|echo)\b|(?:create|drop)\s+database\b|create\s+role\s+postgres$)/i;
 const DATABASE_NAME = new RegExp(
-  String.raw`^((?:alter|(?:comment|grant|revoke|alter)\b[^']*?\s[io]n)\s+database\s+)${NAME}`,
+  String.raw`^((?:alter|(?:comment|grant|revoke|alter)\b[^']*?\s[io]n)\s+database\s+)${IDENTIFIER}`,
   'i',
 );
 
@@ -74,7 +74,8 @@ export function runScript(engine: Engine, script: Script): void {
  * Returns false if that fails, since some scripts cannot run in a transaction.
  */
 function tryAsOneTransaction(engine: Engine, { sql, statements }: Script): boolean {
-  if (statements.some(({ text, data }) => data !== undefined || /^(?:\\|commit\b|end\b)/i.test(text))) return false;
+  if (statements.some(({ text, copyData }) => copyData !== undefined || /^(?:\\|commit\b|end\b)/i.test(text)))
+    return false;
   try {
     queryRows(engine, sql);
     return true;
@@ -87,9 +88,9 @@ function tryAsOneTransaction(engine: Engine, { sql, statements }: Script): boole
 
 /** Runs a statement, creating missing roles on demand, because a dump refers to roles without creating them. */
 function runStatement(engine: Engine, statement: ScriptStatement): void {
-  const { text, data } = statement;
-  if (data !== undefined) engine.writeFile(COPY_FILE, data);
-  const sql = data === undefined ? text : text.replace(/\bfrom\s+stdin\b/i, `from '${COPY_FILE}'`);
+  const { text, copyData } = statement;
+  if (copyData !== undefined) engine.writeFile(COPY_FILE, copyData);
+  const sql = copyData === undefined ? text : text.replace(/\bfrom\s+stdin\b/i, `from '${COPY_FILE}'`);
   try {
     queryRows(engine, sql.replace(DATABASE_NAME, '$1postgres'));
   } catch (error) {
@@ -99,10 +100,10 @@ function runStatement(engine: Engine, statement: ScriptStatement): void {
     const isOwner = /\bowner\s+to\b|\bauthorization\b/i.test(text);
     try {
       const user = queryRows(engine, 'select session_user')[0]?.[0] as string;
-      const create = `create role ${quoteIdentifier(role)} login ${isOwner ? 'in role postgres' : ''}`;
+      const createRoleSql = `create role ${quoteIdentifier(role)} login ${isOwner ? 'in role postgres' : ''}`;
       queryRows(
         engine,
-        `set session authorization postgres; ${create}; set session authorization ${quoteIdentifier(user)}`,
+        `set session authorization postgres; ${createRoleSql}; set session authorization ${quoteIdentifier(user)}`,
       );
     } catch {
       throw error;

@@ -20,9 +20,9 @@ import {
   readCString,
 } from './messages.ts';
 import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
-import { FAILING_MESSAGE, FAILING_QUERY, isNotification } from './replay.ts';
+import { FAILING_EXECUTE, FAILING_QUERY, isNotification } from './replay.ts';
 import { Scheduler } from './scheduler.ts';
-import { type ClientMessage, getCommandTags, Session, type Statement, toStoryAction } from './session.ts';
+import { type ClientMessage, getCommandTags, Session, type Statement, toReportedAction } from './session.ts';
 import { queryRows, Settings, SqlError } from './settings.ts';
 import {
   applyListenStatements,
@@ -53,7 +53,7 @@ export interface Database {
 export type CommitMoment = 'before' | 'after';
 
 /** The time between a commit and its response. A crash can strike in between. */
-const COMMIT_US = 500;
+const COMMIT_DELAY_US = 500;
 const DEADLOCK_TIMEOUT_US = 1_000_000;
 
 const TERMINATED = fatalError('57P01', 'terminating connection due to administrator command');
@@ -71,14 +71,14 @@ export class Server {
   /** The open transactions, running or suspended. */
   readonly #transactions = new Map<Session, Transaction>();
   /** Work that is deferred until no transaction has the engine. */
-  #deferred: (() => void)[] = [];
+  #deferredTasks: (() => void)[] = [];
   /** The transaction that currently has the engine. */
   #running: Transaction | null = null;
   #execution: Execution | null = null;
   /** The connection that had the engine last. */
   #lastSession: Session | null = null;
   /** Whether the last connection may have left temporary tables or cursors. */
-  #mayHaveLeftovers = false;
+  #mayHaveTempObjects = false;
   #pendingCommitFault: CommitMoment | null = null;
   #clockUs = 0;
   #cancelWakeUp: (() => void) | null = null;
@@ -89,7 +89,7 @@ export class Server {
     this.#database = database;
     const { engine, routines, customSettingNames } = database;
     const signal: Backends['signal'] = (target, isCancelOnly) =>
-      this.#deferred.push(() => (isCancelOnly ? this.#cancel(target) : this.#close(target, [TERMINATED])));
+      this.#deferredTasks.push(() => (isCancelOnly ? this.#cancel(target) : this.#close(target, [TERMINATED])));
     this.#backends = { sessions: this.#sessions, customSettingNames, signal };
     engine.environment = {
       nowUs: () => recordOnTape(this.#execution?.tape.clockUs, this.#nowUs()),
@@ -109,9 +109,11 @@ export class Server {
     this.#scheduler = new Scheduler(this.#transactions, this.#multiplexer, routines, host);
     this.#query('discard all');
     this.#query(`select setseed(${randomSeed()})`);
-    const unlogged = this.#query(`select oid::regclass from pg_class where relpersistence = 'u' and relkind = 'r'`);
+    const unloggedTables = this.#query(
+      `select oid::regclass from pg_class where relpersistence = 'u' and relkind = 'r'`,
+    );
     // A crash truncates unlogged tables. The first incarnation keeps the rows that the schema inserted.
-    if (database.lastPid > 0 && unlogged.length > 0) this.#query(`truncate ${unlogged.join(', ')}`);
+    if (database.lastPid > 0 && unloggedTables.length > 0) this.#query(`truncate ${unloggedTables.join(', ')}`);
   }
 
   /** Injects a lost-commit fault: resets the connection just before or after its next commit takes effect. */
@@ -140,12 +142,12 @@ export class Server {
       return this.#failNotSimulated('A connection for replication', SHARED_SESSION_REASON);
     const session = new Session(++this.#database.lastPid, socket, new Settings(this.#database.engine, parameters));
     this.#sessions.add(session);
-    const reported = [...this.#database.reportedSettings].map(([name, value]) =>
+    const parameterStatuses = [...this.#database.reportedSettings].map(([name, value]) =>
       message('S', name, session.settings.get(name.toLowerCase()) ?? value),
     );
     session.queueResponses([
       message('R', 0),
-      ...reported,
+      ...parameterStatuses,
       message('K', session.pid, 0),
       message('Z', Buffer.from('I')),
     ]);
@@ -180,15 +182,15 @@ export class Server {
     if (transaction !== undefined) {
       if (transaction.status !== 'I')
         this.#host.here()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
-      this.#deferred.push(() => this.#multiplexer.release(transaction));
+      this.#deferredTasks.push(() => this.#multiplexer.release(transaction));
     }
     if (transaction === this.#running) {
       this.#multiplexer.rollBack();
       // The connection may have committed setting changes before its last transaction began.
-      this.#multiplexer.forgetSettings();
+      this.#multiplexer.invalidateSettings();
       this.#running = null;
     }
-    this.#deferred.push(() => this.#database.engine.exchange(session.unprepare()));
+    this.#deferredTasks.push(() => this.#database.engine.exchange(session.createCloseMessages()));
   }
 
   #cancel(session: Session | undefined): void {
@@ -208,11 +210,11 @@ export class Server {
         this.#serveRequest(running);
         continue;
       }
-      if (running === null) for (const task of this.#deferred.splice(0)) task();
+      if (running === null) for (const task of this.#deferredTasks.splice(0)) task();
       for (const session of this.#sessions) {
-        if (session.pauseReason === 'lock' && session.wait?.holders().length === 0) this.#endWait(session, null);
+        if (session.pauseReason === 'lock' && session.lockWait?.getHolders().length === 0) this.#endWait(session, null);
       }
-      const next = this.#scheduler.next(running);
+      const next = this.#scheduler.pickNext(running);
       if (typeof next === 'number') {
         this.#cancelWakeUp = Number.isFinite(next) ? this.#schedule(next, () => {}) : null;
         return;
@@ -263,7 +265,7 @@ export class Server {
 
   /** See `Multiplexer.suspend`. */
   #suspend(transaction: Transaction, abortedSql: string | null): string[] {
-    if (transaction.hasCommitted) {
+    if (transaction.hasCommittedMidway) {
       this.#failNotSimulated(
         'A procedure or a transaction that may have committed in the same query, and then waits,',
         'it cannot be replayed',
@@ -279,10 +281,10 @@ export class Server {
   /** Clears the previous connection's session state from the engine, so that the next connection cannot see it. */
   #clearSessionState(previousSession: Session | null): void {
     if (previousSession === null) return;
-    previousSession.wasDisplaced = true;
+    previousSession.hasLostEngineState = true;
     this.#query('discard sequences');
-    if (!this.#mayHaveLeftovers) return;
-    this.#mayHaveLeftovers = false;
+    if (!this.#mayHaveTempObjects) return;
+    this.#mayHaveTempObjects = false;
     const [leftover] = this.#query(
       `select 'The temporary table ' || relname from pg_class where relnamespace = pg_my_temp_schema() and relkind <> 'i'
        union all select 'The cursor ' || name || ' WITH HOLD' from pg_cursors where is_holdable`,
@@ -300,12 +302,12 @@ export class Server {
       if (!session.isClosed) this.#activate(session);
       return;
     }
-    let isReady = false;
-    while (!isReady && session.hasRequest) {
-      isReady = this.#handle(transaction, session.inbox.shift() as ClientMessage);
+    let isReadyForQuery = false;
+    while (!isReadyForQuery && session.hasRequest) {
+      isReadyForQuery = this.#handleMessage(transaction, session.inbox.shift() as ClientMessage);
       if (this.#running !== transaction) return;
     }
-    const hasEnded = isReady && transaction.status === 'I';
+    const hasEnded = isReadyForQuery && transaction.status === 'I';
     const { sleptUs, writeCountAtStart, hasFailed } = transaction;
     const didCommit =
       hasEnded &&
@@ -314,21 +316,21 @@ export class Server {
         (writeCountAtStart !== null && writeCountAtStart !== this.#countWriteTransactions()));
     transaction.sleptUs = 0;
     transaction.lastActiveUs = this.#host.nowUs();
-    if (hasEnded) this.#end(transaction);
+    if (hasEnded) this.#endTransaction(transaction);
     if (didCommit && this.#pendingCommitFault === 'after') return this.#injectLostCommit(session, 'after');
     const respond = (): void => {
       session.pauseReason = null;
       session.flush();
-      if (isReady && !hasEnded) this.#startIdleTimeout(session);
+      if (isReadyForQuery && !hasEnded) this.#startIdleTimeout(session);
       this.#enqueue(session);
     };
     if (sleptUs === 0 && !didCommit) return respond();
     session.pauseReason = sleptUs > 0 ? 'sleep' : 'commit';
-    this.#schedule(sleptUs + (didCommit ? COMMIT_US : 0), respond);
+    this.#schedule(sleptUs + (didCommit ? COMMIT_DELAY_US : 0), respond);
   }
 
   /** Handles one client message. Returns whether the connection is then ready for a new query. */
-  #handle(transaction: Transaction, request: ClientMessage): boolean {
+  #handleMessage(transaction: Transaction, request: ClientMessage): boolean {
     const { session } = transaction;
     const statement = session.getStatement(request);
     const text = (request.type === 'Q' || request.type === 'E' ? statement?.text : undefined) ?? '';
@@ -354,16 +356,16 @@ export class Server {
       tape,
       effects,
     });
-    const isReady = responses.some(({ type }) => type === 'Z');
-    if ('QS'.includes(request.type) && !isReady)
+    const isReadyForQuery = responses.some(({ type }) => type === 'Z');
+    if ('QS'.includes(request.type) && !isReadyForQuery)
       this.#failNotSimulated('A statement that ends PGlite', statement?.text);
     if (statement !== null) this.#afterStatement(transaction, statement, responses);
     session.clearWait();
     session.queueResponses(responses);
     if (statement !== null && (text !== '' || responses.some(({ type }) => type === 'E'))) {
-      request.reportAction?.(toStoryAction(statement, responses));
+      request.reportAction?.(toReportedAction(statement, responses));
     }
-    return isReady;
+    return isReadyForQuery;
   }
 
   /** Returns the engine's responses to a message, or null if the message blocks on a lock or closes the connection. */
@@ -375,25 +377,25 @@ export class Server {
       transaction.pendingFailure = null;
       // A `COMMIT` that fails ends its transaction.
       if (parseTransactionEnd(session.getStatement(request)?.text ?? '') === 'commit') this.#multiplexer.rollBack();
-      return replaceError(engine.exchange([request.type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE]), pendingFailure);
+      return replaceError(engine.exchange([request.type === 'Q' ? FAILING_QUERY : FAILING_EXECUTE]), pendingFailure);
     }
     const { locks } = session;
     this.#execution = execution;
-    const responses = session.perform(request, (messages) => engine.exchange(messages));
+    const responses = session.sendToEngine(request, (messages) => engine.exchange(messages));
     this.#execution = null;
     if (transaction.terminatesItself) {
       this.#close(session, [TERMINATED]);
       return null;
     }
     if (execution.blockedOn === null && engine.awaitedLock === null) return responses;
-    const error = session.wait?.error;
+    const error = session.lockWait?.error;
     if (error != null) return replaceError(responses, errorResponse(error.slice(0, 5), error.slice(5)));
     session.locks = locks;
     transaction.sleptUs = 0;
-    transaction.hasCommitted ||= getCommandTags(responses).includes('COMMIT') || /\bconcurrently\b/i.test(text);
+    transaction.hasCommittedMidway ||= getCommandTags(responses).includes('COMMIT') || /\bconcurrently\b/i.test(text);
     // Outside of a transaction block, a procedure may have committed a part of its work.
-    transaction.hasCommitted ||= !transaction.hasBegun && /^\s*(?:call\b|do\b.*\bcommit\b)/is.test(text);
-    this.#block(execution, request);
+    transaction.hasCommittedMidway ||= !transaction.hasBegun && /^\s*(?:call\b|do\b.*\bcommit\b)/is.test(text);
+    this.#startLockWait(execution, request);
     return null;
   }
 
@@ -406,7 +408,7 @@ export class Server {
     }
     transaction.isCommitting = willCommit(statement.text, transaction.status !== 'I' || transaction.hasBegun);
     if (!transaction.isCommitting || this.#pendingCommitFault !== 'before') return;
-    reportAction?.({ ...toStoryAction(statement, []), error: 'a lost connection' });
+    reportAction?.({ ...toReportedAction(statement, []), error: 'a lost connection' });
     this.#injectLostCommit(transaction.session, 'before');
   }
 
@@ -416,12 +418,12 @@ export class Server {
     const tags = getCommandTags(responses);
     const unsupported = tags.find((tag) => UNSUPPORTED_TAGS.test(tag));
     if (unsupported !== undefined) this.#failNotSimulated(`\`${unsupported}\``, SHARED_SESSION_REASON);
-    if (database.engine.triedLoadAfterCheckpoint) {
+    if (database.engine.hasRejectedLibraryLoad) {
       this.#failNotSimulated(`The library that \`${text}\` needs`, 'it is not among the `extensions` of `postgres(…)`');
     }
     const error = responses.find(({ type }) => type === 'E');
     if (
-      transaction.session.wasDisplaced &&
+      transaction.session.hasLostEngineState &&
       /^(?:currval|lastval).* not yet defined/.test((error && parseErrorFields(error)['M']) ?? '')
     ) {
       this.#failNotSimulated('`currval` or `lastval` outside of the transaction of `nextval`', SHARED_SESSION_REASON);
@@ -437,12 +439,12 @@ export class Server {
       transaction.changesSettings = true;
       for (const name of findCustomSettingNames(text)) database.customSettingNames.add(name);
     }
-    this.#mayHaveLeftovers ||= /\b(?:temp|temporary|pg_temp|hold)\b/i.test(text);
+    this.#mayHaveTempObjects ||= /\b(?:temp|temporary|pg_temp|hold)\b/i.test(text);
     if (tags.some((tag) => tag.endsWith('LISTEN')))
       transaction.channels = applyListenStatements(transaction.channels, text);
   }
 
-  #end(transaction: Transaction): void {
+  #endTransaction(transaction: Transaction): void {
     const { session } = transaction;
     this.#running = null;
     this.#transactions.delete(session);
@@ -454,8 +456,8 @@ export class Server {
       this.#query(channels.map((channel) => `listen ${quoteIdentifier(channel)}`).join(';'));
     }
     if (transaction.changesSettings) {
-      session.settings.read(this.#database.customSettingNames);
-      this.#multiplexer.forgetSettings();
+      session.settings.refreshFromEngine(this.#database.customSettingNames);
+      this.#multiplexer.invalidateSettings();
     }
     this.#multiplexer.release(transaction);
     for (const { body } of transaction.notifications) {
@@ -475,16 +477,16 @@ export class Server {
   }
 
   #startIdleTimeout(session: Session): void {
-    const limitMs = Number(session.settings.get('idle_in_transaction_session_timeout'));
-    if (!(limitMs > 0) || session.inbox.length > 0 || session.isClosed) return;
+    const timeoutMs = Number(session.settings.get('idle_in_transaction_session_timeout'));
+    if (!(timeoutMs > 0) || session.inbox.length > 0 || session.isClosed) return;
     const error = fatalError('25P03', 'terminating connection due to idle-in-transaction timeout');
-    session.cancelIdleTimeout = this.#schedule(1_000 * limitMs, () => this.#close(session, [error]));
+    session.cancelIdleTimeout = this.#schedule(1_000 * timeoutMs, () => this.#close(session, [error]));
   }
 
   // ── Waits for locks ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /** The engine cannot pause mid-statement, so a blocked statement is cancelled, and retried when the wait ends. */
-  #block({ transaction, blockedOn }: Execution, request: ClientMessage): void {
+  #startLockWait({ transaction, blockedOn }: Execution, request: ClientMessage): void {
     const { session } = transaction;
     const { awaitedLock } = this.#database.engine;
     const statement = session.getStatement(request) ?? { text: 'COMMIT', values: [] };
@@ -493,14 +495,15 @@ export class Server {
     session.inbox.unshift(request);
     session.pauseReason = 'lock';
     session.flush();
-    if (session.wait === null) {
-      request.reportAction?.({ ...toStoryAction(statement, []), result: 'nothing yet: the lock is taken' });
-      const limit = getWaitTimeout(blockedOn?.timeouts ?? timeouts);
+    if (session.lockWait === null) {
+      request.reportAction?.({ ...toReportedAction(statement, []), result: 'nothing yet: the lock is taken' });
+      const timeout = getWaitTimeout(blockedOn?.timeouts ?? timeouts);
       const cancelTimers =
-        limit === null ? [] : [this.#schedule(1_000 * limit.ms, () => this.#endWait(session, limit.error))];
-      session.wait = { holders: () => [], error: null, cancelTimers };
+        timeout === null ? [] : [this.#schedule(1_000 * timeout.ms, () => this.#endWait(session, timeout.error))];
+      session.lockWait = { getHolders: () => [], error: null, cancelTimers };
     }
-    if (blockedOn !== null) session.wait.holders = () => findAdvisoryHolders(this.#sessions, blockedOn.lock, session);
+    if (blockedOn !== null)
+      session.lockWait.getHolders = () => findAdvisoryHolders(this.#sessions, blockedOn.lock, session);
     else if (awaitedLock !== null) {
       const holders = this.#multiplexer
         .findLockHolders(awaitedLock)
@@ -511,15 +514,15 @@ export class Server {
         return this.#close(session, null);
       }
       const releaseCounts = holders.map((holder) => holder.lockReleaseCount);
-      session.wait.holders = () =>
+      session.lockWait.getHolders = () =>
         holders.filter((holder, index) => !holder.isClosed && holder.lockReleaseCount === releaseCounts[index]);
     }
     const checkDeadlock = (): void => void (isDeadlocked(session) && this.#endWait(session, DEADLOCK));
-    session.wait.cancelTimers.push(this.#schedule(DEADLOCK_TIMEOUT_US, checkDeadlock));
+    session.lockWait.cancelTimers.push(this.#schedule(DEADLOCK_TIMEOUT_US, checkDeadlock));
   }
 
   #endWait(session: Session, error: string | null): void {
-    if (session.wait !== null) session.wait.error ??= error;
+    if (session.lockWait !== null) session.lockWait.error ??= error;
     if (session.pauseReason === 'lock') session.pauseReason = null;
     this.#enqueue(session);
   }

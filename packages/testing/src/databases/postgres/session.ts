@@ -37,15 +37,15 @@ export interface Lock {
 }
 
 /** A statement that waits for a lock. Its transaction is suspended, and the statement is retried. */
-export interface Wait {
+export interface LockWait {
   /** Returns the connections that block the statement. The statement is retried when there are none. */
-  holders: () => readonly Session[];
+  getHolders: () => readonly Session[];
   /** The error with which the wait ends after a timeout, a cancel request or a deadlock. */
   error: string | null;
   readonly cancelTimers: (() => void)[];
 }
 
-const MAX_STORY_ROWS = 3;
+const MAX_REPORTED_ROWS = 3;
 
 export class Session {
   readonly pid: number;
@@ -55,23 +55,23 @@ export class Session {
   /** The advisory locks held, with one entry per acquisition. */
   locks: readonly Lock[] = [];
   channels: ReadonlySet<string> = new Set();
-  wait: Wait | null = null;
+  lockWait: LockWait | null = null;
   /** Why the session accepts no messages now, or null. */
   pauseReason: 'commit' | 'sleep' | 'lock' | null = null;
   /** Whether a switch to another connection has cleared this session's state, such as `currval`, from the engine. */
-  wasDisplaced = false;
+  hasLostEngineState = false;
   isClosed = false;
   /** How many times the session has released row or table locks. */
   lockReleaseCount = 0;
   /** Cancels the timer for `idle_in_transaction_session_timeout`. */
   cancelIdleTimeout: (() => void) | null = null;
   readonly #socket: Socket;
-  #unread: Buffer = Buffer.alloc(0);
+  #unparsedBytes: Buffer = Buffer.alloc(0);
   #outbox: Message[] = [];
   /** The body of each prepared statement's `Parse` message, without the name, keyed by the program's statement name. */
   readonly #definitions = new Map<string, Buffer>();
   /** The program's statement names. In the engine, each is named after the connection and its index in this list. */
-  readonly #names: string[] = [];
+  readonly #statementNames: string[] = [];
   readonly #portals = new Map<string, Statement>();
 
   constructor(pid: number, socket: Socket, settings: Settings) {
@@ -81,8 +81,8 @@ export class Session {
   }
 
   receive(bytes: Buffer, reportAction: ReportAction | null): void {
-    const { messages, rest } = parseMessages(Buffer.concat([this.#unread, bytes]));
-    this.#unread = rest;
+    const { messages, rest } = parseMessages(Buffer.concat([this.#unparsedBytes, bytes]));
+    this.#unparsedBytes = rest;
     this.inbox = this.inbox.concat(messages.map((each) => ({ ...each, reportAction })));
   }
 
@@ -115,8 +115,8 @@ export class Session {
   }
 
   clearWait(): void {
-    for (const cancel of this.wait?.cancelTimers ?? []) cancel();
-    this.wait = null;
+    for (const cancel of this.lockWait?.cancelTimers ?? []) cancel();
+    this.lockWait = null;
   }
 
   /** Releases the locks that end when a transaction finishes or fails. */
@@ -166,27 +166,27 @@ export class Session {
    * Sends a message to the engine, rewriting statement names to be unique per connection. The unnamed statement also
    * gets a name, because it must survive other connections' transactions.
    */
-  perform(request: Message, send: (messages: readonly Message[]) => Message[]): Message[] {
+  sendToEngine(request: Message, send: (messages: readonly Message[]) => Message[]): Message[] {
     const { type, body } = request;
-    const [first, rest] = readCString(body);
+    const [firstField, rest] = readCString(body);
     let responses: Message[];
     if (type === 'P') {
-      if (first === '') send([this.#createCloseMessage('')]);
-      responses = send([message(type, this.#getEngineName(first), rest)]);
-      if (responses.some((response) => response.type === '1')) this.#definitions.set(first, rest);
+      if (firstField === '') send([this.#createCloseMessage('')]);
+      responses = send([message(type, this.#getEngineName(firstField), rest)]);
+      if (responses.some((response) => response.type === '1')) this.#definitions.set(firstField, rest);
     } else if (type === 'B') {
       const [name, values] = readCString(rest);
-      this.#portals.set(first, this.getStatement(request) as Statement);
-      responses = send([message(type, first, this.#getEngineName(name), values)]);
-    } else if ((type === 'D' || type === 'C') && first.startsWith('S')) {
-      responses = send([message(type, `S${this.#getEngineName(first.slice(1))}`)]);
+      this.#portals.set(firstField, this.getStatement(request) as Statement);
+      responses = send([message(type, firstField, this.#getEngineName(name), values)]);
+    } else if ((type === 'D' || type === 'C') && firstField.startsWith('S')) {
+      responses = send([message(type, `S${this.#getEngineName(firstField.slice(1))}`)]);
     } else responses = send([request]);
     return responses.map((response) => (response.type === 'E' ? this.#restoreClientNames(response) : response));
   }
 
   /** Returns the messages that close this session's prepared statements. */
-  unprepare(): Message[] {
-    return this.#names.map((name) => this.#createCloseMessage(name));
+  createCloseMessages(): Message[] {
+    return this.#statementNames.map((name) => this.#createCloseMessage(name));
   }
 
   #createCloseMessage(name: string): Message {
@@ -194,30 +194,32 @@ export class Session {
   }
 
   #getEngineName(name: string): string {
-    if (!this.#names.includes(name)) this.#names.push(name);
-    return `polder_${this.pid}_${this.#names.indexOf(name)}`;
+    if (!this.#statementNames.includes(name)) this.#statementNames.push(name);
+    return `polder_${this.pid}_${this.#statementNames.indexOf(name)}`;
   }
 
   #restoreClientNames({ type, body }: Message): Message {
     const restoredText = body
       .toString()
-      .replace(/"polder_\d+_(\d+)"/g, (_, index) => `"${this.#names[Number(index)]}"`);
+      .replace(/"polder_\d+_(\d+)"/g, (_, index) => `"${this.#statementNames[Number(index)]}"`);
     return { type, body: Buffer.from(restoredText) };
   }
 }
 
 /** Describes a statement and its outcome for the run's failure report. */
-export function toStoryAction({ text, values }: Statement, responses: readonly Message[]) {
-  const valueText = (value: Buffer | null): string => value?.toString() ?? 'null';
-  const parameters = values.map((value, index) => `$${index + 1} = ${valueText(value)}`).join(', ');
+export function toReportedAction({ text, values }: Statement, responses: readonly Message[]) {
+  const formatValue = (value: Buffer | null): string => value?.toString() ?? 'null';
+  const parameters = values.map((value, index) => `$${index + 1} = ${formatValue(value)}`).join(', ');
   const data = `${text.replace(/\s+/g, ' ').trim()}${parameters === '' ? '' : ` with ${parameters}`}`;
   const action = { type: 'command', target: 'PostgreSQL', data, statement: text } as const;
   const error = responses.find(({ type }) => type === 'E');
   if (error !== undefined)
     return { ...action, error: `${parseErrorFields(error)['C']} ${parseErrorFields(error)['M']}` };
   const rows = responses.filter(({ type }) => type === 'D');
-  const rowTexts = rows.slice(0, MAX_STORY_ROWS).map(({ body }) => `(${parseValues(body).map(valueText).join(', ')})`);
-  if (rows.length > MAX_STORY_ROWS) rowTexts.push(`and ${rows.length - MAX_STORY_ROWS} more rows`);
+  const rowTexts = rows
+    .slice(0, MAX_REPORTED_ROWS)
+    .map(({ body }) => `(${parseValues(body).map(formatValue).join(', ')})`);
+  if (rows.length > MAX_REPORTED_ROWS) rowTexts.push(`and ${rows.length - MAX_REPORTED_ROWS} more rows`);
   const tag = getCommandTags(responses).at(-1) ?? '';
   if (rows.length > 0) return { ...action, result: rowTexts.join(' ') };
   return tag === data.toUpperCase() ? action : { ...action, result: tag === 'SELECT 0' ? 'no rows' : tag };

@@ -9,8 +9,8 @@ import { type Message, message, parseErrorFields, parseValues, quoteLiteral } fr
 const REPORTED_PARAMETERS = `application_name client_encoding DateStyle default_transaction_read_only in_hot_standby
   integer_datetimes IntervalStyle is_superuser server_encoding server_version standard_conforming_strings TimeZone`;
 /** These settings are applied last, because the new role may lack permission to change the others. */
-const ROLES = ['session_authorization', 'role'];
-export const AS_SUPERUSER = 'set session authorization postgres;reset role;reset all';
+const ROLE_SETTINGS = ['session_authorization', 'role'];
+export const BECOME_SUPERUSER_SQL = 'set session authorization postgres;reset role;reset all';
 
 /** An error from one of the simulator's internal statements. */
 export class SqlError extends Error {
@@ -46,7 +46,7 @@ export class Settings {
   /** The connection's initial values, which `RESET` restores. Null before its first transaction. */
   #initialValues: ReadonlyMap<string, string> | null = null;
   #values: ReadonlyMap<string, string> = new Map();
-  #sql = '';
+  #applySql = '';
 
   /** `parameters` comes from the startup message. */
   constructor(engine: Engine, parameters: ReadonlyMap<string, string>) {
@@ -75,14 +75,14 @@ export class Settings {
       this.#initialValues = new Map([...this.#readUserDefaults(), ...this.#startupValues]);
       this.#setValues(this.#initialValues);
     }
-    if (appliedSql !== this.#sql) queryRows(this.#engine, this.#sql);
-    return this.#sql;
+    if (appliedSql !== this.#applySql) queryRows(this.#engine, this.#applySql);
+    return this.#applySql;
   }
 
   /** Reads back from the engine the settings that a transaction has changed. */
-  read(customSettingNames: ReadonlySet<string>): void {
+  refreshFromEngine(customSettingNames: ReadonlySet<string>): void {
     const customSettings = [...customSettingNames, ...this.#values.keys()].filter((name) => name.includes('.'));
-    const names = `unnest(array[${[...customSettings, ...ROLES].map(quoteLiteral).join(', ')}])`;
+    const names = `unnest(array[${[...customSettings, ...ROLE_SETTINGS].map(quoteLiteral).join(', ')}])`;
     const rows = queryRows(
       this.#engine,
       `select lower(name), setting from pg_settings where source = 'session' and name !~ '^transaction_[idr]';
@@ -95,11 +95,11 @@ export class Settings {
    * Returns the defaults set by `ALTER DATABASE` and `ALTER ROLE`. A user without a role is treated as the superuser.
    */
   #readUserDefaults(): (readonly [string, string])[] {
-    const role = `from pg_roles where rolname = ${quoteLiteral(this.#user)}`;
+    const fromRoleClause = `from pg_roles where rolname = ${quoteLiteral(this.#user)}`;
     const rows = queryRows(
       this.#engine,
-      `select unnest(setconfig) from pg_db_role_setting where setrole in (0, (select oid ${role})) order by setrole;
-       select 'session_authorization=' || rolname ${role}`,
+      `select unnest(setconfig) from pg_db_role_setting where setrole in (0, (select oid ${fromRoleClause})) order by setrole;
+       select 'session_authorization=' || rolname ${fromRoleClause}`,
     );
     return rows.map(([row]) => [row?.replace(/=.*/s, '').toLowerCase() ?? '', row?.replace(/.*?=/s, '') ?? '']);
   }
@@ -107,8 +107,8 @@ export class Settings {
   #setValues(values: ReadonlyMap<string, string>): void {
     this.#values = values;
     const calls = [...values]
-      .sort(([a], [b]) => ROLES.indexOf(a) - ROLES.indexOf(b))
+      .sort(([a], [b]) => ROLE_SETTINGS.indexOf(a) - ROLE_SETTINGS.indexOf(b))
       .map(([name, value]) => `select polder_set_config(${quoteLiteral(name)}, ${quoteLiteral(value)}, false)`);
-    this.#sql = [AS_SUPERUSER, ...calls].join(';');
+    this.#applySql = [BECOME_SUPERUSER_SQL, ...calls].join(';');
   }
 }

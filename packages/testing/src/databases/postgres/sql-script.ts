@@ -6,7 +6,7 @@ export interface ScriptStatement {
   /** The offset of its first token in the script. */
   readonly offset: number;
   /** The rows that follow `COPY … FROM stdin`. */
-  readonly data?: string;
+  readonly copyData?: string;
 }
 
 const TOKEN = new RegExp(
@@ -20,7 +20,7 @@ const TOKEN = new RegExp(
     .join('|'),
   'uy',
 );
-const ROUTINE = /^create\s+(?:or\s+replace\s+)?(?:function|procedure)\b/i;
+const CREATE_ROUTINE = /^create\s+(?:or\s+replace\s+)?(?:function|procedure)\b/i;
 const COPY_FROM_STDIN = /^copy\b.*\bfrom\s+stdin\b/is;
 
 /** Returns the statements of a script. A meta-command such as `\restrict` counts as a statement. */
@@ -41,7 +41,7 @@ export function splitStatements(script: string): ScriptStatement[] {
       text += token;
     } else if (text !== '') {
       const copy = COPY_FROM_STDIN.test(text) ? readCopyData(script, position) : null;
-      statements.push({ text: text.trimEnd(), offset, ...(copy && { data: copy.data }) });
+      statements.push({ text: text.trimEnd(), offset, ...(copy && { copyData: copy.data }) });
       [text, depth, position] = ['', 0, copy?.end ?? position];
     }
   }
@@ -54,7 +54,7 @@ export function splitStatements(script: string): ScriptStatement[] {
  */
 function getDepthChange(token: string, precedingText: string): number {
   if (token === '(' || token === ')') return token === '(' ? 1 : -1;
-  if (!/^(?:atomic|case|end)$/i.test(token) || !ROUTINE.test(precedingText)) return 0;
+  if (!/^(?:atomic|case|end)$/i.test(token) || !CREATE_ROUTINE.test(precedingText)) return 0;
   if (/^atomic$/i.test(token)) return /\bbegin\s+$/i.test(precedingText) ? 1 : 0;
   return /^end$/i.test(token) ? -1 : 1;
 }

@@ -20,10 +20,10 @@ const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
 };
 
 /** Returns the name of the unsupported feature that these statements use, if any. */
-export function findUnsupported(sql: string, hasGuards: boolean): string | undefined {
+export function findUnsupported(sql: string, hasPreparedTransactions: boolean): string | undefined {
   const withoutComments = sql.replace(COMMENTS, ' ');
   // A DEFERRABLE transaction would wait for a safe snapshot, and the simulator detects only lock waits.
-  if (hasGuards && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(withoutComments)) {
+  if (hasPreparedTransactions && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(withoutComments)) {
     return 'A `DEFERRABLE` transaction beside one that stays open';
   }
   return Object.entries(UNSUPPORTED).find(([, pattern]) => pattern.test(withoutComments))?.[0];
@@ -53,8 +53,8 @@ export function findCustomSettingNames(sql: string): string[] {
 }
 
 /** Returns the channels of a connection after the `LISTEN` and `UNLISTEN` in these statements. */
-export function applyListenStatements(before: ReadonlySet<string>, sql: string): ReadonlySet<string> {
-  const channels = new Set(before);
+export function applyListenStatements(previousChannels: ReadonlySet<string>, sql: string): ReadonlySet<string> {
+  const channels = new Set(previousChannels);
   for (const [, unlistenPrefix, quoted, unquoted = ''] of sql.replace(COMMENTS, ' ').matchAll(LISTEN)) {
     const channel = (quoted?.replaceAll('""', '"') ?? unquoted.toLowerCase()).slice(0, 63);
     if (unlistenPrefix === undefined) channels.add(channel);
@@ -123,9 +123,9 @@ export class Routines {
 
   /** Whether the statements may write or lock rows. Returns true when in doubt. */
   mayWrite(sql: string): boolean {
-    const writes = ({ text }: { text: string }): boolean =>
+    const isWrite = ({ text }: { text: string }): boolean =>
       parseTransactionEnd(text) === null && (!READ.test(text) || WRITE.test(text));
-    return splitStatements(sql).some(writes) || this.isCalledBy(sql);
+    return splitStatements(sql).some(isWrite) || this.isCalledBy(sql);
   }
 
   /** Whether the statements call a routine that runs `SET` or `NOTIFY`, whose effects no lock or write reveals. */

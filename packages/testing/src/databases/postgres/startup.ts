@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 
 export interface StartupHandler {
   /** Wraps a socket in TLS. */
-  upgradeToTls(plain: Socket): Socket;
+  upgradeToTls(plainSocket: Socket): Socket;
   /** Takes over the socket. `rest` holds the bytes that followed the startup message. */
   onStartup(socket: Socket, parameters: ReadonlyMap<string, string>, rest: Buffer): void;
   onCancel(pid: number): void;

@@ -76,7 +76,7 @@ export class Transaction {
   /** Total `pg_sleep` time since the last response. */
   sleptUs = 0;
   /** Whether the transaction has committed and continued, as with `COMMIT AND CHAIN`. If so, it cannot be replayed. */
-  hasCommitted = false;
+  hasCommittedMidway = false;
   /**
    * Whether the transaction's reads must stay in the log, because it has written, has locked rows or holds a snapshot.
    */
@@ -104,7 +104,7 @@ export class Transaction {
     if (last !== undefined) this.hasFailed = last.type === 'E' || tags.at(-1) === 'ROLLBACK';
     this.status = statusAfter(step) ?? this.status;
     this.hasBegun ||= tags.includes('BEGIN') || tags.includes('START TRANSACTION');
-    this.hasCommitted ||= tags.includes('COMMIT');
+    this.hasCommittedMidway ||= tags.includes('COMMIT');
     this.isPinned ||= tags.some((tag) => !CONTROL_TAG.test(tag) && !QUERY_TAG.test(tag));
   }
 
@@ -131,8 +131,8 @@ export class Transaction {
   }
 
   #releaseToSavepoint(): void {
-    const retained = this.#savepoints.at(-1)?.locks ?? [];
-    this.session.locks = this.session.locks.filter((lock) => lock.scope === 'session' || retained.includes(lock));
+    const savepointLocks = this.#savepoints.at(-1)?.locks ?? [];
+    this.session.locks = this.session.locks.filter((lock) => lock.scope === 'session' || savepointLocks.includes(lock));
     this.session.lockReleaseCount++;
   }
 
@@ -163,8 +163,10 @@ export function pruneQueries(entries: readonly LogEntry[]): Directive[] {
     if (!isStep(entry)) return entry.kind === 'control' ? [entry] : [];
     const tags = getCommandTags(entry.responses);
     const statements = tags.some((tag) => CONTROL_TAG.test(tag)) ? splitStatements(entry.text) : [];
-    const retained = statements.filter((_, index) => CONTROL_TAG.test(tags[index] ?? '')).map(({ text }) => text);
-    return [...retained, ...(tags.length > 0 ? entry.effects : [])].map((sql) => ({ sql, kind: 'control' }));
+    const controlStatements = statements
+      .filter((_, index) => CONTROL_TAG.test(tags[index] ?? ''))
+      .map(({ text }) => text);
+    return [...controlStatements, ...(tags.length > 0 ? entry.effects : [])].map((sql) => ({ sql, kind: 'control' }));
   });
 }
 

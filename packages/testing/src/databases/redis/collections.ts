@@ -2,8 +2,8 @@
 import {
   addFloats,
   addInt64,
-  Blocked,
-  type Call,
+  BlockedCommand,
+  type CommandCall,
   type Commands,
   failArity,
   failSyntax,
@@ -21,26 +21,29 @@ import { fail, NULL_ARRAY, OK, type Reply } from './resp.ts';
 // ── Hashes ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Each entry is `[arity, handler]`. As in Redis, the arity includes the command name, and -n means at least n. */
-export const HASHES: Commands = {
+export const HASH_COMMANDS: Commands = {
   hset: [-4, (call, key, ...args) => setFields(call, key, args, 'hset')],
   hmset: [-4, (call, key, ...args) => (setFields(call, key, args, 'hmset'), OK)],
-  hsetnx: [4, (call, key, ...args) => (call.db.read(key, 'hash').has(args[0] ?? '') ? 0 : setFields(call, key, args))],
-  hget: [3, ({ db }, key, field) => db.read(key, 'hash').get(field) ?? null],
-  hmget: [-3, ({ db }, key, ...fields) => fields.map((field) => db.read(key, 'hash').get(field) ?? null)],
-  hgetall: [2, ({ db }, key) => ({ type: 'map', pairs: [...db.read(key, 'hash')] })],
-  hkeys: [2, ({ db }, key) => [...db.read(key, 'hash').keys()]],
-  hvals: [2, ({ db }, key) => [...db.read(key, 'hash').values()]],
-  hlen: [2, ({ db }, key) => db.read(key, 'hash').size],
-  hexists: [3, ({ db }, key, field) => Number(db.read(key, 'hash').has(field))],
-  hstrlen: [3, ({ db }, key, field) => db.read(key, 'hash').get(field)?.length ?? 0],
+  hsetnx: [
+    4,
+    (call, key, ...args) => (call.db.getOrEmpty(key, 'hash').has(args[0] ?? '') ? 0 : setFields(call, key, args)),
+  ],
+  hget: [3, ({ db }, key, field) => db.getOrEmpty(key, 'hash').get(field) ?? null],
+  hmget: [-3, ({ db }, key, ...fields) => fields.map((field) => db.getOrEmpty(key, 'hash').get(field) ?? null)],
+  hgetall: [2, ({ db }, key) => ({ type: 'map', pairs: [...db.getOrEmpty(key, 'hash')] })],
+  hkeys: [2, ({ db }, key) => [...db.getOrEmpty(key, 'hash').keys()]],
+  hvals: [2, ({ db }, key) => [...db.getOrEmpty(key, 'hash').values()]],
+  hlen: [2, ({ db }, key) => db.getOrEmpty(key, 'hash').size],
+  hexists: [3, ({ db }, key, field) => Number(db.getOrEmpty(key, 'hash').has(field))],
+  hstrlen: [3, ({ db }, key, field) => db.getOrEmpty(key, 'hash').get(field)?.length ?? 0],
   hdel: [-3, (call, key, ...fields) => removeFrom(call, key, 'hash', fields)],
   hincrby: [
     4,
-    (call, key, field, text) => {
-      const step = parseInt64(text);
+    (call, key, field, incrementText) => {
+      const increment = parseInt64(incrementText);
       const sum = addInt64(
-        parseInt64(call.db.read(key, 'hash').get(field) ?? '0', 'hash value is not an integer'),
-        step,
+        parseInt64(call.db.getOrEmpty(key, 'hash').get(field) ?? '0', 'hash value is not an integer'),
+        increment,
       );
       setFields(call, key, [field, String(sum)]);
       return sum;
@@ -48,11 +51,11 @@ export const HASHES: Commands = {
   ],
   hincrbyfloat: [
     4,
-    (call, key, field, step) => {
-      if (!Number.isFinite(parseDouble(step))) fail('value is NaN or Infinity');
-      const before = call.db.read(key, 'hash').get(field) ?? '0';
-      parseDouble(before, 'hash value is not a float');
-      const sum = addFloats(before, step);
+    (call, key, field, increment) => {
+      if (!Number.isFinite(parseDouble(increment))) fail('value is NaN or Infinity');
+      const oldValue = call.db.getOrEmpty(key, 'hash').get(field) ?? '0';
+      parseDouble(oldValue, 'hash value is not a float');
+      const sum = addFloats(oldValue, increment);
       setFields(call, key, [field, sum]);
       return sum;
     },
@@ -61,32 +64,32 @@ export const HASHES: Commands = {
     -3,
     ({ db }, key, ...args) => {
       const { matches } = parseScanArguments(args);
-      return ['0', [...db.read(key, 'hash')].filter(([field]) => matches(field)).flat()];
+      return ['0', [...db.getOrEmpty(key, 'hash')].filter(([field]) => matches(field)).flat()];
     },
   ],
 };
 
-function setFields({ db }: Call, key: string, args: readonly string[], command = 'hset'): number {
+function setFields({ db }: CommandCall, key: string, args: readonly string[], command = 'hset'): number {
   if (args.length % 2 === 1) failArity(command);
-  const hash = db.read(key, 'hash');
-  const before = hash.size;
+  const hash = db.getOrEmpty(key, 'hash');
+  const oldSize = hash.size;
   for (const [field, value] of toPairs(args)) hash.set(field, value);
   db.store(key, 'hash', hash);
-  return hash.size - before;
+  return hash.size - oldSize;
 }
 
-function removeFrom({ db }: Call, key: string, kind: 'hash' | 'set', names: readonly string[]): number {
-  const collection = db.read(key, kind);
-  const removed = names.filter((name) => collection.delete(name)).length;
-  if (removed > 0) db.store(key, kind, collection);
-  return removed;
+function removeFrom({ db }: CommandCall, key: string, kind: 'hash' | 'set', names: readonly string[]): number {
+  const collection = db.getOrEmpty(key, kind);
+  const removedCount = names.filter((name) => collection.delete(name)).length;
+  if (removedCount > 0) db.store(key, kind, collection);
+  return removedCount;
 }
 
 // ── Lists ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 type ListEnd = 'left' | 'right';
 
-export const LISTS: Commands = {
+export const LIST_COMMANDS: Commands = {
   lpush: [-3, (call, key, ...items) => push(call, key, 'left', items)],
   rpush: [-3, (call, key, ...items) => push(call, key, 'right', items)],
   lpushx: [-3, (call, key, ...items) => (call.db.get(key, 'list') ? push(call, key, 'left', items) : 0)],
@@ -103,7 +106,7 @@ export const LISTS: Commands = {
       move(call, from, to, parseListEnd(fromEnd), parseListEnd(toEnd), parseTimeout(timeout)),
   ],
   brpoplpush: [4, (call, from, to, timeout) => move(call, from, to, 'right', 'left', parseTimeout(timeout))],
-  llen: [2, ({ db }, key) => db.read(key, 'list').length],
+  llen: [2, ({ db }, key) => db.getOrEmpty(key, 'list').length],
   lindex: [3, ({ db }, key, index) => db.get(key, 'list')?.at(parseInteger(index)) ?? null],
   lrange: [4, sliceList],
   ltrim: [
@@ -134,12 +137,12 @@ export const LISTS: Commands = {
   ],
   lrem: [
     4,
-    ({ db }, key, text, item) => {
-      const [count, list] = [parseInteger(text), db.read(key, 'list')];
-      const found = new Set(findPositions(list, item, count < 0).slice(0, Math.abs(count) || Infinity));
-      const remaining = list.filter((_, index) => !found.has(index));
-      if (found.size > 0) db.store(key, 'list', remaining);
-      return found.size;
+    ({ db }, key, countText, item) => {
+      const [count, list] = [parseInteger(countText), db.getOrEmpty(key, 'list')];
+      const indexesToRemove = new Set(findPositions(list, item, count < 0).slice(0, Math.abs(count) || Infinity));
+      const remaining = list.filter((_, index) => !indexesToRemove.has(index));
+      if (indexesToRemove.size > 0) db.store(key, 'list', remaining);
+      return indexesToRemove.size;
     },
   ],
   lpos: [-3, findElementPosition],
@@ -150,15 +153,15 @@ function parseListEnd(text: string): ListEnd {
   return end === 'left' || end === 'right' ? end : failSyntax();
 }
 
-function push({ db }: Call, key: string, end: ListEnd, items: readonly string[]): number {
-  const list = db.read(key, 'list');
+function push({ db }: CommandCall, key: string, end: ListEnd, items: readonly string[]): number {
+  const list = db.getOrEmpty(key, 'list');
   for (const item of items) list[end === 'left' ? 'unshift' : 'push'](item);
   db.store(key, 'list', list);
   return list.length;
 }
 
-function pop({ db }: Call, key: string, end: ListEnd, count: number): string[] {
-  const list = db.read(key, 'list');
+function pop({ db }: CommandCall, key: string, end: ListEnd, count: number): string[] {
+  const list = db.getOrEmpty(key, 'list');
   const items = end === 'left' ? list.splice(0, count) : list.splice(Math.max(0, list.length - count)).reverse();
   if (items.length > 0) db.store(key, 'list', list);
   return items;
@@ -178,30 +181,30 @@ function createBlockingPopHandler(command: string, end: ListEnd): Commands[strin
     const timeoutMs = parseTimeout(keys.pop());
     const key = keys.find((each) => call.db.get(each, 'list') !== undefined);
     if (key !== undefined) return [key, ...pop(call, key, end, 1)];
-    return new Blocked({
+    return new BlockedCommand({
       kind: 'list',
       keys,
       timeoutMs,
-      retry: (readyKey) => [command, readyKey, '0'],
+      getRetryCommand: (readyKey) => [command, readyKey, '0'],
       immediateReply: NULL_ARRAY,
     });
   };
 }
 
 function move(
-  call: Call,
+  call: CommandCall,
   from: string,
   to: string,
   fromEnd: ListEnd,
   toEnd: ListEnd,
   timeoutMs?: number,
-): Reply | Blocked {
+): Reply | BlockedCommand {
   const list = call.db.get(from, 'list');
   if (list === undefined) {
-    const retry = (): string[] => ['lmove', from, to, fromEnd, toEnd];
+    const getRetryCommand = (): string[] => ['lmove', from, to, fromEnd, toEnd];
     return timeoutMs === undefined
       ? null
-      : new Blocked({ kind: 'list', keys: [from], timeoutMs, retry, immediateReply: null });
+      : new BlockedCommand({ kind: 'list', keys: [from], timeoutMs, getRetryCommand, immediateReply: null });
   }
   // Throws if the destination has the wrong type.
   call.db.get(to, 'list');
@@ -212,8 +215,8 @@ function move(
   return item;
 }
 
-function sliceList({ db }: Call, key: string, from: string, to: string): string[] {
-  const [first, last, list] = [parseInteger(from), parseInteger(to), db.read(key, 'list')];
+function sliceList({ db }: CommandCall, key: string, from: string, to: string): string[] {
+  const [first, last, list] = [parseInteger(from), parseInteger(to), db.getOrEmpty(key, 'list')];
   return list.slice(...toSliceBounds(first, last, list.length));
 }
 
@@ -222,7 +225,7 @@ function findPositions(list: readonly string[], item: string, isBackwards: boole
   return isBackwards ? positions.reverse() : positions;
 }
 
-function findElementPosition({ db }: Call, key: string, item: string, ...options: string[]): Reply {
+function findElementPosition({ db }: CommandCall, key: string, item: string, ...options: string[]): Reply {
   let [rank, count, maxLength]: [number, number | null, number] = [1, null, 0];
   while (options.length > 0) {
     const [name, value] = [options.shift()?.toLowerCase(), options.shift()];
@@ -236,35 +239,35 @@ function findElementPosition({ db }: Call, key: string, item: string, ...options
       );
     }
   }
-  const list = db.read(key, 'list');
+  const list = db.getOrEmpty(key, 'list');
   const isWithinMaxLength = (index: number): boolean =>
     maxLength === 0 || (rank < 0 ? list.length - 1 - index : index) < maxLength;
-  const found = findPositions(list, item, rank < 0)
+  const positions = findPositions(list, item, rank < 0)
     .filter(isWithinMaxLength)
     .slice(Math.abs(rank) - 1);
-  return count === null ? (found[0] ?? null) : found.slice(0, count || Infinity);
+  return count === null ? (positions[0] ?? null) : positions.slice(0, count || Infinity);
 }
 
 // ── Sets ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-type Combine = (first: Set<string>, others: readonly Set<string>[]) => string[];
+type SetOperation = (first: Set<string>, others: readonly Set<string>[]) => string[];
 
-const SET_OPERATIONS: Readonly<Record<string, Combine>> = {
+const SET_OPERATIONS: Readonly<Record<string, SetOperation>> = {
   sunion: (first, others) => [first, ...others].flatMap((set) => [...set]),
   sinter: (first, others) => [...first].filter((member) => others.every((set) => set.has(member))),
   sdiff: (first, others) => [...first].filter((member) => !others.some((set) => set.has(member))),
 };
 
-export const SETS: Commands = {
+export const SET_COMMANDS: Commands = {
   sadd: [-3, addMembers],
   srem: [-3, (call, key, ...members) => removeFrom(call, key, 'set', members)],
-  scard: [2, ({ db }, key) => db.read(key, 'set').size],
-  smembers: [2, ({ db }, key) => ({ type: 'set', items: listMembers(db.read(key, 'set')) })],
-  sismember: [3, ({ db }, key, member) => Number(db.read(key, 'set').has(member))],
-  smismember: [-3, ({ db }, key, ...members) => members.map((member) => Number(db.read(key, 'set').has(member)))],
+  scard: [2, ({ db }, key) => db.getOrEmpty(key, 'set').size],
+  smembers: [2, ({ db }, key) => ({ type: 'set', items: listMembers(db.getOrEmpty(key, 'set')) })],
+  sismember: [3, ({ db }, key, member) => Number(db.getOrEmpty(key, 'set').has(member))],
+  smismember: [-3, ({ db }, key, ...members) => members.map((member) => Number(db.getOrEmpty(key, 'set').has(member)))],
   sscan: [
     -3,
-    ({ db }, key, ...args) => ['0', listMembers(db.read(key, 'set')).filter(parseScanArguments(args).matches)],
+    ({ db }, key, ...args) => ['0', listMembers(db.getOrEmpty(key, 'set')).filter(parseScanArguments(args).matches)],
   ],
   smove: [
     4,
@@ -300,12 +303,12 @@ export const SETS: Commands = {
   ),
 };
 
-function addMembers({ db }: Call, key: string, ...members: string[]): number {
-  const set = db.read(key, 'set');
-  const before = set.size;
+function addMembers({ db }: CommandCall, key: string, ...members: string[]): number {
+  const set = db.getOrEmpty(key, 'set');
+  const oldSize = set.size;
   for (const member of members) set.add(member);
-  if (set.size > before) db.store(key, 'set', set);
-  return set.size - before;
+  if (set.size > oldSize) db.store(key, 'set', set);
+  return set.size - oldSize;
 }
 
 /** Lists a set's members. Redis guarantees no order, but keeps small integer sets sorted. */
@@ -315,8 +318,8 @@ function listMembers(set: ReadonlySet<string>): string[] {
 }
 
 /** Picks random members: distinct ones for a positive count, and with replacement for a negative count. */
-function pickRandomMembers({ db, randomInt }: Call, key: string, count: number): string[] {
-  const members = [...db.read(key, 'set')];
+function pickRandomMembers({ db, randomInt }: CommandCall, key: string, count: number): string[] {
+  const members = [...db.getOrEmpty(key, 'set')];
   const chosen: string[] = [];
   while (chosen.length < Math.abs(count) && members.length > 0) {
     const index = randomInt(members.length);
@@ -325,12 +328,12 @@ function pickRandomMembers({ db, randomInt }: Call, key: string, count: number):
   return chosen;
 }
 
-function createSetOperation(name: string, combine: Combine): Commands {
-  const combineSets = ({ db }: Call, keys: readonly string[]): Set<string> => {
-    const [first = new Set<string>(), ...others] = keys.map((key) => db.read(key, 'set'));
+function createSetOperation(name: string, combine: SetOperation): Commands {
+  const combineSets = ({ db }: CommandCall, keys: readonly string[]): Set<string> => {
+    const [first = new Set<string>(), ...others] = keys.map((key) => db.getOrEmpty(key, 'set'));
     return new Set(combine(first, others));
   };
-  const store = (call: Call, target: string, ...keys: string[]): number => {
+  const combineAndStore = (call: CommandCall, target: string, ...keys: string[]): number => {
     const result = combineSets(call, keys);
     call.db.remove(target);
     call.db.store(target, 'set', result);
@@ -338,6 +341,6 @@ function createSetOperation(name: string, combine: Combine): Commands {
   };
   return {
     [name]: [-2, (call, ...keys) => ({ type: 'set', items: listMembers(combineSets(call, keys)) })],
-    [`${name}store`]: [-3, store],
+    [`${name}store`]: [-3, combineAndStore],
   };
 }

@@ -4,7 +4,7 @@ import type { Database, Kind } from './database.ts';
 import { fail, type Reply } from './resp.ts';
 
 /** The context of a data command. */
-export interface Call {
+export interface CommandCall {
   readonly db: Database;
   /** The wall-clock time, which is frozen during a script or transaction. */
   readonly nowMs: number;
@@ -18,21 +18,21 @@ export interface Call {
 }
 
 /** The result of a command that must block until one of `keys` holds a value of type `kind`. */
-export class Blocked {
+export class BlockedCommand {
   readonly kind: Kind;
   readonly keys: readonly string[];
   /** The timeout in milliseconds, or 0 to wait forever. */
   readonly timeoutMs: number;
   /** Returns the command to run when the given key has changed. */
-  readonly retry: (key: string) => readonly string[];
+  readonly getRetryCommand: (key: string) => readonly string[];
   /** The reply inside a script or transaction, where commands never block. */
   readonly immediateReply: Reply;
 
-  constructor({ kind, keys, timeoutMs, retry, immediateReply }: Blocked) {
+  constructor({ kind, keys, timeoutMs, getRetryCommand, immediateReply }: BlockedCommand) {
     this.kind = kind;
     this.keys = keys;
     this.timeoutMs = timeoutMs;
-    this.retry = retry;
+    this.getRetryCommand = getRetryCommand;
     this.immediateReply = immediateReply;
   }
 }
@@ -41,8 +41,8 @@ export class Blocked {
  * Command handlers by lower-case name. As in Redis, the arity includes the command name, and a negative arity means "at
  * least". A handler may throw only before it has changed anything.
  */
-export type Commands<Context = Call> = Readonly<
-  Record<string, readonly [arity: number, run: (call: Context, ...args: string[]) => Reply | Blocked]>
+export type Commands<Context = CommandCall> = Readonly<
+  Record<string, readonly [arity: number, run: (call: Context, ...args: string[]) => Reply | BlockedCommand]>
 >;
 
 export function failSyntax(): never {
@@ -124,8 +124,8 @@ function parseFixedPoint(text: string): bigint {
 
 function roundToMantissa(value: bigint): bigint {
   if (value < 0n) return -roundToMantissa(-value);
-  const excess = BigInt(value.toString(2).length - 64);
-  return excess > 0n ? shiftAndRound(value, excess) << excess : value;
+  const excessBits = BigInt(value.toString(2).length - 64);
+  return excessBits > 0n ? shiftAndRound(value, excessBits) << excessBits : value;
 }
 
 /** Shifts right, rounding half to even. */
@@ -153,18 +153,21 @@ export function compileGlob(pattern: string): (text: string) => boolean {
       .charCodeAt(part.length - 1)
       .toString(16)
       .padStart(2, '0')}`;
-  const source = pattern.replace(/\*+|\[(\^?)((?:\\.|[^\]])*)\]?|\\?./gs, (part, negation: string, inner?: string) => {
-    if (part === '?') return '.';
-    if (inner === undefined) return part.startsWith('*') ? '.*' : toHexEscape(part);
-    const range = (each: string): string =>
-      each.length === 3 ? [each.charAt(0), each.charAt(2)].sort().map(toHexEscape).join('-') : toHexEscape(each);
-    return `[${negation}${inner.replace(/\\.|.-.|./gs, range)}]`;
-  });
+  const source = pattern.replace(
+    /\*+|\[(\^?)((?:\\.|[^\]])*)\]?|\\?./gs,
+    (part, negation: string, classBody?: string) => {
+      if (part === '?') return '.';
+      if (classBody === undefined) return part.startsWith('*') ? '.*' : toHexEscape(part);
+      const translateClassItem = (each: string): string =>
+        each.length === 3 ? [each.charAt(0), each.charAt(2)].sort().map(toHexEscape).join('-') : toHexEscape(each);
+      return `[${negation}${classBody.replace(/\\.|.-.|./gs, translateClassItem)}]`;
+    },
+  );
   const expression = new RegExp(`^${source}$`, 's');
   return (text) => expression.test(text);
 }
 
-interface Scan {
+interface ScanOptions {
   readonly cursor: number;
   readonly count: number;
   readonly matches: (text: string) => boolean;
@@ -172,15 +175,15 @@ interface Scan {
 }
 
 /** Parses the arguments of `SCAN` and its variants. Only `SCAN` itself has `TYPE`. */
-export function parseScanArguments([cursor = '', ...options]: readonly string[], hasType = false): Scan {
+export function parseScanArguments([cursor = '', ...options]: readonly string[], acceptsType = false): ScanOptions {
   if (!/^\d+$/.test(cursor)) fail('invalid cursor');
   if (options.length % 2 === 1) failSyntax();
-  let scan: Scan = { cursor: Number(cursor), count: 10, matches: () => true, kind: null };
+  let scan: ScanOptions = { cursor: Number(cursor), count: 10, matches: () => true, kind: null };
   for (const [name, value] of toPairs(options)) {
     const option = name.toLowerCase();
     if (option === 'match') scan = { ...scan, matches: compileGlob(value) };
     else if (option === 'count' && parseInteger(value) > 0) scan = { ...scan, count: parseInteger(value) };
-    else if (option === 'type' && hasType) scan = { ...scan, kind: value.toLowerCase() };
+    else if (option === 'type' && acceptsType) scan = { ...scan, kind: value.toLowerCase() };
     else failSyntax();
   }
   return scan;

@@ -17,7 +17,7 @@ const KEY_PREFIXES = ['s', 'h', 'l', 't', 'z', 'x'];
 /**
  * The values of each placeholder in the command templates below. Each data type has its own keys; `k` is shared by all.
  */
-const CHOICES: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
+const PLACEHOLDER_VALUES: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
   Object.entries({
     $any: 's1 s2 h1 l1 l2 t1 z1 x1 k',
     ...Object.fromEntries(KEY_PREFIXES.map((kind) => [`$${kind}`, `${`${kind}1 `.repeat(6)}${kind}2 ${kind}2 k`])),
@@ -70,12 +70,12 @@ const COMMAND_TEMPLATES = {
 };
 
 const RUNS = Number(process.env['POLDER_REDIS_RUNS'] ?? 20);
-const TRANSACTIONS = 'MULTI|EXEC|EXEC|EXEC|DISCARD|WATCH $any|UNWATCH|GET';
+const TRANSACTION_TEMPLATES = 'MULTI|EXEC|EXEC|EXEC|DISCARD|WATCH $any|UNWATCH|GET';
 const PCALL_SCRIPT = 'return redis.pcall(unpack(ARGV))';
 
 function arbitraryCommand(templates: string): fc.Arbitrary<string[]> {
   const arbitraryWords = (text: string): fc.Arbitrary<string[]> =>
-    fc.tuple(...text.split(' ').map((word) => fc.constantFrom(...(CHOICES[word] ?? [word]))));
+    fc.tuple(...text.split(' ').map((word) => fc.constantFrom(...(PLACEHOLDER_VALUES[word] ?? [word]))));
   const arbitraryPart = (part: string): fc.Arbitrary<string[]> =>
     part.startsWith('[')
       ? fc.oneof(fc.constant<string[]>([]), arbitraryWords(part.slice(1, -1)))
@@ -95,7 +95,7 @@ function normalizeOrder(words: readonly string[], reply: unknown): unknown {
 async function sendAll(connection: TestConnection, commands: readonly (readonly string[])[]): Promise<unknown[]> {
   connection.send(...commands);
   const replies: unknown[] = [];
-  for (const words of commands) replies.push([words.join(' '), normalizeOrder(words, await connection.reply())]);
+  for (const words of commands) replies.push([words.join(' '), normalizeOrder(words, await connection.readReply())]);
   return replies;
 }
 
@@ -134,18 +134,18 @@ async function runSteps(server: TestServer, version: string, steps: string): Pro
   const connections = [server.connect(), server.connect(), server.connect()];
   for (const connection of connections) await sendAll(connection, [['HELLO', version], ['FLUSHALL']]);
   const replies: unknown[] = [];
-  const blocked = new Set<TestConnection>();
+  const blockedConnections = new Set<TestConnection>();
   for (const step of steps.split(/\||\n +/)) {
     const words = step.split(' ');
     const connection = connections[/^\d/.test(step) ? Number(words.shift()) - 1 : 0] as TestConnection;
     if (words[0] !== '&')
-      replies.push([step, await (words[0] === '?' ? connection.reply() : connection.request(...words))]);
-    else if (blocked.has(connection)) connection.send(words.slice(1));
+      replies.push([step, await (words[0] === '?' ? connection.readReply() : connection.request(...words))]);
+    else if (blockedConnections.has(connection)) connection.send(words.slice(1));
     else {
       connection.send(['PING'], words.slice(1));
-      await connection.reply();
+      await connection.readReply();
     }
-    blocked[words[0] === '&' ? 'add' : 'delete'](connection);
+    blockedConnections[words[0] === '&' ? 'add' : 'delete'](connection);
   }
   return replies;
 }
@@ -190,27 +190,29 @@ for i = 1, 250 do redis.call('XADD', 'x', 'MAXLEN', '~', 120, i, 'a', 'b') end r
 `;
 
 describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-server 7.0", () => {
-  let real: TestServer;
+  let realServer: TestServer;
   beforeAll(async () => {
-    real = await startRealRedis();
+    realServer = await startRealRedis();
   });
-  afterAll(() => real.stop());
+  afterAll(() => realServer.stop());
 
   test.each(Object.entries(CASES))('%s', async (_name, steps) => {
     for (const version of ['2', '3']) {
-      expect(await runSteps(await startSimulatedRedis(), version, steps)).toEqual(await runSteps(real, version, steps));
+      expect(await runSteps(await startSimulatedRedis(), version, steps)).toEqual(
+        await runSteps(realServer, version, steps),
+      );
     }
   });
 
   test.each(SCRIPTS.trim().split('\n'))('gives the same result for the script %s', async (script) => {
     const commands = [['FLUSHALL'], ['EVAL', script, '1', 'k', '7', '\xff\0'], ['KEYS', '*']];
     const simulated = await startSimulatedRedis();
-    expect(await sendAll(simulated.connect(), commands)).toEqual(await sendAll(real.connect(), commands));
+    expect(await sendAll(simulated.connect(), commands)).toEqual(await sendAll(realServer.connect(), commands));
   });
 
   const allTemplates = Object.values(COMMAND_TEMPLATES).join('|');
-  const withOrderedReplies = allTemplates.replace(/\b(?:KEYS|SMEMBERS|SUNION|SINTER|SDIFF) [^|\n]*\|/g, '');
-  const mixes: [string, fc.Arbitrary<string[]>][] = [
+  const orderedReplyTemplates = allTemplates.replace(/\b(?:KEYS|SMEMBERS|SUNION|SINTER|SDIFF) [^|\n]*\|/g, '');
+  const commandGenerators: [string, fc.Arbitrary<string[]>][] = [
     ...Object.entries(COMMAND_TEMPLATES).map(([name, templates]): [string, fc.Arbitrary<string[]>] => [
       `on ${name}`,
       arbitraryCommand(templates),
@@ -219,16 +221,16 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
     [
       'in transactions',
       fc.oneof(
-        arbitraryCommand(TRANSACTIONS),
-        arbitraryCommand(withOrderedReplies),
-        arbitraryCommand(withOrderedReplies),
+        arbitraryCommand(TRANSACTION_TEMPLATES),
+        arbitraryCommand(orderedReplyTemplates),
+        arbitraryCommand(orderedReplyTemplates),
       ),
     ],
     ['in scripts', arbitraryCommand(allTemplates).map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words])],
   ];
 
-  test.each(mixes)('gives the same replies to random commands %s', async (_name, command) => {
-    const connection = real.connect();
+  test.each(commandGenerators)('gives the same replies to random commands %s', async (_name, command) => {
+    const connection = realServer.connect();
     const sequences = fc.array(command, { maxLength: 200, size: 'max' });
     const property = fc.asyncProperty(fc.constantFrom('2', '3'), sequences, async (version, sequence) => {
       const [simulated, commands] = [
@@ -242,18 +244,18 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
   });
 
   test('each command has the same arity', async () => {
-    const infos = (await real.connect().request('COMMAND', 'INFO', ...COMMANDS.keys())) as string[][];
+    const infos = (await realServer.connect().request('COMMAND', 'INFO', ...COMMANDS.keys())) as string[][];
     const arities = infos.slice(1).map((info) => info.slice(1, 3).join(' '));
     expect([...COMMANDS].map(([name, [arity]]) => `$${name} :${arity}`)).toEqual(arities);
   });
 });
 
 test('replaying the persisted changes restores the same data', async () => {
-  const nondeterministic =
+  const nondeterministicTemplates =
     'SPOP $t|XADD $x * a b|SET $s a PX $count|PEXPIRE $any $count|SELECT 1|SELECT 0|SELECT 0|FLUSHDB';
   const plainCommand = fc.oneof(
     arbitraryCommand(Object.values(COMMAND_TEMPLATES).join('|')),
-    arbitraryCommand(`${nondeterministic}|SADD $t $name $name`),
+    arbitraryCommand(`${nondeterministicTemplates}|SADD $t $name $name`),
   );
   const command = fc.oneof(
     plainCommand,
@@ -263,7 +265,7 @@ test('replaying the persisted changes restores the same data', async () => {
     'PEXPIRETIME $|GET $|HGETALL $|LRANGE $ 0 -1|SMEMBERS $|ZRANGE $ 0 -1 WITHSCORES|XRANGE $ - +'.split('|');
   const keys = ['k', 'f', 'lex', ...KEY_PREFIXES.flatMap((kind) => [`${kind}1`, `${kind}2`])];
   const reads = keys.flatMap((key) => readTemplates.map((template) => template.replace('$', key).split(' ')));
-  const dump = [['SELECT', '0'], ...reads, ['SELECT', '1'], ...reads];
+  const dumpCommands = [['SELECT', '0'], ...reads, ['SELECT', '1'], ...reads];
   const property = fc.asyncProperty(fc.array(command, { maxLength: 100, size: 'max' }), async (commands) => {
     let nowMs = 1_000_000;
     const persisted: Change[] = [];
@@ -279,13 +281,15 @@ test('replaying the persisted changes restores the same data', async () => {
       await connection.request(...words);
     }
     const recovered = (await startSimulatedRedis({ wallMs: () => nowMs }, [...persisted])).connect();
-    expect(await sendAll(recovered, dump)).toEqual(await sendAll(connection, dump));
+    expect(await sendAll(recovered, dumpCommands)).toEqual(await sendAll(connection, dumpCommands));
   });
   await fc.assert(property, { numRuns: RUNS });
 });
 
 test('the README lists exactly the supported commands', () => {
   const page = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
-  const listed = [...page.matchAll(/^\| [a-z ]+ \| ([A-Z, ]+) \|$/gm)].flatMap(([, names = '']) => names.split(', '));
-  expect(listed.sort()).toEqual([...COMMANDS.keys()].map((name) => name.toUpperCase()).sort());
+  const documentedCommands = [...page.matchAll(/^\| [a-z ]+ \| ([A-Z, ]+) \|$/gm)].flatMap(([, names = '']) =>
+    names.split(', '),
+  );
+  expect(documentedCommands.sort()).toEqual([...COMMANDS.keys()].map((name) => name.toUpperCase()).sort());
 });

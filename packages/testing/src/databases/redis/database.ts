@@ -9,7 +9,7 @@ export interface ScoredMember {
 export interface SortedSet {
   readonly scores: Map<string, number>;
   /** The members, sorted by score and then by name. */
-  readonly order: ScoredMember[];
+  readonly sortedMembers: ScoredMember[];
 }
 
 export interface StreamEntry {
@@ -26,7 +26,7 @@ export interface Stream {
   addedCount: number;
 }
 
-interface Values {
+interface ValuesByKind {
   string: string;
   list: string[];
   hash: Map<string, string>;
@@ -35,19 +35,19 @@ interface Values {
   stream: Stream;
 }
 
-export type Kind = keyof Values;
+export type Kind = keyof ValuesByKind;
 
-export type Value = { [K in Kind]: { readonly kind: K; readonly value: Values[K] } }[Kind];
+export type Value = { [K in Kind]: { readonly kind: K; readonly value: ValuesByKind[K] } }[Kind];
 
 /** `serial` increases with each new key, and serves as the `SCAN` cursor. */
 export type Entry = Value & { expiresMs: number | null; readonly serial: number };
 
-const EMPTY_VALUE_FACTORIES: { readonly [K in Kind]: () => Values[K] } = {
+const EMPTY_VALUE_FACTORIES: { readonly [K in Kind]: () => ValuesByKind[K] } = {
   string: () => '',
   list: () => [],
   hash: () => new Map(),
   set: () => new Set(),
-  zset: () => ({ scores: new Map(), order: [] }),
+  zset: () => ({ scores: new Map(), sortedMembers: [] }),
   stream: () => ({ entries: [], lastId: 0n, addedCount: 0 }),
 };
 
@@ -61,13 +61,13 @@ export interface DatabaseOwner {
 }
 
 export class Database {
-  readonly number: number;
+  readonly index: number;
   readonly #owner: DatabaseOwner;
   readonly #entries = new Map<string, Entry>();
   #lastSerial = 0;
 
-  constructor(number: number, owner: DatabaseOwner) {
-    this.number = number;
+  constructor(index: number, owner: DatabaseOwner) {
+    this.index = index;
     this.#owner = owner;
   }
 
@@ -85,19 +85,19 @@ export class Database {
     return [...this.#entries.keys()].filter((key) => this.find(key) !== undefined);
   }
 
-  get<K extends Kind>(key: string, kind: K): Values[K] | undefined {
+  get<K extends Kind>(key: string, kind: K): ValuesByKind[K] | undefined {
     const entry = this.find(key);
-    if (entry === undefined || entry.kind === kind) return entry?.value as Values[K] | undefined;
+    if (entry === undefined || entry.kind === kind) return entry?.value as ValuesByKind[K] | undefined;
     return fail('Operation against a key holding the wrong kind of value', 'WRONGTYPE');
   }
 
   /** Returns the key's value, or a new empty value if the key is missing. After modifying the result, call `store`. */
-  read<K extends Kind>(key: string, kind: K): Values[K] {
+  getOrEmpty<K extends Kind>(key: string, kind: K): ValuesByKind[K] {
     return this.get(key, kind) ?? EMPTY_VALUE_FACTORIES[kind]();
   }
 
   /** Stores a value, and keeps the key's expiry. An empty list, hash or set removes the key. */
-  store<K extends Kind>(key: string, kind: K, value: Values[K]): void {
+  store<K extends Kind>(key: string, kind: K, value: ValuesByKind[K]): void {
     const typedValue = { kind, value } as Value;
     if (isEmpty(typedValue)) return void this.remove(key);
     const { expiresMs = null, serial = ++this.#lastSerial } = this.find(key) ?? {};
@@ -106,7 +106,7 @@ export class Database {
   }
 
   /** Sets or removes the expiry of a key that exists. */
-  expire(key: string, expiresMs: number | null): void {
+  setExpiry(key: string, expiresMs: number | null): void {
     (this.#entries.get(key) as Entry).expiresMs = expiresMs;
     this.#owner.onChange(this, key);
   }
@@ -121,6 +121,6 @@ export class Database {
 
 function isEmpty({ kind, value }: Value): boolean {
   if (kind === 'list') return value.length === 0;
-  if (kind === 'zset') return value.order.length === 0;
+  if (kind === 'zset') return value.sortedMembers.length === 0;
   return (kind === 'hash' || kind === 'set') && value.size === 0;
 }

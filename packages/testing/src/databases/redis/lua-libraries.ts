@@ -97,12 +97,14 @@ function packWithCode(code: number, value: number, bytes: number): string {
 function packNumber(value: number): string {
   if (Number.isInteger(value) && Math.abs(value) < 2 ** 63) {
     if (value >= -32 && value < 128) return String.fromCharCode(value & 0xff);
-    const size = [8, 16, 32, 64].findIndex((bits) => (value < 0 ? value >= -(2 ** (bits - 1)) : value < 2 ** bits));
-    return packWithCode((value < 0 ? 0xd0 : 0xcc) + size, value, 2 ** size);
+    const log2Bytes = [8, 16, 32, 64].findIndex((bits) =>
+      value < 0 ? value >= -(2 ** (bits - 1)) : value < 2 ** bits,
+    );
+    return packWithCode((value < 0 ? 0xd0 : 0xcc) + log2Bytes, value, 2 ** log2Bytes);
   }
-  const isSingle = Math.fround(value) === value;
-  const bytes = Buffer.alloc(isSingle ? 5 : 9, isSingle ? 0xca : 0xcb);
-  bytes[isSingle ? 'writeFloatBE' : 'writeDoubleBE'](value, 1);
+  const isFloat32 = Math.fround(value) === value;
+  const bytes = Buffer.alloc(isFloat32 ? 5 : 9, isFloat32 ? 0xca : 0xcb);
+  bytes[isFloat32 ? 'writeFloatBE' : 'writeDoubleBE'](value, 1);
   return bytes.toString('latin1');
 }
 

@@ -173,52 +173,52 @@ interface LuaCApi extends Readonly<Record<CFunction, (...args: number[]) => numb
 
 const TYPES = ['nil', 'boolean', 'pointer', 'number', 'string', 'table'] as const;
 /** Stack indexes of the two functions that the prelude returns. They stay at the bottom of Lua's stack. */
-const [COMPILE, RUN] = [1, 2];
+const [COMPILE_INDEX, RUN_INDEX] = [1, 2];
 /** The pseudo-index of the first upvalue, where a closure created by `importHost` stores the host function's name. */
 const UPVALUE = -10_003;
 
 export class Lua {
-  readonly #c: LuaCApi;
+  readonly #cApi: LuaCApi;
   readonly #state: number;
   /** The address of the out-parameter in which Lua returns a string's length. */
   readonly #lengthPointer: number;
-  #functions: HostFunctions = {};
+  #hostFunctions: HostFunctions = {};
   /** The exception that has ended the current script. */
-  #fatal: { readonly error: unknown } | null = null;
+  #abortCause: { readonly error: unknown } | null = null;
 
   constructor(c: LuaCApi) {
-    this.#c = c;
+    this.#cApi = c;
     this.#state = c._luaL_newstate();
     this.#lengthPointer = c._malloc(4);
     c._luaL_openlibs(this.#state);
     this.#withBytes(`${PRELUDE}=redis\0`, (pointer) =>
       c._luaL_loadbuffer(this.#state, pointer, PRELUDE.length, pointer + PRELUDE.length),
     );
-    const onCallPointer = c.addFunction(() => this.#onCall(), 'ii');
-    const imported = c.addFunction((state) => {
+    const onCallPointer = c.addFunction(() => this.#onHostCall(), 'ii');
+    const importHostPointer = c.addFunction((state) => {
       c._lua_pushcclosure(state, onCallPointer, 1);
       return 1;
     }, 'ii');
-    c._lua_pushcclosure(this.#state, imported, 0);
+    c._lua_pushcclosure(this.#state, importHostPointer, 0);
     this.#push(JSON_NULL);
     if (c._lua_pcall(this.#state, 2, 2, 0) !== 0) throw new Error(`Lua did not start: ${this.#read(1) as string}`);
   }
 
   /** Compiles a script. Returns its syntax error, or null. */
   compile(sha: string, source: string): string | null {
-    return (this.#call(COMPILE, [sha, source])[0] ?? null) as string | null;
+    return (this.#call(COMPILE_INDEX, [sha, source])[0] ?? null) as string | null;
   }
 
   /** Runs a previously compiled script. */
   run(
     sha: string,
     keys: readonly string[],
-    values: readonly string[],
+    argv: readonly string[],
     functions: HostFunctions,
   ): { readonly value: LuaValue } | { readonly error: string; readonly line: number } {
-    [this.#functions, this.#fatal] = [functions, null];
-    const [succeeded, value = null] = this.#call(RUN, [sha, toLuaTable(keys), toLuaTable(values)]);
-    this.#functions = {};
+    [this.#hostFunctions, this.#abortCause] = [functions, null];
+    const [succeeded, value = null] = this.#call(RUN_INDEX, [sha, toLuaTable(keys), toLuaTable(argv)]);
+    this.#hostFunctions = {};
     this.#throwIfAborted();
     if (succeeded === true) return { value };
     // Lua does not call the error handler when it runs out of memory.
@@ -227,34 +227,34 @@ export class Lua {
   }
 
   #throwIfAborted(): void {
-    if (this.#fatal !== null) throw this.#fatal.error;
+    if (this.#abortCause !== null) throw this.#abortCause.error;
   }
 
   #call(functionIndex: number, args: readonly LuaValue[]): LuaValue[] {
-    const c = this.#c;
+    const c = this.#cApi;
     c._lua_pushvalue(this.#state, functionIndex);
     for (const arg of args) this.#push(arg);
     try {
-      const failed = c._lua_pcall(this.#state, args.length, -1, 0) !== 0;
-      return failed ? [false, this.#read(RUN + 1)] : this.#readFrom(RUN + 1);
+      const hasFailed = c._lua_pcall(this.#state, args.length, -1, 0) !== 0;
+      return hasFailed ? [false, this.#read(RUN_INDEX + 1)] : this.#readStackFrom(RUN_INDEX + 1);
     } finally {
-      c._lua_settop(this.#state, RUN);
+      c._lua_settop(this.#state, RUN_INDEX);
     }
   }
 
   /** Runs a host function on behalf of a script, and returns the number of results. */
-  #onCall(): number {
-    const [c, state] = [this.#c, this.#state];
+  #onHostCall(): number {
+    const [c, state] = [this.#cApi, this.#state];
     try {
       this.#throwIfAborted();
       const name = this.#read(UPVALUE) as string;
       const callback =
-        this.#functions[name] ?? throwNotSimulated(`${/ /.test(name) ? name : `\`${name}\``} in a Redis script`);
-      const results = ([] as LuaValue[]).concat(callback(...this.#readFrom(1)));
+        this.#hostFunctions[name] ?? throwNotSimulated(`${/ /.test(name) ? name : `\`${name}\``} in a Redis script`);
+      const results = ([] as LuaValue[]).concat(callback(...this.#readStackFrom(1)));
       for (const result of results) this.#push(result);
       return results.length;
     } catch (error) {
-      if (!(error instanceof LuaError)) this.#fatal = { error };
+      if (!(error instanceof LuaError)) this.#abortCause = { error };
       const value = error instanceof LuaError ? error.value : 'not simulated';
       c._luaL_where(state, 1);
       this.#push(typeof value === 'string' ? `${this.#read(-1) as string}${value}` : value);
@@ -263,15 +263,15 @@ export class Lua {
   }
 
   #withBytes(text: string, use: (pointer: number) => void): void {
-    const pointer = this.#c._malloc(text.length + 1);
-    const heap = this.#c.HEAPU8;
+    const pointer = this.#cApi._malloc(text.length + 1);
+    const heap = this.#cApi.HEAPU8;
     for (let i = 0; i < text.length; i++) heap[pointer + i] = text.charCodeAt(i);
     use(pointer);
-    this.#c._free(pointer);
+    this.#cApi._free(pointer);
   }
 
   #push(value: LuaValue): void {
-    const [c, state] = [this.#c, this.#state];
+    const [c, state] = [this.#cApi, this.#state];
     c._lua_checkstack(state, 3);
     if (typeof value === 'string')
       this.#withBytes(value, (pointer) => c._lua_pushlstring(state, pointer, value.length));
@@ -290,12 +290,14 @@ export class Lua {
     } else c._lua_pushnil(state);
   }
 
-  #readFrom(first: number): LuaValue[] {
-    return Array.from({ length: this.#c._lua_gettop(this.#state) - first + 1 }, (_, i) => this.#read(first + i));
+  #readStackFrom(firstIndex: number): LuaValue[] {
+    return Array.from({ length: this.#cApi._lua_gettop(this.#state) - firstIndex + 1 }, (_, i) =>
+      this.#read(firstIndex + i),
+    );
   }
 
   #read(stackIndex: number, depth = 0): LuaValue {
-    const [c, state] = [this.#c, this.#state];
+    const [c, state] = [this.#cApi, this.#state];
     switch (TYPES[c._lua_type(state, stackIndex)]) {
       case 'nil':
         return null;
@@ -317,14 +319,14 @@ export class Lua {
   }
 
   #readTable(stackIndex: number, depth: number): Table {
-    const [c, state] = [this.#c, this.#state];
+    const [c, state] = [this.#cApi, this.#state];
     if (depth > MAX_DEPTH) throwNotSimulated(`A table with more than ${MAX_DEPTH} levels in a Redis script`);
     const table: Table = new Map();
-    const key = c._lua_gettop(state) + 1;
+    const keyIndex = c._lua_gettop(state) + 1;
     this.#push(null);
     while (c._lua_next(state, stackIndex) !== 0) {
-      table.set(this.#read(key, depth + 1), this.#read(key + 1, depth + 1));
-      c._lua_settop(state, key);
+      table.set(this.#read(keyIndex, depth + 1), this.#read(keyIndex + 1, depth + 1));
+      c._lua_settop(state, keyIndex);
     }
     return table;
   }
@@ -332,19 +334,21 @@ export class Lua {
 
 /** The name is in a variable so that bundlers and the compiler do not try to resolve this optional package. */
 const PACKAGE: string = 'wasmoon-lua5.1';
-let loading: Promise<Lua> | undefined;
+let luaPromise: Promise<Lua> | undefined;
 
 export function loadLua(): Promise<Lua> {
-  loading ??= import(/* @vite-ignore */ PACKAGE).then(start, (cause) => {
+  luaPromise ??= import(/* @vite-ignore */ PACKAGE).then(createInterpreter, (cause) => {
     const problem = `The simulated Redis runs Lua with the package ${PACKAGE}`;
     throw new PolderError('MissingPackage', `${problem}. Install it: npm install --save-dev ${PACKAGE}`, { cause });
   });
-  return loading;
+  return luaPromise;
 }
 
-async function start(loaded: { default: { LuaApi: { initialize(): Promise<{ module: LuaCApi }> } } }): Promise<Lua> {
+async function createInterpreter(luaPackage: {
+  default: { LuaApi: { initialize(): Promise<{ module: LuaCApi }> } };
+}): Promise<Lua> {
   const existingGlobals = new Set(Object.getOwnPropertyNames(globalThis));
-  const { module } = await loaded.default.LuaApi.initialize();
+  const { module } = await luaPackage.default.LuaApi.initialize();
   // The package adds a hundred global getters that only print warnings, under names such as `buffer`.
   for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(globalThis))) {
     if (!existingGlobals.has(name) && 'get' in descriptor && !descriptor.enumerable)

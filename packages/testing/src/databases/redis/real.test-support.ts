@@ -34,7 +34,7 @@ export class TestConnection {
   }
 
   /** Returns the next reply. Each part is prefixed with its RESP type character. */
-  async reply(): Promise<unknown> {
+  async readReply(): Promise<unknown> {
     for (;;) {
       const message = decode(this.#input, 0);
       if (message === 'wrong') throw new Error(`Invalid RESP: ${this.#input}`);
@@ -48,7 +48,7 @@ export class TestConnection {
 
   request(...words: string[]): Promise<unknown> {
     this.send(words);
-    return this.reply();
+    return this.readReply();
   }
 }
 

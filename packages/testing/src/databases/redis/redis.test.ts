@@ -1,20 +1,20 @@
 import { createRequire } from 'node:module';
 import { crash, type FaultSource, seconds } from '@polder/core/simulation';
 import { describe, expect, test } from 'vitest';
-import { runProgram } from '../../node/lines.test-support.ts';
+import { runProgram } from '../../node/run-program.test-support.ts';
 import { startSimulatedRedis } from './real.test-support.ts';
 import { type RedisOptions, redis } from './redis.ts';
 import { encode } from './resp.ts';
-import { RespDecoder } from './story.ts';
+import { RespDecoder } from './resp-decoder.ts';
 
 const resolveQuoted = (name: string): string => JSON.stringify(createRequire(import.meta.url).resolve(name));
-const IOREDIS = `import Redis from ${resolveQuoted('ioredis')};
+const IOREDIS_PRELUDE = `import Redis from ${resolveQuoted('ioredis')};
   const connect = () => new Redis('redis://:secret@redis/1', { retryStrategy: () => 20 }).on('error', () => {});
   const client = connect();
   const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));`;
 
 test('ioredis supports expiry, blocking commands and pub/sub in virtual time', async () => {
-  const source = `${IOREDIS}
+  const source = `${IOREDIS_PRELUDE}
     await client.set('lock', 'a', 'PX', 60_000);
     const start = Date.now();
     console.log(await client.blpop('none', 59), Math.round((Date.now() - start) / 1000), await client.ttl('lock'));
@@ -41,7 +41,7 @@ test('node-redis runs a transaction, and detects that a watched key has expired'
 
 describe('a crash of the server', () => {
   // A program that prints a line whenever a crash has lost acknowledged writes.
-  const source = `${IOREDIS}
+  const source = `${IOREDIS_PRELUDE}
     for (let last = 0; ; await sleep(100)) {
       const now = Date.now();
       const before = await client.getset('time', now).catch(() => undefined);
@@ -74,7 +74,7 @@ describe('a crash of the server', () => {
 });
 
 test('an unsupported command fails the run with its name, even if the program catches errors', async () => {
-  const source = `${IOREDIS} await client.geoadd('places', 1, 2, 'a').catch(() => {});`;
+  const source = `${IOREDIS_PRELUDE} await client.geoadd('places', 1, 2, 'a').catch(() => {});`;
   const { report } = await runProgram(source, { hosts: { redis: redis() } });
   expect(report.violation?.sentence).toMatch(/The Redis command GEOADD is not simulated/);
 });
@@ -109,9 +109,13 @@ test('a scan returns each key once, even if keys are deleted during the scan', a
   for (const key of keys) await connection.request('SET', key, '1');
   const pages: string[][] = [];
   for (let cursor = '$0'; pages.length === 0 || cursor !== '$0'; ) {
-    const [, next, [, ...found]] = (await connection.request('SCAN', cursor.slice(1))) as [string, string, string[]];
-    cursor = next;
-    pages.push(found.map((key) => key.slice(1)));
+    const [, nextCursor, [, ...pageKeys]] = (await connection.request('SCAN', cursor.slice(1))) as [
+      string,
+      string,
+      string[],
+    ];
+    cursor = nextCursor;
+    pages.push(pageKeys.map((key) => key.slice(1)));
     await connection.request('DEL', pages.at(-1)?.[0] ?? '');
   }
   expect(pages).toEqual([keys.slice(0, 10), keys.slice(10, 20), keys.slice(20)]);

@@ -8,7 +8,7 @@ import type { Host } from '../../runtime/host.ts';
 import { type Lua, loadLua } from './lua.ts';
 import { type Change, Server } from './server.ts';
 
-const PERSISTENCE = ['nothing', 'everysec', 'always'] as const;
+const PERSISTENCE_MODES = ['nothing', 'everysec', 'always'] as const;
 const AOF_PATH = '/appendonly.aof';
 const SYNC_AFTER_US = 1_000_000;
 
@@ -19,9 +19,9 @@ export interface RedisOptions {
    * Redis's `appendfsync` settings: with `everysec`, a power failure may lose the last second of writes; with `always`,
    * no acknowledged command is lost. Default: `nothing`.
    */
-  readonly persistence?: (typeof PERSISTENCE)[number];
+  readonly persistence?: (typeof PERSISTENCE_MODES)[number];
   /** @deprecated Use `persistence`. */
-  readonly keeps?: (typeof PERSISTENCE)[number];
+  readonly keeps?: (typeof PERSISTENCE_MODES)[number];
   /** Default: 6379. */
   readonly port?: number;
   /** Whether the server's process, disk and clock are exempt from faults. Its links can still fail. Default: false. */
@@ -33,18 +33,18 @@ export interface RedisOptions {
  * package is not installed.
  */
 export function redis(options: RedisOptions = {}): HostService {
-  const { keeps, persistence = keeps ?? 'nothing', port = 6379, reliable = false, ...others } = options;
+  const { keeps, persistence = keeps ?? 'nothing', port = 6379, reliable = false, ...unknownOptions } = options;
   const reject = (message: string): never => {
     throw new PolderError('InvalidOptions', message);
   };
   if (keeps !== undefined && options.persistence !== undefined) {
     reject('redis got both `persistence` and its deprecated alias `keeps`. Remove `keeps`.');
   }
-  const [unknownOption] = Object.keys(others);
+  const [unknownOption] = Object.keys(unknownOptions);
   if (unknownOption !== undefined)
     reject(`redis has no option "${unknownOption}". Its options are persistence, port and reliable.`);
-  if (!PERSISTENCE.includes(persistence))
-    reject(`Invalid persistence "${persistence}". Use one of: ${PERSISTENCE.join(', ')}.`);
+  if (!PERSISTENCE_MODES.includes(persistence))
+    reject(`Invalid persistence "${persistence}". Use one of: ${PERSISTENCE_MODES.join(', ')}.`);
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
     reject(`${port} is not a valid port. Use an integer from 1 to 65535.`);
   let lua: Lua;
@@ -90,16 +90,16 @@ class AppendOnlyFile {
   readonly #host: Host;
   readonly #fs: typeof fs;
   readonly #persistence: 'everysec' | 'always';
-  readonly #file: number;
+  readonly #fd: number;
   #isSyncScheduled = false;
 
-  constructor(host: Host, files: typeof fs, persistence: 'everysec' | 'always') {
+  constructor(host: Host, fileSystem: typeof fs, persistence: 'everysec' | 'always') {
     this.#host = host;
-    this.#fs = files;
+    this.#fs = fileSystem;
     this.#persistence = persistence;
-    const isNew = !files.existsSync(AOF_PATH);
-    this.#file = files.openSync(AOF_PATH, 'a');
-    if (isNew) files.fsyncSync(files.openSync('/', 'r'));
+    const isNew = !fileSystem.existsSync(AOF_PATH);
+    this.#fd = fileSystem.openSync(AOF_PATH, 'a');
+    if (isNew) fileSystem.fsyncSync(fileSystem.openSync('/', 'r'));
   }
 
   /** Returns the changes before the first corrupt line, and truncates the file there. Call it before `append`. */
@@ -112,20 +112,20 @@ class AppendOnlyFile {
       changes.push(JSON.parse(json) as Change[]);
       end += line.length;
     }
-    if (end < text.length) this.#fs.ftruncateSync(this.#file, end);
+    if (end < text.length) this.#fs.ftruncateSync(this.#fd, end);
     // A killed process may have left unsynced lines.
-    if (text !== '') this.#fs.fsyncSync(this.#file);
+    if (text !== '') this.#fs.fsyncSync(this.#fd);
     return changes.flat(1);
   }
 
   append(changes: readonly Change[]): void {
-    this.#fs.writeSync(this.#file, Buffer.from(formatChecksummedLine(JSON.stringify(changes)), 'latin1'));
-    if (this.#persistence === 'always') return this.#fs.fsyncSync(this.#file);
+    this.#fs.writeSync(this.#fd, Buffer.from(formatChecksummedLine(JSON.stringify(changes)), 'latin1'));
+    if (this.#persistence === 'always') return this.#fs.fsyncSync(this.#fd);
     if (this.#isSyncScheduled) return;
     this.#isSyncScheduled = true;
     this.#host.setTimer(SYNC_AFTER_US, () => {
       this.#isSyncScheduled = false;
-      this.#fs.fsyncSync(this.#file);
+      this.#fs.fsyncSync(this.#fd);
     });
   }
 }

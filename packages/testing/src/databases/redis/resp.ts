@@ -21,16 +21,16 @@ export type Reply =
    */
   | { readonly type: 'map' | 'streams' | 'scores'; readonly pairs: [Reply, Reply][] };
 
-export type Version = 2 | 3;
+export type RespVersion = 2 | 3;
 
-export const OK = status('OK');
+export const OK = statusReply('OK');
 export const NULL_ARRAY: Reply = { type: 'none' };
 
-export function status(text: string): Reply {
+export function statusReply(text: string): Reply {
   return { type: 'status', text };
 }
 
-export function double(value: number): Reply {
+export function doubleReply(value: number): Reply {
   return { type: 'double', value };
 }
 
@@ -50,7 +50,7 @@ export function toResp2(reply: Reply): Reply {
   return reply.type === 'text' ? reply.text : reply;
 }
 
-export function encode(rawReply: Reply, version: Version): string {
+export function encode(rawReply: Reply, version: RespVersion): string {
   const reply = version === 2 ? toResp2(rawReply) : rawReply;
   const encodeAll = (items: readonly Reply[]): string => items.map((item) => encode(item, version)).join('');
   if (reply === null) return version === 2 ? '$-1\r\n' : '_\r\n';

@@ -3,20 +3,20 @@ import { createHash } from 'node:crypto';
 import { type Commands, failArity, parseInteger, throwNotSimulated } from './command.ts';
 import { type HostFunctions, LuaError, type LuaValue, toLuaTable } from './lua.ts';
 import { LIBRARIES } from './lua-libraries.ts';
-import { fail, formatNumber, OK, type Reply, ReplyError, status, toResp2 } from './resp.ts';
+import { fail, formatNumber, OK, type Reply, ReplyError, statusReply, toResp2 } from './resp.ts';
 import type { SessionCall } from './session.ts';
 
-export const SCRIPTS: Commands<SessionCall> = {
-  eval: [-3, (call, source, ...args) => evaluate(call, splitKeysAndArguments(args), load(call, source))],
+export const SCRIPT_COMMANDS: Commands<SessionCall> = {
+  eval: [-3, (call, source, ...args) => evaluate(call, splitKeysAndArguments(args), loadScript(call, source))],
   evalsha: [-3, (call, sha, ...args) => evaluate(call, splitKeysAndArguments(args), sha.toLowerCase())],
   script: [
     -2,
     (call, subcommand, ...args) => {
       const action = subcommand.toLowerCase();
-      if (action === 'load') return args.length === 1 ? load(call, args[0] as string) : failArity('script|load');
-      if (action === 'exists') return args.map((sha) => Number(call.scripts.has(sha.toLowerCase())));
+      if (action === 'load') return args.length === 1 ? loadScript(call, args[0] as string) : failArity('script|load');
+      if (action === 'exists') return args.map((sha) => Number(call.scriptShas.has(sha.toLowerCase())));
       if (action !== 'flush') throwNotSimulated(`The Redis command SCRIPT ${subcommand.toUpperCase().slice(0, 40)}`);
-      call.scripts.clear();
+      call.scriptShas.clear();
       return OK;
     },
   ],
@@ -26,38 +26,38 @@ function sha1Hex(text: string): string {
   return createHash('sha1').update(text, 'latin1').digest('hex');
 }
 
-function load({ scripts, lua }: SessionCall, source: string): string {
+function loadScript({ scriptShas, lua }: SessionCall, source: string): string {
   if (source.startsWith('#!')) throwNotSimulated('A Redis script that begins with `#!`');
   const sha = sha1Hex(source);
   const error = lua.compile(sha, source);
   if (error !== null) fail(`Error compiling script (new function): ${error}`);
-  scripts.add(sha);
+  scriptShas.add(sha);
   return sha;
 }
 
 function splitKeysAndArguments([count, ...args]: readonly string[]): [keys: string[], values: string[]] {
-  const keys = parseInteger(count);
-  if (keys > args.length) fail("Number of keys can't be greater than number of args");
-  if (keys < 0) fail("Number of keys can't be negative");
-  return [args.slice(0, keys), args.slice(keys)];
+  const keyCount = parseInteger(count);
+  if (keyCount > args.length) fail("Number of keys can't be greater than number of args");
+  if (keyCount < 0) fail("Number of keys can't be negative");
+  return [args.slice(0, keyCount), args.slice(keyCount)];
 }
 
-function evaluate(call: SessionCall, [keys, values]: [string[], string[]], sha: string): Reply {
-  const { session, scripts, lua } = call;
-  if (!scripts.has(sha)) fail('No matching script. Please use EVAL.', 'NOSCRIPT');
-  const { database } = session;
-  const outcome = lua.run(sha, keys, values, { ...LIBRARIES, ...createRedisLibrary(call) });
+function evaluate(call: SessionCall, [keys, argv]: [string[], string[]], sha: string): Reply {
+  const { session, scriptShas, lua } = call;
+  if (!scriptShas.has(sha)) fail('No matching script. Please use EVAL.', 'NOSCRIPT');
+  const { databaseIndex } = session;
+  const outcome = lua.run(sha, keys, argv, { ...LIBRARIES, ...createRedisLibrary(call) });
   // `SELECT` in a script lasts only for the script.
-  session.database = database;
+  session.databaseIndex = databaseIndex;
   if ('value' in outcome) return toReply(outcome.value);
   return { type: 'error', text: `${outcome.error} script: ${sha}, on @user_script:${outcome.line}.` };
 }
 
-function createRedisLibrary({ perform, randomInt }: SessionCall): HostFunctions {
+function createRedisLibrary({ executeNested, randomInt }: SessionCall): HostFunctions {
   const protectedCall = (...args: LuaValue[]): LuaValue => {
     try {
       if (args.length === 0) fail('Please specify at least one argument for this redis lib call');
-      return toLuaValue(perform(args.map(toCommandArgument), true));
+      return toLuaValue(executeNested(args.map(toCommandArgument), true));
     } catch (error) {
       if (error instanceof ReplyError) return new Map([['err', error.message]]);
       throw error;
@@ -105,7 +105,7 @@ function toReply(value: LuaValue): Reply {
   if (!(value instanceof Map)) return value === true ? 1 : null;
   const [error, ok] = [value.get('err'), value.get('ok')];
   if (typeof error === 'string') return { type: 'error', text: error };
-  if (typeof ok === 'string') return status(ok);
+  if (typeof ok === 'string') return statusReply(ok);
   const typedField = ['double', 'map', 'set', 'big_number', 'verbatim_string'].find((field) => value.has(field));
   if (typedField !== undefined)
     throwNotSimulated(`A Redis script that returns a table with the field \`${typedField}\``);

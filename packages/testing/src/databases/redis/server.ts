@@ -2,12 +2,12 @@
  * A Redis server without sockets and files. It parses commands, runs them one at a time, and supports blocking
  * commands.
  */
-import { HASHES, LISTS, SETS } from './collections.ts';
-import { Blocked, type Commands, failArity, throwNotSimulated } from './command.ts';
+import { HASH_COMMANDS, LIST_COMMANDS, SET_COMMANDS } from './collections.ts';
+import { BlockedCommand, type Commands, failArity, throwNotSimulated } from './command.ts';
 import { Database, type DatabaseOwner } from './database.ts';
 import type { Lua } from './lua.ts';
-import { decode, fail, NULL_ARRAY, parseCommand, type Reply, ReplyError, status } from './resp.ts';
-import { SCRIPTS } from './scripts.ts';
+import { decode, fail, NULL_ARRAY, parseCommand, type Reply, ReplyError, statusReply } from './resp.ts';
+import { SCRIPT_COMMANDS } from './scripts.ts';
 import {
   CONNECTION_COMMANDS,
   type Peer,
@@ -16,26 +16,26 @@ import {
   type SessionCall,
   type SharedState,
 } from './session.ts';
-import { SORTED_SETS } from './sorted-sets.ts';
-import { STREAMS } from './streams.ts';
-import { KEYS, STRINGS } from './strings.ts';
+import { SORTED_SET_COMMANDS } from './sorted-sets.ts';
+import { STREAM_COMMANDS } from './streams.ts';
+import { KEY_COMMANDS, STRING_COMMANDS } from './strings.ts';
 
-const DATABASES = 16;
+const DATABASE_COUNT = 16;
 
 const DATA_COMMANDS = {
-  ...STRINGS,
-  ...KEYS,
-  ...HASHES,
-  ...LISTS,
-  ...SETS,
-  ...SORTED_SETS,
-  ...STREAMS,
+  ...STRING_COMMANDS,
+  ...KEY_COMMANDS,
+  ...HASH_COMMANDS,
+  ...LIST_COMMANDS,
+  ...SET_COMMANDS,
+  ...SORTED_SET_COMMANDS,
+  ...STREAM_COMMANDS,
   ...SERVER_COMMANDS,
 };
 /** Scripts may call every data command except the blocking pops. */
 const SCRIPTABLE = new Set(Object.keys(DATA_COMMANDS).filter((name) => !/^b[lrz]/.test(name)));
 export const COMMANDS = new Map<string, Commands<SessionCall>[string]>(
-  Object.entries({ ...DATA_COMMANDS, ...CONNECTION_COMMANDS, ...SCRIPTS }),
+  Object.entries({ ...DATA_COMMANDS, ...CONNECTION_COMMANDS, ...SCRIPT_COMMANDS }),
 );
 
 const NEVER_QUEUED = ['exec', 'discard', 'multi', 'watch', 'quit'];
@@ -56,21 +56,21 @@ export interface ServerEnvironment {
 }
 
 interface BlockedState {
-  readonly blocked: Blocked;
+  readonly command: BlockedCommand;
   readonly cancelTimer: () => void;
 }
 
 export class Server {
   readonly #environment: ServerEnvironment;
-  readonly #shared: SharedState;
+  readonly #sharedState: SharedState;
   /** The blocked sessions, longest waiting first. */
-  readonly #waiting = new Map<Session, BlockedState>();
+  readonly #blockedSessions = new Map<Session, BlockedState>();
   /** Keys that have changed while a session is blocked. */
   readonly #readyKeys: (readonly [Database, string])[] = [];
   /** Sessions that may have commands to run. */
-  readonly #runnable = new Set<Session>();
-  #changes: Change[] = [];
-  #hasChanged = false;
+  readonly #runnableSessions = new Set<Session>();
+  #unpersistedChanges: Change[] = [];
+  #hasCommandChangedData = false;
   #nowMs = 0;
   #lastSessionId = 0;
 
@@ -80,62 +80,62 @@ export class Server {
     const owner: DatabaseOwner = {
       nowMs: () => this.#nowMs,
       onChange: (db, key) => {
-        this.#hasChanged = true;
-        this.#touch(db, key);
+        this.#hasCommandChangedData = true;
+        this.#onKeyModified(db, key);
       },
       onExpiry: (db, key, expiresMs) => {
         // Log the deletion, so that the key does not reappear if the clock moves backwards.
-        this.#changes.push([expiresMs, db.number, 'del', key]);
-        this.#touch(db, key);
+        this.#unpersistedChanges.push([expiresMs, db.index, 'del', key]);
+        this.#onKeyModified(db, key);
         environment.onExpiry(key, this.#nowMs - expiresMs);
       },
     };
-    const databases = Array.from({ length: DATABASES }, (_, number) => new Database(number, owner));
-    this.#shared = { databases, sessions: new Set(), scripts: new Set(), lua: environment.lua };
+    const databases = Array.from({ length: DATABASE_COUNT }, (_, index) => new Database(index, owner));
+    this.#sharedState = { databases, sessions: new Set(), scriptShas: new Set(), lua: environment.lua };
     const session = new Session(0, { address: '', write: () => {}, close: () => {} });
     for (const [nowMs, database, ...words] of persistedChanges) {
       this.#nowMs = nowMs;
-      session.database = database;
-      this.#perform(session, words);
+      session.databaseIndex = database;
+      this.#execute(session, words);
     }
-    this.#changes = [];
+    this.#unpersistedChanges = [];
   }
 
   connect(peer: Peer): Session {
     const session = new Session(++this.#lastSessionId, peer);
-    this.#shared.sessions.add(session);
+    this.#sharedState.sessions.add(session);
     return session;
   }
 
   /** Buffers the bytes and runs every complete command. Throws `NotSimulated` for unsupported Redis features. */
   receive(session: Session, bytes: string): void {
     session.input += bytes;
-    this.#runnable.add(session);
+    this.#runnableSessions.add(session);
     this.#runSessions();
   }
 
   disconnect(session: Session): void {
-    this.#shared.sessions.delete(session);
-    this.#waiting.get(session)?.cancelTimer();
-    this.#waiting.delete(session);
+    this.#sharedState.sessions.delete(session);
+    this.#blockedSessions.get(session)?.cancelTimer();
+    this.#blockedSessions.delete(session);
   }
 
   #runSessions(): void {
     this.#nowMs = Math.floor(this.#environment.wallMs());
-    for (const session of this.#runnable) {
-      this.#runnable.delete(session);
-      this.#read(session);
+    for (const session of this.#runnableSessions) {
+      this.#runnableSessions.delete(session);
+      this.#processInput(session);
     }
-    if (this.#changes.length > 0) this.#environment.persist(this.#changes.splice(0));
-    for (const session of this.#shared.sessions) {
+    if (this.#unpersistedChanges.length > 0) this.#environment.persist(this.#unpersistedChanges.splice(0));
+    for (const session of this.#sharedState.sessions) {
       session.flush();
       if (session.isClosing) this.disconnect(session);
     }
   }
 
-  #read(session: Session): void {
+  #processInput(session: Session): void {
     let offset = 0;
-    while (!this.#waiting.has(session) && !session.isClosing) {
+    while (!this.#blockedSessions.has(session) && !session.isClosing) {
       const message = decode(session.input, offset);
       if (message === 'short') break;
       const words = message === 'wrong' ? null : parseCommand(message);
@@ -146,7 +146,7 @@ export class Server {
       }
       offset = message.end;
       if (words.length > 0) this.#onCommand(session, words);
-      this.#serveWaiting();
+      this.#serveBlockedSessions();
     }
     session.input = session.input.slice(offset);
   }
@@ -154,88 +154,88 @@ export class Server {
   #onCommand(session: Session, words: readonly string[]): void {
     const name = (words[0] as string).toLowerCase();
     const { transaction } = session;
-    let result: Reply | Blocked;
-    if (session.version === 2 && session.subscriptionCount > 0 && !ALLOWED_WHILE_SUBSCRIBED.includes(name)) {
+    let result: Reply | BlockedCommand;
+    if (session.respVersion === 2 && session.subscriptionCount > 0 && !ALLOWED_WHILE_SUBSCRIBED.includes(name)) {
       const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET';
       result = { type: 'error', text: `ERR Can't execute '${name}': only ${allowed} are allowed in this context` };
     } else if (transaction !== null && !NEVER_QUEUED.includes(name)) {
       if (name.endsWith('subscribe')) throwNotSimulated(`The Redis command ${name.toUpperCase()} in a transaction`);
       const isValid = hasValidArity(words);
-      if (isValid) transaction.queued.push(words);
+      if (isValid) transaction.queuedCommands.push(words);
       else transaction.isAborted = true;
-      result = isValid ? status('QUEUED') : this.#perform(session, words);
+      result = isValid ? statusReply('QUEUED') : this.#execute(session, words);
     } else {
-      result = this.#perform(session, words);
+      result = this.#execute(session, words);
     }
-    if (result instanceof Blocked) this.#wait(session, result);
-    else session.push(result);
+    if (result instanceof BlockedCommand) this.#block(session, result);
+    else session.queueReply(result);
   }
 
-  #perform(session: Session, words: readonly string[]): Reply | Blocked {
+  #execute(session: Session, words: readonly string[]): Reply | BlockedCommand {
     const [name = '', ...args] = words;
-    const db = this.#shared.databases[session.database] as Database;
+    const db = this.#sharedState.databases[session.databaseIndex] as Database;
     const call: SessionCall = {
-      ...this.#shared,
+      ...this.#sharedState,
       db,
       session,
       nowMs: this.#nowMs,
       randomInt: this.#environment.randomInt,
       aofCommand: words,
-      perform: (inner, isScript) => this.#performNested(session, inner, isScript),
+      executeNested: (nestedWords, isScript) => this.#executeNested(session, nestedWords, isScript),
     };
     try {
       if (!hasValidArity(words)) failArity(name.toLowerCase());
       const result = getCommand(name)[1](call, ...args);
       // A script or transaction is not logged itself: its inner commands were logged, and have cleared the flag.
-      if (this.#hasChanged) this.#changes.push([this.#nowMs, db.number, ...call.aofCommand]);
+      if (this.#hasCommandChangedData) this.#unpersistedChanges.push([this.#nowMs, db.index, ...call.aofCommand]);
       return result;
     } catch (error) {
       if (error instanceof ReplyError) return { type: 'error', text: error.message };
       throw error;
     } finally {
-      this.#hasChanged = false;
+      this.#hasCommandChangedData = false;
     }
   }
 
-  #performNested(session: Session, words: readonly string[], isScript: boolean): Reply {
+  #executeNested(session: Session, words: readonly string[], isScript: boolean): Reply {
     if (isScript && !hasValidArity(words)) fail('Wrong number of args calling Redis command from script');
     if (isScript && !SCRIPTABLE.has((words[0] as string).toLowerCase())) {
       fail('This Redis command is not allowed from script');
     }
-    const result = this.#perform(session, words);
-    return result instanceof Blocked ? result.immediateReply : result;
+    const result = this.#execute(session, words);
+    return result instanceof BlockedCommand ? result.immediateReply : result;
   }
 
-  #touch(db: Database, key: string): void {
-    for (const session of this.#shared.sessions) session.onChange(db, key);
-    if (this.#waiting.size > 0) this.#readyKeys.push([db, key]);
+  #onKeyModified(db: Database, key: string): void {
+    for (const session of this.#sharedState.sessions) session.onChange(db, key);
+    if (this.#blockedSessions.size > 0) this.#readyKeys.push([db, key]);
   }
 
-  #wait(session: Session, blocked: Blocked): void {
+  #block(session: Session, command: BlockedCommand): void {
     const onTimeout = (): void => {
-      this.#wake(session, NULL_ARRAY);
+      this.#unblock(session, NULL_ARRAY);
       this.#runSessions();
     };
-    const { timeoutMs } = blocked;
+    const { timeoutMs } = command;
     const cancelTimer = timeoutMs === 0 ? () => {} : this.#environment.setTimer(1_000 * timeoutMs, onTimeout);
-    this.#waiting.set(session, { blocked, cancelTimer });
+    this.#blockedSessions.set(session, { command, cancelTimer });
   }
 
-  #wake(session: Session, reply: Reply): void {
-    this.#waiting.get(session)?.cancelTimer();
-    this.#waiting.delete(session);
-    session.push(reply);
-    this.#runnable.add(session);
+  #unblock(session: Session, reply: Reply): void {
+    this.#blockedSessions.get(session)?.cancelTimer();
+    this.#blockedSessions.delete(session);
+    session.queueReply(reply);
+    this.#runnableSessions.add(session);
   }
 
   /** Serves the sessions that are blocked on keys that the last command changed. That may change further keys. */
-  #serveWaiting(): void {
+  #serveBlockedSessions(): void {
     for (const [db, key] of this.#readyKeys) {
-      for (const [session, { blocked }] of this.#waiting) {
-        if (session.database !== db.number || !blocked.keys.includes(key)) continue;
-        if (db.find(key)?.kind !== blocked.kind) continue;
-        const result = this.#perform(session, blocked.retry(key));
-        if (!(result instanceof Blocked)) this.#wake(session, result);
+      for (const [session, { command }] of this.#blockedSessions) {
+        if (session.databaseIndex !== db.index || !command.keys.includes(key)) continue;
+        if (db.find(key)?.kind !== command.kind) continue;
+        const result = this.#execute(session, command.getRetryCommand(key));
+        if (!(result instanceof BlockedCommand)) this.#unblock(session, result);
       }
     }
     this.#readyKeys.length = 0;

@@ -1,8 +1,8 @@
 /** The state of one connection, and the commands that affect it: the handshake, transactions and subscriptions. */
-import { type Call, type Commands, compileGlob, failArity, parseInteger, throwNotSimulated } from './command.ts';
+import { type CommandCall, type Commands, compileGlob, failArity, parseInteger, throwNotSimulated } from './command.ts';
 import type { Database } from './database.ts';
 import type { Lua } from './lua.ts';
-import { encode, fail, NULL_ARRAY, OK, type Reply, status, type Version } from './resp.ts';
+import { encode, fail, NULL_ARRAY, OK, type Reply, type RespVersion, statusReply } from './resp.ts';
 
 /** The Redis version that the server emulates. */
 const VERSION = '7.0.15';
@@ -19,17 +19,17 @@ export interface SharedState {
   readonly databases: readonly Database[];
   readonly sessions: Set<Session>;
   /** The SHA-1 of each script that the server has seen since its start. */
-  readonly scripts: Set<string>;
+  readonly scriptShas: Set<string>;
   readonly lua: Lua;
 }
 
-export interface SessionCall extends Call, SharedState {
+export interface SessionCall extends CommandCall, SharedState {
   readonly session: Session;
   /**
    * Runs a command inside a script or transaction, without blocking. Throws a `ReplyError` if a script calls a command
    * that is not allowed in scripts.
    */
-  readonly perform: (words: readonly string[], isScript: boolean) => Reply;
+  readonly executeNested: (words: readonly string[], isScript: boolean) => Reply;
 }
 
 export class Session {
@@ -40,12 +40,12 @@ export class Session {
   /** Unprocessed input bytes. `output` holds the unsent replies. */
   input = '';
   output = '';
-  version: Version = 2;
-  database = 0;
+  respVersion: RespVersion = 2;
+  databaseIndex = 0;
   name = '';
   /** Set after `MULTI`. A command with the wrong number of arguments makes the transaction abort. */
-  transaction: { readonly queued: (readonly string[])[]; isAborted: boolean } | null = null;
-  watched: (readonly [Database, string])[] = [];
+  transaction: { readonly queuedCommands: (readonly string[])[]; isAborted: boolean } | null = null;
+  watchedKeys: (readonly [Database, string])[] = [];
   hasWatchedKeyChanged = false;
   isClosing = false;
 
@@ -59,12 +59,12 @@ export class Session {
   }
 
   onChange(db: Database, key: string): void {
-    this.hasWatchedKeyChanged ||= this.watched.some((each) => each[0] === db && each[1] === key);
+    this.hasWatchedKeyChanged ||= this.watchedKeys.some((each) => each[0] === db && each[1] === key);
   }
 
   /** Buffers a reply until the next `flush`. */
-  push(reply: Reply): void {
-    this.output += encode(reply, this.version);
+  queueReply(reply: Reply): void {
+    this.output += encode(reply, this.respVersion);
   }
 
   flush(): void {
@@ -80,9 +80,9 @@ export const SERVER_COMMANDS: Commands<SessionCall> = {
     -1,
     ({ session }, ...args) => {
       if (args.length > 1) failArity('ping');
-      return session.version === 2 && session.subscriptionCount > 0
+      return session.respVersion === 2 && session.subscriptionCount > 0
         ? ['pong', args[0] ?? '']
-        : (args[0] ?? status('PONG'));
+        : (args[0] ?? statusReply('PONG'));
     },
   ],
   echo: [2, (_call, text) => text],
@@ -91,7 +91,7 @@ export const SERVER_COMMANDS: Commands<SessionCall> = {
   select: [
     2,
     ({ session, databases }, text) => {
-      session.database = databases[parseInteger(text)]?.number ?? fail('DB index is out of range');
+      session.databaseIndex = databases[parseInteger(text)]?.index ?? fail('DB index is out of range');
       return OK;
     },
   ],
@@ -106,9 +106,9 @@ export const SERVER_COMMANDS: Commands<SessionCall> = {
 };
 
 export const CONNECTION_COMMANDS: Commands<SessionCall> = {
-  hello: [-1, hello],
+  hello: [-1, handleHello],
   auth: [-2, () => OK],
-  client: [-2, client],
+  client: [-2, handleClientCommand],
   quit: [
     -1,
     ({ session }) => {
@@ -120,11 +120,11 @@ export const CONNECTION_COMMANDS: Commands<SessionCall> = {
     1,
     ({ session }) => {
       if (session.transaction !== null) fail('MULTI calls can not be nested');
-      session.transaction = { queued: [], isAborted: false };
+      session.transaction = { queuedCommands: [], isAborted: false };
       return OK;
     },
   ],
-  exec: [1, execute],
+  exec: [1, executeTransaction],
   discard: [
     1,
     ({ session }) => {
@@ -151,24 +151,24 @@ const INFO = [
   ...['# Replication', 'role:master', 'connected_slaves:0', ''],
 ].join('\r\n');
 
-function hello({ session }: SessionCall, ...args: string[]): Reply {
+function handleHello({ session }: SessionCall, ...args: string[]): Reply {
   const version = parseInteger(
-    args.shift() ?? String(session.version),
+    args.shift() ?? String(session.respVersion),
     'Protocol version is not an integer or out of range',
   );
   if (version !== 2 && version !== 3) fail('unsupported protocol version', 'NOPROTO');
   while (args.length > 0) {
     const option = args.shift() as string;
     if (/^auth$/i.test(option) && args.length > 1) args.splice(0, 2);
-    else if (/^setname$/i.test(option) && args.length > 0) rename(session, args.shift() as string);
+    else if (/^setname$/i.test(option) && args.length > 0) setClientName(session, args.shift() as string);
     else fail(`Syntax error in HELLO option '${option}'`);
   }
-  session.version = version;
+  session.respVersion = version;
   const serverInfo = { server: 'redis', version: VERSION, proto: version, id: session.id, mode: 'standalone' };
   return { type: 'map', pairs: Object.entries({ ...serverInfo, role: 'master', modules: [] }) };
 }
 
-function rename(session: Session, name: string): Reply {
+function setClientName(session: Session, name: string): Reply {
   if (/[^!-~]/.test(name)) fail('Client names cannot contain spaces, newlines or special characters.');
   session.name = name;
   return OK;
@@ -177,12 +177,13 @@ function rename(session: Session, name: string): Reply {
 /** `CLIENT` subcommands of later Redis versions. Clients try them on every server, and ignore the error. */
 const NEWER_SUBCOMMANDS = ['setinfo', 'maint_notifications'];
 
-function client({ session, sessions }: SessionCall, subcommand: string, ...args: string[]): Reply {
+function handleClientCommand({ session, sessions }: SessionCall, subcommand: string, ...args: string[]): Reply {
   const action = subcommand.toLowerCase();
-  const formatClient = ({ id, peer, name, database }: Session): string =>
-    `id=${id} addr=${peer.address} name=${name} db=${database}\n`;
+  const formatClient = ({ id, peer, name, databaseIndex }: Session): string =>
+    `id=${id} addr=${peer.address} name=${name} db=${databaseIndex}\n`;
   if (NEWER_SUBCOMMANDS.includes(action)) fail(`unknown subcommand '${subcommand}'. Try CLIENT HELP.`);
-  if (action === 'setname') return args.length === 1 ? rename(session, args[0] as string) : failArity('client|setname');
+  if (action === 'setname')
+    return args.length === 1 ? setClientName(session, args[0] as string) : failArity('client|setname');
   if (action === 'getname') return session.name || null;
   if (action === 'id') return session.id;
   if (action === 'info') return { type: 'text', text: formatClient(session) };
@@ -199,26 +200,26 @@ function watch({ session, db }: SessionCall, ...keys: string[]): Reply {
   for (const key of keys) {
     // Trigger lazy expiry now, so that an already expired key does not count as a change later.
     db.find(key);
-    session.watched.push([db, key]);
+    session.watchedKeys.push([db, key]);
   }
   return OK;
 }
 
 function unwatch(session: Session): Reply {
-  session.watched = [];
+  session.watchedKeys = [];
   session.hasWatchedKeyChanged = false;
   return OK;
 }
 
-function execute({ session, perform }: SessionCall): Reply {
-  const { queued, isAborted } = session.transaction ?? fail('EXEC without MULTI');
+function executeTransaction({ session, executeNested }: SessionCall): Reply {
+  const { queuedCommands, isAborted } = session.transaction ?? fail('EXEC without MULTI');
   // Trigger lazy expiry, because a watched key that has expired since `WATCH` counts as changed.
-  for (const [db, key] of session.watched) db.find(key);
+  for (const [db, key] of session.watchedKeys) db.find(key);
   const { hasWatchedKeyChanged } = session;
   session.transaction = null;
   unwatch(session);
   if (isAborted) fail('Transaction discarded because of previous errors.', 'EXECABORT');
-  return hasWatchedKeyChanged ? NULL_ARRAY : queued.map((words) => perform(words, false));
+  return hasWatchedKeyChanged ? NULL_ARRAY : queuedCommands.map((words) => executeNested(words, false));
 }
 
 // ── Subscriptions ─────────────────────────────────────────────────────────────────────────────────────────────────
@@ -238,21 +239,21 @@ function createSubscriptionHandler(
       return createConfirmation(name);
     });
     // Redis sends a separate reply for each channel or pattern.
-    for (const reply of replies.slice(0, -1)) session.push(reply);
+    for (const reply of replies.slice(0, -1)) session.queueReply(reply);
     return replies.at(-1) ?? createConfirmation(null);
   };
 }
 
 function publish({ sessions }: SessionCall, channel: string, message: string): number {
-  let receivers = 0;
+  let receiverCount = 0;
   for (const session of sessions) {
     const patterns = [...session.patterns].filter((pattern) => compileGlob(pattern)(channel));
-    const heads = [
+    const prefixes = [
       ...(session.channels.has(channel) ? [['message']] : []),
       ...patterns.map((pattern) => ['pmessage', pattern]),
     ];
-    for (const head of heads) session.push({ type: 'push', items: [...head, channel, message] });
-    receivers += heads.length;
+    for (const prefix of prefixes) session.queueReply({ type: 'push', items: [...prefix, channel, message] });
+    receiverCount += prefixes.length;
   }
-  return receivers;
+  return receiverCount;
 }

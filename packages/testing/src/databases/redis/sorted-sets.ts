@@ -1,7 +1,7 @@
 /** The commands on sorted sets. */
 import {
-  Blocked,
-  type Call,
+  BlockedCommand,
+  type CommandCall,
   type Commands,
   failSyntax,
   parseDouble,
@@ -13,17 +13,17 @@ import {
   toSliceBounds,
 } from './command.ts';
 import type { ScoredMember, SortedSet } from './database.ts';
-import { double, fail, formatNumber, NULL_ARRAY, type Reply } from './resp.ts';
+import { doubleReply, fail, formatNumber, NULL_ARRAY, type Reply } from './resp.ts';
 
 /** Whether the bounds of a range are ranks, scores or member names. */
 type RangeKind = 'rank' | 'score' | 'lex';
 
 /** Each entry is `[arity, handler]`. As in Redis, the arity includes the command name, and -n means at least n. */
-export const SORTED_SETS: Commands = {
-  zadd: [-4, add],
-  zincrby: [4, (call, key, step, member) => add(call, key, 'incr', step, member)],
-  zrem: [-3, (call, key, ...members) => remove(call, key, members)],
-  zcard: [2, ({ db }, key) => db.read(key, 'zset').order.length],
+export const SORTED_SET_COMMANDS: Commands = {
+  zadd: [-4, addMembers],
+  zincrby: [4, (call, key, increment, member) => addMembers(call, key, 'incr', increment, member)],
+  zrem: [-3, (call, key, ...members) => removeMembers(call, key, members)],
+  zcard: [2, ({ db }, key) => db.getOrEmpty(key, 'zset').sortedMembers.length],
   zscore: [3, getScore],
   zmscore: [-3, (call, key, ...members) => members.map((member) => getScore(call, key, member))],
   zrank: [3, (call, key, member) => getRank(call, key, member, false)],
@@ -47,18 +47,18 @@ export const SORTED_SETS: Commands = {
     -3,
     ({ db }, key, ...args) => {
       const { matches } = parseScanArguments(args);
-      const found = db.read(key, 'zset').order.filter(({ member }) => matches(member));
-      return ['0', found.flatMap(({ member, score }) => [member, formatNumber(score, 17)])];
+      const items = db.getOrEmpty(key, 'zset').sortedMembers.filter(({ member }) => matches(member));
+      return ['0', items.flatMap(({ member, score }) => [member, formatNumber(score, 17)])];
     },
   ],
 };
 
 /** Returns the member's index in the sorted order, or the index at which it would be inserted. */
-function findIndex({ order }: SortedSet, member: string, score: number): number {
-  let [low, high] = [0, order.length];
+function findIndex({ sortedMembers }: SortedSet, member: string, score: number): number {
+  let [low, high] = [0, sortedMembers.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    const other = order[middle] as ScoredMember;
+    const other = sortedMembers[middle] as ScoredMember;
     if (other.score < score || (other.score === score && other.member < member)) low = middle + 1;
     else high = middle;
   }
@@ -67,11 +67,11 @@ function findIndex({ order }: SortedSet, member: string, score: number): number 
 
 function deleteMember(set: SortedSet, member: string): boolean {
   const score = set.scores.get(member);
-  if (score !== undefined) set.order.splice(findIndex(set, member, score), 1);
+  if (score !== undefined) set.sortedMembers.splice(findIndex(set, member, score), 1);
   return set.scores.delete(member);
 }
 
-function add({ db }: Call, key: string, ...args: string[]): Reply {
+function addMembers({ db }: CommandCall, key: string, ...args: string[]): Reply {
   const flags = new Set<string>();
   while (/^(?:nx|xx|gt|lt|ch|incr)$/i.test(args[0] ?? '')) flags.add((args.shift() as string).toLowerCase());
   if (args.length === 0 || args.length % 2 === 1) failSyntax();
@@ -81,8 +81,8 @@ function add({ db }: Call, key: string, ...args: string[]): Reply {
   }
   if (flags.has('incr') && args.length > 2) fail('INCR option supports a single increment-element pair');
   const scoredMembers = toPairs(args).map(([score, member]) => [parseDouble(score), member] as const);
-  const set = db.read(key, 'zset');
-  const size = set.scores.size;
+  const set = db.getOrEmpty(key, 'zset');
+  const oldSize = set.scores.size;
   let [changedCount, lastScore]: [number, Reply] = [0, null];
   for (const [operand, member] of scoredMembers) {
     const oldScore = set.scores.get(member);
@@ -91,36 +91,36 @@ function add({ db }: Call, key: string, ...args: string[]): Reply {
     if (Number.isNaN(score)) fail('resulting score is not a number (NaN)');
     if (oldScore !== undefined && ((flags.has('gt') && score <= oldScore) || (flags.has('lt') && score >= oldScore)))
       continue;
-    lastScore = double(score);
+    lastScore = doubleReply(score);
     if (score === oldScore) continue;
     deleteMember(set, member);
-    set.order.splice(findIndex(set, member, score), 0, { member, score });
+    set.sortedMembers.splice(findIndex(set, member, score), 0, { member, score });
     set.scores.set(member, score);
     changedCount++;
   }
   if (changedCount > 0) db.store(key, 'zset', set);
   if (flags.has('incr')) return lastScore;
-  return flags.has('ch') ? changedCount : set.scores.size - size;
+  return flags.has('ch') ? changedCount : set.scores.size - oldSize;
 }
 
-function remove({ db }: Call, key: string, members: readonly string[]): number {
-  const set = db.read(key, 'zset');
-  const removed = members.filter((member) => deleteMember(set, member)).length;
-  if (removed > 0) db.store(key, 'zset', set);
-  return removed;
+function removeMembers({ db }: CommandCall, key: string, members: readonly string[]): number {
+  const set = db.getOrEmpty(key, 'zset');
+  const removedCount = members.filter((member) => deleteMember(set, member)).length;
+  if (removedCount > 0) db.store(key, 'zset', set);
+  return removedCount;
 }
 
-function getScore({ db }: Call, key: string, member: string): Reply {
-  const score = db.read(key, 'zset').scores.get(member);
-  return score === undefined ? null : double(score);
+function getScore({ db }: CommandCall, key: string, member: string): Reply {
+  const score = db.getOrEmpty(key, 'zset').scores.get(member);
+  return score === undefined ? null : doubleReply(score);
 }
 
-function getRank({ db }: Call, key: string, member: string, isReversed: boolean): Reply {
-  const set = db.read(key, 'zset');
+function getRank({ db }: CommandCall, key: string, member: string, isReversed: boolean): Reply {
+  const set = db.getOrEmpty(key, 'zset');
   const score = set.scores.get(member);
   if (score === undefined) return null;
   const rank = findIndex(set, member, score);
-  return isReversed ? set.order.length - 1 - rank : rank;
+  return isReversed ? set.sortedMembers.length - 1 - rank : rank;
 }
 
 /** Returns a predicate for one bound of a range. `side` is 1 for the lower bound, and -1 for the upper bound. */
@@ -139,7 +139,7 @@ function parseBound(rangeKind: 'score' | 'lex', text: string, side: 1 | -1): (it
 
 /** Returns the members between two bounds. */
 function selectRange(
-  { db }: Call,
+  { db }: CommandCall,
   key: string,
   rangeKind: RangeKind,
   from: string,
@@ -147,19 +147,22 @@ function selectRange(
   isReversed = false,
 ): ScoredMember[] {
   const getOrdered = (): ScoredMember[] => {
-    const { order } = db.read(key, 'zset');
-    return isReversed ? order.toReversed() : order;
+    const { sortedMembers } = db.getOrEmpty(key, 'zset');
+    return isReversed ? sortedMembers.toReversed() : sortedMembers;
   };
   if (rangeKind === 'rank') {
-    const [first, last, all] = [parseInteger(from), parseInteger(to), getOrdered()];
-    return all.slice(...toSliceBounds(first, last, all.length));
+    const [first, last, items] = [parseInteger(from), parseInteger(to), getOrdered()];
+    return items.slice(...toSliceBounds(first, last, items.length));
   }
-  const limits = [parseBound(rangeKind, from, isReversed ? -1 : 1), parseBound(rangeKind, to, isReversed ? 1 : -1)];
-  return getOrdered().filter((item) => limits.every((isWithinBound) => isWithinBound(item)));
+  const boundChecks = [
+    parseBound(rangeKind, from, isReversed ? -1 : 1),
+    parseBound(rangeKind, to, isReversed ? 1 : -1),
+  ];
+  return getOrdered().filter((item) => boundChecks.every((isWithinBound) => isWithinBound(item)));
 }
 
 function withScores(items: readonly ScoredMember[]): [Reply, Reply][] {
-  return items.map(({ member, score }) => [member, double(score)]);
+  return items.map(({ member, score }) => [member, doubleReply(score)]);
 }
 
 /**
@@ -184,15 +187,15 @@ function createRangeHandler(fixedKind: RangeKind | null, fixedReversed: boolean 
       fail('syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX');
     }
     if (rangeKind === 'lex' && hasScores) fail('syntax error, WITHSCORES not supported in combination with BYLEX');
-    let found = selectRange(call, key, rangeKind, from, to, isReversed === true);
-    if (rangeKind !== 'rank') found = offset < 0 ? [] : found.slice(offset, count < 0 ? Infinity : offset + count);
-    return hasScores ? { type: 'scores', pairs: withScores(found) } : found.map(({ member }) => member);
+    let items = selectRange(call, key, rangeKind, from, to, isReversed === true);
+    if (rangeKind !== 'rank') items = offset < 0 ? [] : items.slice(offset, count < 0 ? Infinity : offset + count);
+    return hasScores ? { type: 'scores', pairs: withScores(items) } : items.map(({ member }) => member);
   };
 }
 
-function removeItems(call: Call, key: string, items: ScoredMember[]): ScoredMember[] {
+function removeItems(call: CommandCall, key: string, items: ScoredMember[]): ScoredMember[] {
   const members = items.map(({ member }) => member);
-  remove(call, key, members);
+  removeMembers(call, key, members);
   return items;
 }
 
@@ -200,9 +203,11 @@ function createRemoveHandler(rangeKind: RangeKind): Commands[string][1] {
   return (call, key, min, max) => removeItems(call, key, selectRange(call, key, rangeKind, min, max)).length;
 }
 
-function pop(call: Call, key: string, isMax: boolean, count: number): [Reply, Reply][] {
-  const { order } = call.db.read(key, 'zset');
-  const items = isMax ? order.slice(Math.max(0, order.length - count)).reverse() : order.slice(0, count);
+function pop(call: CommandCall, key: string, isMax: boolean, count: number): [Reply, Reply][] {
+  const { sortedMembers } = call.db.getOrEmpty(key, 'zset');
+  const items = isMax
+    ? sortedMembers.slice(Math.max(0, sortedMembers.length - count)).reverse()
+    : sortedMembers.slice(0, count);
   return withScores(removeItems(call, key, items));
 }
 
@@ -219,11 +224,11 @@ function createBlockingPopHandler(command: string, isMax: boolean): Commands[str
     const timeoutMs = parseTimeout(keys.pop());
     const key = keys.find((each) => call.db.get(each, 'zset') !== undefined);
     if (key !== undefined) return [key, ...pop(call, key, isMax, 1).flat(1)];
-    return new Blocked({
+    return new BlockedCommand({
       kind: 'zset',
       keys,
       timeoutMs,
-      retry: (readyKey) => [command, readyKey, '0'],
+      getRetryCommand: (readyKey) => [command, readyKey, '0'],
       immediateReply: NULL_ARRAY,
     });
   };

@@ -1,5 +1,5 @@
 /** The commands on streams, without consumer groups. */
-import { Blocked, type Call, type Commands, failArity, failSyntax, parseInteger } from './command.ts';
+import { BlockedCommand, type CommandCall, type Commands, failArity, failSyntax, parseInteger } from './command.ts';
 import type { Stream, StreamEntry } from './database.ts';
 import { fail, NULL_ARRAY, type Reply } from './resp.ts';
 
@@ -11,35 +11,35 @@ const MAX_ID = 2n ** 128n - 1n;
  */
 const BLOCK_ENTRIES = 100;
 
-export const STREAMS: Commands = {
-  xadd: [-5, add],
-  xlen: [2, ({ db }, key) => db.read(key, 'stream').entries.length],
-  xrange: [-4, (call, key, from, to, ...options) => range(call, key, from, to, options, false)],
-  xrevrange: [-4, (call, key, to, from, ...options) => range(call, key, from, to, options, true)],
-  xread: [-4, read],
+export const STREAM_COMMANDS: Commands = {
+  xadd: [-5, addEntry],
+  xlen: [2, ({ db }, key) => db.getOrEmpty(key, 'stream').entries.length],
+  xrange: [-4, (call, key, from, to, ...options) => readRange(call, key, from, to, options, false)],
+  xrevrange: [-4, (call, key, to, from, ...options) => readRange(call, key, from, to, options, true)],
+  xread: [-4, readStreams],
   xtrim: [
     -4,
     (call, key, ...args) => {
       const { trimStrategy } = parseTrimOptions(args);
       if (args.length > 0) failSyntax();
       if (trimStrategy === null) fail('syntax error, XTRIM must be called with a trimming strategy');
-      return removeEntries(call, key, trimStrategy(call.db.read(key, 'stream')));
+      return removeEntries(call, key, trimStrategy(call.db.getOrEmpty(key, 'stream')));
     },
   ],
   xdel: [
     -3,
-    (call, key, ...texts) => {
+    (call, key, ...idTexts) => {
       const stream = call.db.get(key, 'stream');
       if (stream === undefined) return 0;
-      const ids = texts.map((text) => parseId(text));
-      const found = stream.entries.filter(({ id }) => ids.includes(id));
-      return removeEntries(call, key, found);
+      const ids = idTexts.map((text) => parseId(text));
+      const entriesToDelete = stream.entries.filter(({ id }) => ids.includes(id));
+      return removeEntries(call, key, entriesToDelete);
     },
   ],
 };
 
-function parseId(text: string, missingSequence = 0n): bigint {
-  const [, time, sequence = missingSequence] = /^(\d{1,20})(?:-(\d{1,20}))?$/.exec(text) ?? [];
+function parseId(text: string, defaultSequence = 0n): bigint {
+  const [, time, sequence = defaultSequence] = /^(\d{1,20})(?:-(\d{1,20}))?$/.exec(text) ?? [];
   if (time === undefined || BigInt(time) > MAX_ID_PART || BigInt(sequence) > MAX_ID_PART) {
     fail('Invalid stream ID specified as stream command argument');
   }
@@ -54,9 +54,9 @@ function toReply(entries: readonly StreamEntry[]): Reply[] {
   return entries.map(({ id, fields }) => [formatId(id), fields]);
 }
 
-function removeEntries({ db }: Call, key: string, entries: readonly StreamEntry[]): number {
+function removeEntries({ db }: CommandCall, key: string, entries: readonly StreamEntry[]): number {
   if (entries.length === 0) return 0;
-  const [stream, removed] = [db.read(key, 'stream'), new Set(entries)];
+  const [stream, removed] = [db.getOrEmpty(key, 'stream'), new Set(entries)];
   stream.entries = stream.entries.filter((entry) => !removed.has(entry));
   db.store(key, 'stream', stream);
   return removed.size;
@@ -86,14 +86,16 @@ function parseTrimOptions(args: string[]): {
   }
   if (limit && countExcess === null) fail('syntax error, LIMIT cannot be used without specifying a trimming strategy');
   if (limit !== null && !isApproximate) fail('syntax error, LIMIT cannot be used without the special ~ option');
-  const trimming: TrimStrategy = ({ entries }) => {
+  const selectEntriesToTrim: TrimStrategy = ({ entries }) => {
     const maxTrimmed = isApproximate ? (limit ?? 100 * BLOCK_ENTRIES) || Infinity : Infinity;
     const excess = entries.slice(0, Math.min(countExcess?.(entries) ?? 0, maxTrimmed));
     const getBlock = ({ ordinal }: StreamEntry): number => Math.floor(ordinal / BLOCK_ENTRIES);
-    const next = entries[excess.length];
-    return isApproximate && next !== undefined ? excess.filter((entry) => getBlock(entry) < getBlock(next)) : excess;
+    const firstKeptEntry = entries[excess.length];
+    return isApproximate && firstKeptEntry !== undefined
+      ? excess.filter((entry) => getBlock(entry) < getBlock(firstKeptEntry))
+      : excess;
   };
-  return { trimStrategy: countExcess === null ? null : trimming, shouldCreate };
+  return { trimStrategy: countExcess === null ? null : selectEntriesToTrim, shouldCreate };
 }
 
 function parseNonNegativeOption(text: string | undefined, option: string): number {
@@ -101,16 +103,16 @@ function parseNonNegativeOption(text: string | undefined, option: string): numbe
   return value < 0 ? fail(`The ${option} argument must be >= 0.`) : value;
 }
 
-function add(call: Call, key: string, ...args: string[]): Reply {
+function addEntry(call: CommandCall, key: string, ...args: string[]): Reply {
   const { trimStrategy, shouldCreate } = parseTrimOptions(args);
-  const [text = '*', ...fields] = args;
-  const minId = text === '*' ? BigInt(call.nowMs) << 64n : parseId(text.replace(/^(\d+)-\*$/, '$1'));
+  const [idText = '*', ...fields] = args;
+  const minId = idText === '*' ? BigInt(call.nowMs) << 64n : parseId(idText.replace(/^(\d+)-\*$/, '$1'));
   if (fields.length === 0 || fields.length % 2 === 1) failArity('xadd');
-  if (minId === 0n && !text.endsWith('*')) fail('The ID specified in XADD must be greater than 0-0');
+  if (minId === 0n && !idText.endsWith('*')) fail('The ID specified in XADD must be greater than 0-0');
   if (!shouldCreate && call.db.get(key, 'stream') === undefined) return null;
-  const stream = call.db.read(key, 'stream');
+  const stream = call.db.getOrEmpty(key, 'stream');
   const id = minId > stream.lastId ? minId : stream.lastId + 1n;
-  if (text !== '*' && (text.endsWith('*') ? id >> 64n !== minId >> 64n : id !== minId)) {
+  if (idText !== '*' && (idText.endsWith('*') ? id >> 64n !== minId >> 64n : id !== minId)) {
     fail('The ID specified in XADD is equal or smaller than the target stream top item');
   }
   if (id > MAX_ID) fail('The stream has exhausted the last possible ID, unable to add more items');
@@ -129,18 +131,25 @@ function parseBound(text: string, isStart: boolean): bigint {
   return id >= 0n && id <= MAX_ID ? id : fail(`invalid ${isStart ? 'start' : 'end'} ID for the interval`);
 }
 
-function range({ db }: Call, key: string, from: string, to: string, options: string[], isReversed: boolean): Reply {
+function readRange(
+  { db }: CommandCall,
+  key: string,
+  from: string,
+  to: string,
+  options: string[],
+  isReversed: boolean,
+): Reply {
   const [first, last] = [parseBound(from, true), parseBound(to, false)];
   let count = Infinity;
   while (options.length > 0)
     count = options.shift()?.toLowerCase() === 'count' ? parseInteger(options.shift()) : failSyntax();
   const stream = db.get(key, 'stream');
   if (stream === undefined) return [];
-  const found = stream.entries.filter(({ id }) => id >= first && id <= last);
-  return count <= 0 ? NULL_ARRAY : toReply((isReversed ? found.reverse() : found).slice(0, count));
+  const entries = stream.entries.filter(({ id }) => id >= first && id <= last);
+  return count <= 0 ? NULL_ARRAY : toReply((isReversed ? entries.reverse() : entries).slice(0, count));
 }
 
-function read({ db }: Call, ...args: string[]): Reply | Blocked {
+function readStreams({ db }: CommandCall, ...args: string[]): Reply | BlockedCommand {
   let [count, timeoutMs]: [number, number | null] = [0, null];
   for (let option = args.shift()?.toLowerCase(); option !== 'streams'; option = args.shift()?.toLowerCase()) {
     if (option === 'count') count = Math.max(0, parseInteger(args.shift()));
@@ -153,18 +162,18 @@ function read({ db }: Call, ...args: string[]): Reply | Blocked {
     fail("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
   const keys = args.splice(0, args.length / 2);
   const streamReads = keys.map((key, index) => {
-    const { entries, lastId } = db.read(key, 'stream');
+    const { entries, lastId } = db.getOrEmpty(key, 'stream');
     const after = args[index] === '$' ? lastId : parseId(args[index] as string);
-    return { key, after, found: entries.filter(({ id }) => id > after).slice(0, count || Infinity) };
+    return { key, after, newEntries: entries.filter(({ id }) => id > after).slice(0, count || Infinity) };
   });
-  const pairs = streamReads.flatMap(({ key, found }): [Reply, Reply][] =>
-    found.length > 0 ? [[key, toReply(found)]] : [],
+  const pairs = streamReads.flatMap(({ key, newEntries }): [Reply, Reply][] =>
+    newEntries.length > 0 ? [[key, toReply(newEntries)]] : [],
   );
   if (pairs.length > 0) return { type: 'streams', pairs };
   if (timeoutMs === null) return NULL_ARRAY;
-  const retry = (key: string): string[] => {
+  const getRetryCommand = (key: string): string[] => {
     const after = formatId(streamReads[keys.indexOf(key)]?.after ?? 0n);
     return ['xread', 'count', String(count), 'block', '0', 'streams', key, after];
   };
-  return new Blocked({ kind: 'stream', keys, timeoutMs, retry, immediateReply: NULL_ARRAY });
+  return new BlockedCommand({ kind: 'stream', keys, timeoutMs, getRetryCommand, immediateReply: NULL_ARRAY });
 }

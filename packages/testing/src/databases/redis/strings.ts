@@ -2,7 +2,7 @@
 import {
   addFloats,
   addInt64,
-  type Call,
+  type CommandCall,
   type Commands,
   compileGlob,
   failArity,
@@ -14,19 +14,25 @@ import {
   toSliceBounds,
 } from './command.ts';
 import type { Entry } from './database.ts';
-import { fail, OK, type Reply, status } from './resp.ts';
+import { fail, OK, type Reply, statusReply } from './resp.ts';
 
 /** The expiry options: in seconds or milliseconds, and relative or as Unix time. */
 const EXPIRY_OPTIONS = ['ex', 'px', 'exat', 'pxat'];
 
 /** Each entry is `[arity, handler]`. As in Redis, the arity includes the command name, and -n means at least n. */
-export const STRINGS: Commands = {
+export const STRING_COMMANDS: Commands = {
   get: [2, ({ db }, key) => db.get(key, 'string') ?? null],
   mget: [-2, ({ db }, ...keys) => keys.map((key) => getStringValue(db.find(key)))],
   set: [-3, set],
   setnx: [3, (call, key, value) => Number(set(call, key, value, 'nx') !== null)],
-  setex: [4, (call, key, time, value) => replace(call, key, value, parsePositiveExpiry(call, 'ex', time, 'setex'))],
-  psetex: [4, (call, key, time, value) => replace(call, key, value, parsePositiveExpiry(call, 'px', time, 'psetex'))],
+  setex: [
+    4,
+    (call, key, time, value) => setWithExpiry(call, key, value, parsePositiveExpiry(call, 'ex', time, 'setex')),
+  ],
+  psetex: [
+    4,
+    (call, key, time, value) => setWithExpiry(call, key, value, parsePositiveExpiry(call, 'px', time, 'psetex')),
+  ],
   getset: [3, (call, key, value) => set(call, key, value, 'get')],
   getex: [-2, getAndExpire],
   getdel: [
@@ -39,28 +45,31 @@ export const STRINGS: Commands = {
   ],
   mset: [-3, (call, ...args) => (setMany(call, 'mset', args), OK)],
   msetnx: [-3, (call, ...args) => Number(setMany(call, 'msetnx', args))],
-  incr: [2, (call, key) => add(call, key, 1n)],
-  decr: [2, (call, key) => add(call, key, -1n)],
-  incrby: [3, (call, key, step) => add(call, key, parseInt64(step))],
-  decrby: [3, (call, key, step) => add(call, key, -parseInt64(step))],
-  incrbyfloat: [3, (call, key, step) => update(call, key, addFloats(call.db.get(key, 'string') ?? '0', step))],
-  append: [3, (call, key, suffix) => update(call, key, call.db.read(key, 'string') + suffix).length],
-  strlen: [2, ({ db }, key) => db.read(key, 'string').length],
+  incr: [2, (call, key) => incrementBy(call, key, 1n)],
+  decr: [2, (call, key) => incrementBy(call, key, -1n)],
+  incrby: [3, (call, key, step) => incrementBy(call, key, parseInt64(step))],
+  decrby: [3, (call, key, step) => incrementBy(call, key, -parseInt64(step))],
+  incrbyfloat: [
+    3,
+    (call, key, step) => setKeepingExpiry(call, key, addFloats(call.db.get(key, 'string') ?? '0', step)),
+  ],
+  append: [3, (call, key, suffix) => setKeepingExpiry(call, key, call.db.getOrEmpty(key, 'string') + suffix).length],
+  strlen: [2, ({ db }, key) => db.getOrEmpty(key, 'string').length],
   getrange: [
     4,
     ({ db }, key, from, to) => {
-      const [first, last, text] = [parseInteger(from), parseInteger(to), db.read(key, 'string')];
+      const [first, last, text] = [parseInteger(from), parseInteger(to), db.getOrEmpty(key, 'string')];
       if (first < 0 && last < first) return '';
       return text.slice(...toSliceBounds(first, last < -text.length ? 0 : last, text.length));
     },
   ],
 };
 
-export const KEYS: Commands = {
+export const KEY_COMMANDS: Commands = {
   del: [-2, remove],
   unlink: [-2, remove],
   exists: [-2, ({ db }, ...keys) => keys.filter((key) => db.find(key) !== undefined).length],
-  type: [2, ({ db }, key) => status(db.find(key)?.kind ?? 'none')],
+  type: [2, ({ db }, key) => statusReply(db.find(key)?.kind ?? 'none')],
   keys: [2, ({ db }, pattern) => db.keys().filter(compileGlob(pattern))],
   dbsize: [1, ({ db }) => db.keys().length],
   flushdb: [-1, (call) => (remove(call, ...call.db.keys()), OK)],
@@ -75,34 +84,34 @@ export const KEYS: Commands = {
   pttl: [2, (call, key) => getExpiry(call, key, call.nowMs, 1)],
   expiretime: [2, (call, key) => getExpiry(call, key, 0, 1_000)],
   pexpiretime: [2, (call, key) => getExpiry(call, key, 0, 1)],
-  persist: [2, (call, key) => Number(persist(call, key))],
+  persist: [2, (call, key) => Number(clearExpiry(call, key))],
 };
 
 function getStringValue(entry: Entry | undefined): string | null {
   return entry?.kind === 'string' ? entry.value : null;
 }
 
-function update({ db }: Call, key: string, value: string): string {
+function setKeepingExpiry({ db }: CommandCall, key: string, value: string): string {
   db.store(key, 'string', value);
   return value;
 }
 
-function replace({ db }: Call, key: string, value: string, expiresMs: number | null): Reply {
+function setWithExpiry({ db }: CommandCall, key: string, value: string, expiresMs: number | null): Reply {
   db.store(key, 'string', value);
-  db.expire(key, expiresMs);
+  db.setExpiry(key, expiresMs);
   return OK;
 }
 
-function add(call: Call, key: string, step: bigint): bigint {
-  return BigInt(update(call, key, String(addInt64(parseInt64(call.db.get(key, 'string') ?? '0'), step))));
+function incrementBy(call: CommandCall, key: string, step: bigint): bigint {
+  return BigInt(setKeepingExpiry(call, key, String(addInt64(parseInt64(call.db.get(key, 'string') ?? '0'), step))));
 }
 
-function parseExpiry({ nowMs }: Call, unit: string, text: string, command: string): number {
+function parseExpiry({ nowMs }: CommandCall, unit: string, text: string, command: string): number {
   const time = parseInt64(text) * (unit.startsWith('e') ? 1_000n : 1n) + BigInt(unit.endsWith('at') ? 0 : nowMs);
   return BigInt.asIntN(64, time) === time ? Number(time) : fail(`invalid expire time in '${command}' command`);
 }
 
-function parsePositiveExpiry(call: Call, unit: string, text: string, command: string): number {
+function parsePositiveExpiry(call: CommandCall, unit: string, text: string, command: string): number {
   return parseInt64(text) > 0n
     ? parseExpiry(call, unit, text, command)
     : fail(`invalid expire time in '${command}' command`);
@@ -123,58 +132,60 @@ function parseOptions(words: string[], ...groups: (readonly string[])[]): Map<st
   return options;
 }
 
-function getExpiryOption(call: Call, options: ReadonlyMap<string, string>, command: string): number | null {
+function getExpiryOption(call: CommandCall, options: ReadonlyMap<string, string>, command: string): number | null {
   const unit = EXPIRY_OPTIONS.find((each) => options.has(each));
   return unit === undefined ? null : parsePositiveExpiry(call, unit, options.get(unit) as string, command);
 }
 
-function set(call: Call, key: string, value: string, ...words: string[]): Reply {
+function set(call: CommandCall, key: string, value: string, ...words: string[]): Reply {
   const options = parseOptions(words, ['nx', 'xx'], ['get'], [...EXPIRY_OPTIONS, 'keepttl']);
   const expiresMs = getExpiryOption(call, options, 'set');
   const oldValue = options.has('get') ? (call.db.get(key, 'string') ?? null) : undefined;
   const entry = call.db.find(key);
   if (options.has(entry === undefined ? 'xx' : 'nx')) return oldValue ?? null;
-  replace(call, key, value, options.has('keepttl') ? (entry?.expiresMs ?? null) : expiresMs);
+  setWithExpiry(call, key, value, options.has('keepttl') ? (entry?.expiresMs ?? null) : expiresMs);
   return oldValue === undefined ? OK : oldValue;
 }
 
-function getAndExpire(call: Call, key: string, ...words: string[]): Reply {
+function getAndExpire(call: CommandCall, key: string, ...words: string[]): Reply {
   const options = parseOptions(words, [...EXPIRY_OPTIONS, 'persist']);
   const value = call.db.get(key, 'string');
   if (value === undefined) return null;
   const expiresMs = getExpiryOption(call, options, 'getex');
   if (expiresMs !== null) expireAt(call, key, expiresMs);
-  else if (options.has('persist')) persist(call, key);
+  else if (options.has('persist')) clearExpiry(call, key);
   return value;
 }
 
-function setMany(call: Call, name: 'mset' | 'msetnx', args: readonly string[]): boolean {
+function setMany(call: CommandCall, name: 'mset' | 'msetnx', args: readonly string[]): boolean {
   if (args.length % 2 === 1) failArity(name);
   const pairs = toPairs(args);
   if (name === 'msetnx' && pairs.some(([key]) => call.db.find(key) !== undefined)) return false;
-  for (const [key, value] of pairs) replace(call, key, value, null);
+  for (const [key, value] of pairs) setWithExpiry(call, key, value, null);
   return true;
 }
 
-function remove({ db }: Call, ...keys: string[]): number {
+function remove({ db }: CommandCall, ...keys: string[]): number {
   return keys.filter((key) => db.remove(key)).length;
 }
 
-function scan({ db }: Call, ...args: string[]): Reply {
+function scan({ db }: CommandCall, ...args: string[]): Reply {
   const { cursor, count, matches, kind } = parseScanArguments(args, true);
   const getEntry = (key: string): Entry => db.find(key) as Entry;
-  const rest = db.keys().filter((key) => getEntry(key).serial >= cursor);
-  const next = rest[count];
-  const found = rest.slice(0, count).filter((key) => matches(key) && (kind === null || getEntry(key).kind === kind));
-  return [String(next === undefined ? 0 : getEntry(next).serial), found];
+  const remainingKeys = db.keys().filter((key) => getEntry(key).serial >= cursor);
+  const nextKey = remainingKeys[count];
+  const page = remainingKeys
+    .slice(0, count)
+    .filter((key) => matches(key) && (kind === null || getEntry(key).kind === kind));
+  return [String(nextKey === undefined ? 0 : getEntry(nextKey).serial), page];
 }
 
-function rename({ db }: Call, from: string, to: string, canReplace: boolean): boolean {
+function rename({ db }: CommandCall, from: string, to: string, canReplace: boolean): boolean {
   const { kind, value, expiresMs } = db.find(from) ?? fail('no such key');
   if (from === to || (!canReplace && db.find(to) !== undefined)) return false;
   db.remove(from);
   db.store(to, kind, value);
-  db.expire(to, expiresMs);
+  db.setExpiry(to, expiresMs);
   return true;
 }
 
@@ -195,18 +206,18 @@ function createExpireHandler(command: string, unit: string): Commands[string][1]
   };
 }
 
-function expireAt({ db, nowMs }: Call, key: string, expiresMs: number): void {
+function expireAt({ db, nowMs }: CommandCall, key: string, expiresMs: number): void {
   if (expiresMs <= nowMs) db.remove(key);
-  else db.expire(key, expiresMs);
+  else db.setExpiry(key, expiresMs);
 }
 
-function persist({ db }: Call, key: string): boolean {
+function clearExpiry({ db }: CommandCall, key: string): boolean {
   if ((db.find(key)?.expiresMs ?? null) === null) return false;
-  db.expire(key, null);
+  db.setExpiry(key, null);
   return true;
 }
 
-function getExpiry({ db }: Call, key: string, fromMs: number, unitMs: number): number {
+function getExpiry({ db }: CommandCall, key: string, fromMs: number, unitMs: number): number {
   const entry = db.find(key);
   if (entry === undefined) return -2;
   return entry.expiresMs === null ? -1 : Math.round((entry.expiresMs - fromMs) / unitMs);

@@ -7,7 +7,7 @@ import { Connection, OPEN, type Opener, type Statement, unsupportedFeatureError 
 import { getCodeName } from './result-codes.ts';
 import { toSqlValue, type Value } from './values.ts';
 
-const BUSY = 'This database connection is busy executing a query';
+const BUSY_MESSAGE = 'This database connection is busy executing a query';
 const LEADING_TRIVIA = /^(?:[\s;]|--.*|\/\*[\s\S]*?(?:\*\/|$))*/;
 const UPDATE_OR_DELETE = /^\s*(?:update|delete)\b/i;
 
@@ -74,8 +74,8 @@ class Database {
       readonly ? OPEN.readOnly : OPEN.readWrite | (mustExist ? 0 : OPEN.create),
       timeoutMs,
     );
-    this.connection.set('foreignKeys', true);
-    this.connection.set('defensive', true);
+    this.connection.setFlag('foreignKeys', true);
+    this.connection.setFlag('defensive', true);
     if (content !== null) this.connection.deserialize('main', content, readonly);
   }
 
@@ -119,13 +119,17 @@ class Database {
 
   backup(_database: object, schema: string, path: string): object {
     this.assertAvailableFor('read');
-    const copy = this.#connect(path, OPEN.readWrite | OPEN.create, 0).startBackup(this.connection, schema, 'main');
+    const backupHandle = this.#connect(path, OPEN.readWrite | OPEN.create, 0).startBackup(
+      this.connection,
+      schema,
+      'main',
+    );
     const transfer = (pages: number): object => {
       this.assertAvailableFor('read');
-      const { totalPages, remainingPages } = copy.transfer(pages);
+      const { totalPages, remainingPages } = backupHandle.transfer(pages);
       return { totalPages, remainingPages };
     };
-    return { transfer, close: copy.close };
+    return { transfer, close: backupHandle.close };
   }
 
   function(compute: Callback, ...functionArguments: FunctionArguments): void {
@@ -141,15 +145,15 @@ class Database {
     ...functionArguments: FunctionArguments
   ): void {
     const { definition, read, write } = this.#parseDefinition(functionArguments);
-    const wrapStep = (callback: Callback) => (total: unknown, values: Value[]) => {
-      const next = callback(total, ...values.map(read));
-      return next === undefined ? total : next;
+    const wrapStep = (callback: Callback) => (accumulator: unknown, values: Value[]) => {
+      const next = callback(accumulator, ...values.map(read));
+      return next === undefined ? accumulator : next;
     };
     this.connection.defineAggregate(definition, {
       start: () => (typeof start === 'function' ? start() : start),
       step: wrapStep(step),
       inverse: inverse && wrapStep(inverse),
-      result: (total) => write(result === null ? total : result(total)),
+      result: (accumulator) => write(result === null ? accumulator : result(accumulator)),
     });
   }
 
@@ -160,7 +164,7 @@ class Database {
   unsafeMode(...args: unknown[]): void {
     if (!this.open) this.assertAvailableFor('read');
     this.#isUnsafe = parseToggle(args);
-    this.connection.set('defensive', !this.#isUnsafe);
+    this.connection.setFlag('defensive', !this.#isUnsafe);
   }
 
   table(): never {
@@ -178,7 +182,7 @@ class Database {
   assertAvailableFor(access: 'read' | 'write' | 'alone'): void {
     if (!this.open) throw new TypeError('The database connection is not open');
     const conflictsWithIterators = access === 'alone' || (access === 'write' && !this.#isUnsafe);
-    if (this.#isBusy || (conflictsWithIterators && this.openIteratorCount > 0)) throw new TypeError(BUSY);
+    if (this.#isBusy || (conflictsWithIterators && this.openIteratorCount > 0)) throw new TypeError(BUSY_MESSAGE);
   }
 
   /** Runs `callback` with the connection marked busy, so that user-defined functions cannot use it. */
@@ -196,12 +200,12 @@ class Database {
     log?.(statement.expandedSql.trimStart());
   }
 
-  #parseDefinition([name, arity, safe, deterministic, directOnly]: FunctionArguments) {
+  #parseDefinition([name, arity, safeIntegers, deterministic, directOnly]: FunctionArguments) {
     this.assertAvailableFor('alone');
-    const keepsBigInts = safe === 2 ? this.hasSafeIntegers : safe === 1;
+    const keepsBigInts = safeIntegers === 2 ? this.hasSafeIntegers : safeIntegers === 1;
     const write = (value: unknown): Value => {
-      const stored = toSqlValue(value ?? null);
-      if (stored !== undefined) return stored;
+      const sqlValue = toSqlValue(value ?? null);
+      if (sqlValue !== undefined) return sqlValue;
       const prefix = `User-defined function ${name}() returned`;
       if (typeof value === 'bigint') throw new RangeError(`${prefix} a bigint that was too big`);
       throw new TypeError(`${prefix} an invalid value`);
@@ -249,29 +253,29 @@ class PreparedStatement {
 
   run(...args: unknown[]): object {
     const { connection } = this.#db;
-    this.#begin('write', args);
-    const before = connection.totalChanges;
-    this.#runLogged(() => this.#statement.rows(1));
+    this.#checkAndBind('write', args);
+    const changesBefore = connection.totalChanges;
+    this.#runLogged(() => this.#statement.readRows(1));
     const { changes, lastInsertRowid } = connection.lastWrite;
     return {
-      changes: connection.totalChanges === before ? 0 : Number(changes),
+      changes: connection.totalChanges === changesBefore ? 0 : Number(changes),
       lastInsertRowid: toJsValue(lastInsertRowid, this.#hasSafeIntegers),
     };
   }
 
   get(...args: unknown[]): unknown {
-    this.#begin('read', args);
-    return this.#shapeRows(this.#runLogged(() => this.#statement.first()))[0];
+    this.#checkAndBind('read', args);
+    return this.#shapeRows(this.#runLogged(() => this.#statement.readFirstRow()))[0];
   }
 
   all(...args: unknown[]): unknown[] {
-    this.#begin('read', args);
-    return this.#shapeRows(this.#runLogged(() => this.#statement.rows()));
+    this.#checkAndBind('read', args);
+    return this.#shapeRows(this.#runLogged(() => this.#statement.readRows()));
   }
 
   iterate(...args: unknown[]): IterableIterator<unknown> {
     const [db, statement] = [this.#db, this.#statement];
-    this.#begin('read', args);
+    this.#checkAndBind('read', args);
     this.#isIterating = true;
     db.openIteratorCount++;
     let state: 'new' | 'running' | 'over' = 'new';
@@ -313,15 +317,15 @@ class PreparedStatement {
   }
 
   pluck(...args: unknown[]): this {
-    return this.#reshape('pluck', args);
+    return this.#toggleRowShape('pluck', args);
   }
 
   expand(...args: unknown[]): this {
-    return this.#reshape('expand', args);
+    return this.#toggleRowShape('expand', args);
   }
 
   raw(...args: unknown[]): this {
-    return this.#reshape('raw', args);
+    return this.#toggleRowShape('raw', args);
   }
 
   safeIntegers(...args: unknown[]): this {
@@ -350,7 +354,7 @@ class PreparedStatement {
     this.#db.assertAvailableFor(access);
   }
 
-  #reshape(shape: RowShape, args: readonly unknown[]): this {
+  #toggleRowShape(shape: RowShape, args: readonly unknown[]): this {
     this.#requireReader(shape);
     this.#requireIdle('read');
     if (parseToggle(args)) this.#shape = shape;
@@ -358,7 +362,7 @@ class PreparedStatement {
     return this;
   }
 
-  #begin(access: 'read' | 'write', args: readonly unknown[]): void {
+  #checkAndBind(access: 'read' | 'write', args: readonly unknown[]): void {
     if (access === 'read' && !this.reader)
       throw new TypeError('This statement does not return data. Use run() instead');
     this.#requireIdle(access);
@@ -392,30 +396,31 @@ class PreparedStatement {
 function bindAll(statement: Statement, args: readonly unknown[]): void {
   const { parameters } = statement;
   const hasNames = parameters.some((name) => name !== null);
-  const unnamed = parameters.flatMap((name, index) => (name === null ? [index] : []));
+  const unnamedIndexes = parameters.flatMap((name, index) => (name === null ? [index] : []));
   const bind = (index: number | undefined, value: unknown): void => {
-    const stored = toSqlValue(value ?? null);
-    if (stored === undefined && typeof value === 'bigint') {
+    const sqlValue = toSqlValue(value ?? null);
+    if (sqlValue === undefined && typeof value === 'bigint') {
       throw new RangeError('The bound string, buffer, or bigint is too big');
     }
-    if (stored === undefined) throw new TypeError('SQLite3 can only bind numbers, strings, bigints, buffers, and null');
+    if (sqlValue === undefined)
+      throw new TypeError('SQLite3 can only bind numbers, strings, bigints, buffers, and null');
     if (index === undefined) throw new RangeError('Too many parameter values were provided');
-    statement.bind(index, stored);
+    statement.bind(index, sqlValue);
   };
-  let isNamed = false;
+  let hasBoundNames = false;
   for (const argument of args) {
-    if (Array.isArray(argument)) for (const value of argument) bind(unnamed.shift(), value);
-    else if (Object(argument) !== argument || ArrayBuffer.isView(argument)) bind(unnamed.shift(), argument);
+    if (Array.isArray(argument)) for (const value of argument) bind(unnamedIndexes.shift(), value);
+    else if (Object(argument) !== argument || ArrayBuffer.isView(argument)) bind(unnamedIndexes.shift(), argument);
     else if (isPlainObject(argument as object)) {
-      if (isNamed) throw new TypeError('You cannot specify named parameters in two different objects');
-      isNamed = true;
+      if (hasBoundNames) throw new TypeError('You cannot specify named parameters in two different objects');
+      hasBoundNames = true;
       for (const [index, name] of parameters.entries())
         if (name !== null) bind(index, getNamedValue(argument as object, name));
     } else if (hasNames) throw new TypeError('Named parameters can only be passed within plain objects');
-    else bind(unnamed.shift(), argument);
+    else bind(unnamedIndexes.shift(), argument);
   }
-  if (hasNames && !isNamed) throw new TypeError('Missing named parameters');
-  if (unnamed.length > 0) throw new RangeError('Too few parameter values were provided');
+  if (hasNames && !hasBoundNames) throw new TypeError('Missing named parameters');
+  if (unnamedIndexes.length > 0) throw new RangeError('Too few parameter values were provided');
 }
 
 function isPlainObject(value: object): boolean {

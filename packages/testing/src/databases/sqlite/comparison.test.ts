@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import { describe } from 'vitest';
-import { compare } from '../../node/comparison/compare.test-support.ts';
+import { compareWithNode } from '../../node/comparison/compare.test-support.ts';
 
 /** Helpers for the programs: `show` prints each function's result or error, and `query` prints each query's rows. */
 const PRELUDE = `
@@ -25,7 +25,7 @@ const PRELUDE = `
 `;
 
 /** Programs that work with both node:sqlite and better-sqlite3. */
-const COMMON = {
+const COMMON_PROGRAMS = {
   'stores and returns every type': `
     const db = new Database(':memory:');
     const values = [null, 1, 1.5, -0, NaN, Infinity, 2n ** 40n, '', 'a\\0b', 'π😀', '\\ud800', Buffer.alloc(0), Buffer.from('ab')];
@@ -151,7 +151,7 @@ describe('the simulated node:sqlite behaves like the real module', () => {
       for (const each of [copy, new Database('b.db')]) query(each, 'select * from t');`,
   };
   const prelude = `import { backup, DatabaseSync as Database } from 'node:sqlite'; ${PRELUDE}`;
-  compare({ ...COMMON, ...programs }, { prelude, processes: 1 });
+  compareWithNode({ ...COMMON_PROGRAMS, ...programs }, { prelude, processes: 1 });
 });
 
 describe('better-sqlite3 behaves as it does with its native addon', () => {
@@ -184,7 +184,7 @@ describe('better-sqlite3 behaves as it does with its native addon', () => {
   };
   const file = createRequire(import.meta.url).resolve('better-sqlite3');
   const prelude = `import Database from ${JSON.stringify(file)}; ${PRELUDE}`;
-  compare({ ...COMMON, ...programs }, { prelude, processes: 1 });
+  compareWithNode({ ...COMMON_PROGRAMS, ...programs }, { prelude, processes: 1 });
 });
 
 describe('libsql', () => {
@@ -212,7 +212,7 @@ describe('libsql', () => {
   const [file, promiseFile] = ['libsql', 'libsql/promise'].map((name) =>
     JSON.stringify(createRequire(import.meta.url).resolve(name)),
   );
-  compare(programs, {
+  compareWithNode(programs, {
     prelude: `import Database from ${file}; import AsyncDatabase from ${promiseFile}; ${PRELUDE}`,
     processes: 1,
   });

@@ -38,9 +38,9 @@ export interface FunctionDefinition {
 
 export interface Aggregate {
   readonly start: () => unknown;
-  readonly step: (total: unknown, values: Value[]) => unknown;
+  readonly step: (accumulator: unknown, values: Value[]) => unknown;
   readonly inverse: Aggregate['step'] | null;
-  readonly result: (total: unknown) => Value;
+  readonly result: (accumulator: unknown) => Value;
 }
 
 export interface Column {
@@ -52,7 +52,7 @@ export interface Column {
 }
 
 /** Returns the VFS and the process identity that are needed to open a connection. */
-export type Opener = () => { readonly vfs: Vfs; readonly user: SqliteProcess };
+export type Opener = () => { readonly vfs: Vfs; readonly owner: SqliteProcess };
 
 /**
  * One SQLite instance per incarnation of a member. The key is the member's network object, which all its processes
@@ -62,20 +62,20 @@ const instances = new WeakMap<object, Vfs>();
 
 /** Creates an opener that loads SQLite lazily, on its first call. */
 export function createOpener({ host, network, handles }: Context, kernel: Kernel): Opener {
-  const user = { host, kernel };
+  const owner = { host, kernel };
   let vfs: Vfs | undefined;
   return () => {
-    if (vfs !== undefined) return { vfs, user };
+    if (vfs !== undefined) return { vfs, owner };
     vfs = instances.get(network) ?? new Vfs();
     instances.set(network, vfs);
-    handles.add({ keepsAlive: () => false, release: () => vfs?.releaseLocks(user) });
-    return { vfs, user };
+    handles.add({ keepsAlive: () => false, closeResource: () => vfs?.releaseLocks(owner) });
+    return { vfs, owner };
   };
 }
 
 export class Connection implements Caller {
   /** The process that opened this connection. */
-  readonly user: SqliteProcess;
+  readonly owner: SqliteProcess;
   readonly engine: Engine;
   /** The address of the `sqlite3` handle; 0 after `close`. */
   db = 0;
@@ -85,19 +85,19 @@ export class Connection implements Caller {
   readonly #driver: Driver;
   readonly #name: string;
   /** The addresses of the statements that `close` must finalize. */
-  readonly #prepared = new Set<number>();
+  readonly #openStatements = new Set<number>();
   #path: string | null = null;
   #isWal = false;
   /** Whether `synchronous` has been lowered for WAL mode, or null if the program has set it explicitly. */
   #isSyncLowered: boolean | null = false;
   /** Reports the statement in progress when a crash interrupts it. `nextStep` describes what it was about to do. */
-  #reportInterrupted: ((next: string) => void) | null = null;
-  #steps = 0;
+  #reportInterrupted: ((nextStep: string) => void) | null = null;
+  #ioStepCount = 0;
   #busyHandler = 0;
-  #hasWaited = false;
+  #wouldHaveWaited = false;
 
   constructor(opener: Opener, driver: Driver, path: string, flags: number, timeoutMs: number) {
-    ({ vfs: this.#vfs, user: this.user } = opener());
+    ({ vfs: this.#vfs, owner: this.owner } = opener());
     const { engine } = this.#vfs;
     this.engine = engine;
     this.#driver = driver;
@@ -106,7 +106,7 @@ export class Connection implements Caller {
     const code = engine.withCopy(path, (name) => this.#callSqlite('open_v2', name, engine.outPointer, flags, 0));
     this.db = engine.bytes.readInt32LE(engine.outPointer);
     if (code !== OK) {
-      const error = this.#error();
+      const error = this.#lastError();
       this.close();
       throw error;
     }
@@ -121,7 +121,7 @@ export class Connection implements Caller {
   }
 
   get hasStatements(): boolean {
-    return this.#prepared.size > 0;
+    return this.#openStatements.size > 0;
   }
 
   /**
@@ -135,15 +135,15 @@ export class Connection implements Caller {
   } {
     // SQLite does not call the handler if waiting would be a deadlock.
     this.#busyHandler ||= this.engine.createFunctionPointer('iii', () => {
-      this.#hasWaited = true;
+      this.#wouldHaveWaited = true;
       return 0;
     });
     this.engine.call('busy_handler', this.db, this.#busyHandler, 0);
-    this.#hasWaited = false;
+    this.#wouldHaveWaited = false;
     try {
       return { result: callback(), error: null, wouldWaitMs: 0 };
     } catch (error) {
-      return { error: error as Error, wouldWaitMs: this.#hasWaited ? this.busyTimeoutMs : 0 };
+      return { error: error as Error, wouldWaitMs: this.#wouldHaveWaited ? this.busyTimeoutMs : 0 };
     }
   }
 
@@ -155,14 +155,14 @@ export class Connection implements Caller {
     );
   }
 
-  set(setting: keyof typeof SETTINGS, isOn: boolean): void {
+  setFlag(setting: keyof typeof SETTINGS, isOn: boolean): void {
     this.engine.call('_wasm_db_config_ip', this.db, SETTINGS[setting], Number(isOn), 0);
   }
 
   /** Compiles the first statement in `sql`. `statement` is null if `sql` contains only comments. */
   prepare(sql: string): { readonly statement: Statement | null; readonly rest: string } {
-    return this.engine.withCopy(ENCODING_PRAGMA.test(sql) ? "SELECT 'UTF-8' AS encoding" : sql, (text) => {
-      const { statement, rest } = this.#compile(text);
+    return this.engine.withCopy(ENCODING_PRAGMA.test(sql) ? "SELECT 'UTF-8' AS encoding" : sql, (sqlPointer) => {
+      const { statement, rest } = this.#compile(sqlPointer);
       return { statement, rest: this.engine.readString(rest) ?? '' };
     });
   }
@@ -176,7 +176,7 @@ export class Connection implements Caller {
       for (let next = this.#compile(text + progress.offset); next.statement !== null; next = this.#compile(next.rest)) {
         try {
           beforeEach?.(next.statement);
-          next.statement.rows();
+          next.statement.readRows();
           progress.offset = next.rest - text;
         } finally {
           this.finalize(next.statement);
@@ -185,17 +185,17 @@ export class Connection implements Caller {
     });
   }
 
-  #compile(text: number): { readonly statement: Statement | null; readonly rest: number } {
+  #compile(sqlPointer: number): { readonly statement: Statement | null; readonly rest: number } {
     const { engine } = this;
     this.#applyWalSyncDefault();
-    if (this.#callSqlite('prepare_v2', this.db, text, -1, engine.outPointer, engine.outPointer + 8) !== OK) {
-      const [error, data] = [this.#error(), engine.readString(text)?.trim() ?? ''];
-      this.user.host.here()?.({ type: 'command', target: this.#name, data, error: error.message });
+    if (this.#callSqlite('prepare_v2', this.db, sqlPointer, -1, engine.outPointer, engine.outPointer + 8) !== OK) {
+      const [error, data] = [this.#lastError(), engine.readString(sqlPointer)?.trim() ?? ''];
+      this.owner.host.here()?.({ type: 'command', target: this.#name, data, error: error.message });
       throw error;
     }
     const [address = 0, rest = 0] = [0, 8].map((offset) => engine.bytes.readInt32LE(engine.outPointer + offset));
     if (address === 0) return { statement: null, rest };
-    this.#prepared.add(address);
+    this.#openStatements.add(address);
     return { statement: new Statement(this, address), rest };
   }
 
@@ -203,11 +203,11 @@ export class Connection implements Caller {
    * Steps a statement for at most `limit` rows, and reports it to the tracer. If rows remain, `onLimit` decides whether
    * the statement stays open (`stay`), is reset (`end`), or is reset with errors ignored (`end unchecked`).
    */
-  run(statement: Statement, limit: number, after: 'stay' | 'end' | 'end unchecked'): Value[][] {
-    const reportAction = this.user.host.here();
+  run(statement: Statement, limit: number, onLimit: 'stay' | 'end' | 'end unchecked'): Value[][] {
+    const reportAction = this.owner.host.here();
     const commandAction =
       reportAction && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
-    const [outerReporter, stepsBefore] = [this.#reportInterrupted, this.#steps];
+    const [outerReporter, stepsBefore] = [this.#reportInterrupted, this.#ioStepCount];
     const changesBefore = reportAction && this.totalChanges;
     const rows: Value[][] = [];
     this.#applyWalSyncDefault();
@@ -216,12 +216,12 @@ export class Connection implements Caller {
       let code = ROW;
       while (code === ROW && rows.length < limit) {
         code = this.#callSqlite('step', statement.address);
-        if (code === ROW) rows.push(statement.values());
+        if (code === ROW) rows.push(statement.currentRow());
       }
-      const staysOpen = code === ROW && after === 'stay';
-      const error = staysOpen || this.#callSqlite('reset', statement.address) === OK ? null : this.#error();
-      if (error !== null && (code !== ROW || after === 'end')) throw error;
-      if (this.#steps > stepsBefore) this.onStep('return');
+      const staysOpen = code === ROW && onLimit === 'stay';
+      const error = staysOpen || this.#callSqlite('reset', statement.address) === OK ? null : this.#lastError();
+      if (error !== null && (code !== ROW || onLimit === 'end')) throw error;
+      if (this.#ioStepCount > stepsBefore) this.beforeDiskOperation('return');
       if (commandAction !== null)
         reportAction?.({
           ...commandAction,
@@ -244,7 +244,7 @@ export class Connection implements Caller {
   }
 
   finalize({ address }: Statement): void {
-    this.#prepared.delete(address);
+    this.#openStatements.delete(address);
     this.#callSqlite('finalize', address);
   }
 
@@ -259,7 +259,7 @@ export class Connection implements Caller {
   }
 
   close(): void {
-    for (const address of this.#prepared) this.#callSqlite('finalize', address);
+    for (const address of this.#openStatements) this.#callSqlite('finalize', address);
     this.#callSqlite('close_v2', this.db);
     this.db = 0;
   }
@@ -270,31 +270,31 @@ export class Connection implements Caller {
       this.#callSqlite('serialize', this.db, name, engine.outPointer, 0),
     );
     const length = Number(engine.bytes.readBigInt64LE(engine.outPointer));
-    if (address === 0 && length !== 0) throw this.#error();
+    if (address === 0 && length !== 0) throw this.#lastError();
     const bytes = Buffer.from(engine.bytes.subarray(address, address + length));
     engine.call('free', address);
     return bytes;
   }
 
   deserialize(schema: string, bytes: Uint8Array, isReadOnly: boolean): void {
-    const [address, length] = [this.engine.store(bytes), BigInt(bytes.length)];
+    const [address, length] = [this.engine.copyToMemory(bytes), BigInt(bytes.length)];
     // The flags are FREEONCLOSE, RESIZEABLE and optionally READONLY.
     const flags = 1 | 2 | (isReadOnly ? 4 : 0);
     const load = (name: number): number =>
       this.#callSqlite('deserialize', this.db, name, address, length, length, flags);
-    if (this.engine.withCopy(schema, load) !== OK) throw this.#error();
+    if (this.engine.withCopy(schema, load) !== OK) throw this.#lastError();
   }
 
   /**
    * Starts a backup from a database of `source` into a database of this connection. `transfer` copies the given number
    * of pages.
    */
-  startBackup(source: Connection, from: string, to: string) {
+  startBackup(source: Connection, fromSchema: string, toSchema: string) {
     const { engine } = this;
-    const backup = engine.withCopy(to, (a) =>
-      engine.withCopy(from, (b) => this.#callSqlite('backup_init', this.db, a, source.db, b)),
+    const backup = engine.withCopy(toSchema, (toName) =>
+      engine.withCopy(fromSchema, (fromName) => this.#callSqlite('backup_init', this.db, toName, source.db, fromName)),
     );
-    if (backup === 0) throw this.#error();
+    if (backup === 0) throw this.#lastError();
     return {
       transfer: (pages: number) => {
         const code = this.#callSqlite('backup_step', backup, pages);
@@ -335,17 +335,17 @@ export class Connection implements Caller {
         const group = getGroup(context);
         group.total = next(group.total, values);
       });
-    const value = this.#createCallback('vi', (context) => {
+    const xValue = this.#createCallback('vi', (context) => {
       const group = Object.assign(getGroup(context), { isWindow: true });
       writeValue(this.engine, 'result', [context], result(group.total));
     });
-    const final = this.#createCallback('vi', (context) => {
-      const group = this.#vfs.thrown === null ? getGroup(context) : null;
+    const xFinal = this.#createCallback('vi', (context) => {
+      const group = this.#vfs.pendingException === null ? getGroup(context) : null;
       groups.delete(getGroupKey(context));
       if (group?.isWindow === false) writeValue(this.engine, 'result', [context], result(group.total));
     });
-    const window = inverse === null ? [0, 0] : [value, createStepCallback(inverse)];
-    this.#define('create_window_function', definition, [createStepCallback(step), final, ...window, 0]);
+    const windowCallbacks = inverse === null ? [0, 0] : [xValue, createStepCallback(inverse)];
+    this.#define('create_window_function', definition, [createStepCallback(step), xFinal, ...windowCallbacks, 0]);
   }
 
   #define(
@@ -357,18 +357,18 @@ export class Connection implements Caller {
     const code = this.engine.withCopy(name, (text) =>
       this.#callSqlite(apiFunction, this.db, text, arity, flags, 0, ...pointers),
     );
-    if (code !== OK) throw this.#error();
+    if (code !== OK) throw this.#lastError();
   }
 
   #createCallback(signature: string, handler: (context: number, values: Value[]) => void): number {
     const { engine } = this;
-    return engine.createFunctionPointer(signature, (context: number, count: number = 0, first: number = 0) => {
+    return engine.createFunctionPointer(signature, (context: number, argc: number = 0, argv: number = 0) => {
       try {
-        const addresses = Array.from({ length: count }, (_, i) => engine.bytes.readInt32LE(first + 4 * i));
+        const addresses = Array.from({ length: argc }, (_, i) => engine.bytes.readInt32LE(argv + 4 * i));
         const values = addresses.map((address) => readValue(engine, 'value', [address]));
         handler(context, values);
       } catch (error) {
-        this.#vfs.thrown ??= { error };
+        this.#vfs.pendingException ??= { error };
         engine.call('result_error_code', context, 1);
       }
     });
@@ -376,12 +376,12 @@ export class Connection implements Caller {
 
   // ── Called by the file system ───────────────────────────────────────────────────────────────────────────────────
 
-  onStep(next: string): void {
-    this.#steps++;
-    this.user.host.step(() => this.#reportInterrupted?.(next));
+  beforeDiskOperation(nextStep: string): void {
+    this.#ioStepCount++;
+    this.owner.host.step(() => this.#reportInterrupted?.(nextStep));
   }
 
-  onFormat(path: string, isWal: boolean): void {
+  onHeaderAccess(path: string, isWal: boolean): void {
     if (this.#path === null || path === this.#path) this.#isWal = isWal;
   }
 
@@ -398,19 +398,19 @@ export class Connection implements Caller {
    * Calls an SQLite function that may call back into the VFS or a user-defined function, and rethrows their exceptions.
    */
   #callSqlite(name: string, ...args: (number | bigint)[]): number {
-    const [vfs, { kernel, host }] = [this.#vfs, this.user];
-    const [{ caller, thrown: outerThrown }, { reportAction }] = [vfs, kernel];
+    const [vfs, { kernel, host }] = [this.#vfs, this.owner];
+    const [{ caller, pendingException: outerThrown }, { reportAction }] = [vfs, kernel];
     vfs.caller = this;
-    vfs.thrown = null;
+    vfs.pendingException = null;
     kernel.reportAction = createInternalReporter(host);
     try {
       const result = this.engine.call(name, ...args);
-      const thrown = vfs.thrown as Vfs['thrown'];
+      const thrown = vfs.pendingException as Vfs['pendingException'];
       if (thrown !== null) throw thrown.error;
       return result;
     } finally {
       vfs.caller = caller;
-      vfs.thrown = outerThrown;
+      vfs.pendingException = outerThrown;
       kernel.reportAction = reportAction;
     }
   }
@@ -428,7 +428,7 @@ export class Connection implements Caller {
     return this.engine.withCopy(sql, (text) => this.#callSqlite('exec', this.db, text, 0, 0, 0)) === OK;
   }
 
-  #error(): Error {
+  #lastError(): Error {
     const message = this.engine.readString(this.engine.call('errmsg', this.db)) ?? '';
     const [, module, name = module] = MISSING_FEATURE_ERROR.exec(message) ?? [];
     if (name !== undefined) return unsupportedFeatureError(`\`${name}\``);
@@ -474,7 +474,7 @@ export class Statement {
   }
 
   get sql(): string {
-    return this.#text('sql') ?? '';
+    return this.#readText('sql') ?? '';
   }
 
   /** The SQL with its bound parameters substituted. */
@@ -491,20 +491,20 @@ export class Statement {
 
   /** The names of the parameters with their prefixes, or null for `?`. */
   get parameters(): (string | null)[] {
-    return this.#collect('bind_parameter_count', (i) => this.#text('bind_parameter_name', i + 1));
+    return this.#collect('bind_parameter_count', (i) => this.#readText('bind_parameter_name', i + 1));
   }
 
   get columnNames(): string[] {
-    return this.#collect('column_count', (i) => this.#text('column_name', i) ?? '');
+    return this.#collect('column_count', (i) => this.#readText('column_name', i) ?? '');
   }
 
   get columns(): Column[] {
     return this.columnNames.map((name, i) => ({
       name,
-      column: this.#text('column_origin_name', i),
-      table: this.#text('column_table_name', i),
-      database: this.#text('column_database_name', i),
-      type: this.#text('column_decltype', i),
+      column: this.#readText('column_origin_name', i),
+      table: this.#readText('column_table_name', i),
+      database: this.#readText('column_database_name', i),
+      type: this.#readText('column_decltype', i),
     }));
   }
 
@@ -513,17 +513,17 @@ export class Statement {
     writeValue(this.#engine, 'bind', [this.address, index + 1], value);
   }
 
-  unbind(): void {
+  clearBindings(): void {
     this.#engine.call('clear_bindings', this.address);
   }
 
   /** Returns at most `limit` rows, and resets the statement. */
-  rows(limit = Number.POSITIVE_INFINITY): Value[][] {
+  readRows(limit = Number.POSITIVE_INFINITY): Value[][] {
     return this.#connection.run(this, limit, 'end');
   }
 
   /** Returns at most one row. As in the native drivers, a commit error after that row is ignored. */
-  first(): Value[][] {
+  readFirstRow(): Value[][] {
     return this.#connection.run(this, 1, 'end unchecked');
   }
 
@@ -540,11 +540,11 @@ export class Statement {
     this.#connection.reset(this);
   }
 
-  values(): Value[] {
+  currentRow(): Value[] {
     return this.#collect('column_count', (i) => readValue(this.#engine, 'column', [this.address, i]));
   }
 
-  #text(name: string, ...args: number[]): string | null {
+  #readText(name: string, ...args: number[]): string | null {
     return this.#engine.readString(this.#engine.call(name, this.address, ...args));
   }
 

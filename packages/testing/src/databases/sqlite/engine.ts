@@ -54,11 +54,11 @@ export class Engine {
       },
       environ_get: () => 0,
       _tzset_js: () => {},
-      _localtime_js: (seconds: bigint, address: number) => this.#localTime(seconds, address),
+      _localtime_js: (seconds: bigint, address: number) => this.#writeLocalTime(seconds, address),
     };
     // The remaining imports are used only by SQLite's built-in file systems.
     const imports = new Proxy(providedImports, {
-      get: (_, name) => Reflect.get(providedImports, name) ?? rejectFileSystem,
+      get: (_, name) => Reflect.get(providedImports, name) ?? throwUnsupportedVfs,
     });
     this.#exports = new Wasm.Instance(compiledModule, { env: imports, wasi_snapshot_preview1: imports }).exports;
     Reflect.apply(this.#exports['__wasm_call_ctors'] as never, null, []);
@@ -90,7 +90,7 @@ export class Engine {
   }
 
   /** Returns the address of a NUL-terminated copy. */
-  store(data: string | Uint8Array): number {
+  copyToMemory(data: string | Uint8Array): number {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data;
     const address = this.allocate(bytes.length + 1);
     this.bytes.set(bytes, address);
@@ -99,7 +99,7 @@ export class Engine {
 
   /** Copies `data` into SQLite's memory, calls `callback` with its address, and frees the copy. */
   withCopy<Result>(data: string | Uint8Array, callback: (address: number) => Result): Result {
-    const address = this.store(data);
+    const address = this.copyToMemory(data);
     try {
       return callback(address);
     } finally {
@@ -131,7 +131,7 @@ export class Engine {
   }
 
   /** Fills the fields of C's `struct tm` that SQLite reads, using the time zone of `Date`. */
-  #localTime(seconds: bigint, address: number): number {
+  #writeLocalTime(seconds: bigint, address: number): number {
     const date = new Date(1_000 * Number(seconds));
     const time = [date.getSeconds(), date.getMinutes(), date.getHours()];
     const fields = [...time, date.getDate(), date.getMonth(), date.getFullYear() - 1900];
@@ -140,7 +140,7 @@ export class Engine {
   }
 }
 
-function rejectFileSystem(): never {
+function throwUnsupportedVfs(): never {
   throw new NotSimulated('The option `vfs` of SQLite');
 }
 
@@ -160,12 +160,20 @@ function readWasmBinary(): Uint8Array {
 /** Encodes `(module (import "m" "f" (func …)) (export "f" (func 0)))`. */
 function encodeAdapterModule(signature: string): Uint8Array {
   const withLength = (items: readonly number[]): number[] => [items.length, ...items];
-  const types = (letters: string): number[] =>
+  const encodeTypes = (letters: string): number[] =>
     withLength(Array.from(letters, (letter) => (letter === 'j' ? 0x7e : 0x7f)));
   const [m, f] = [withLength([0x6d]), withLength([0x66])];
   return Uint8Array.from([
     ...[0, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
-    ...[1, ...withLength([1, 0x60, ...types(signature.slice(1)), ...types(signature.slice(0, 1).replace('v', ''))])],
+    ...[
+      1,
+      ...withLength([
+        1,
+        0x60,
+        ...encodeTypes(signature.slice(1)),
+        ...encodeTypes(signature.slice(0, 1).replace('v', '')),
+      ]),
+    ],
     ...[2, ...withLength([1, ...m, ...f, 0, 0])],
     ...[7, ...withLength([1, ...f, 0, 0])],
   ]);

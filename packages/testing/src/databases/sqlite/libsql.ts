@@ -37,9 +37,9 @@ export function createLibsqlAddon(opener: Opener, pool: ThreadPool): object {
   return {
     ...Object.fromEntries(UNSUPPORTED.map((name) => [name, () => throwNotSimulated(`\`${name}\``)])),
     ...SYNC_FUNCTIONS,
-    databaseOpen: (path: string, _token: string, _cipher: string, key = '', timeoutMs = 0): Database => {
+    databaseOpen: (path: string, _token: string, _cipher: string, encryptionKey = '', timeoutMs = 0): Database => {
       if (/^(?:libsql|https?):\/\//.test(path)) throwNotSimulated('A remote database');
-      if (key !== '') throwNotSimulated('Encryption');
+      if (encryptionKey !== '') throwNotSimulated('Encryption');
       return { connection: open(opener, path, timeoutMs), hasSafeIntegers: false };
     },
     databaseExecAsync: toAsync('databaseExecSync'),
@@ -80,13 +80,13 @@ const SYNC_FUNCTIONS = {
   },
   statementRun(this: PreparedStatement, bindings: Bindings): object {
     const changesBefore = getOpenConnection(this).totalChanges;
-    const isUnfinished = bindParameters(this, bindings).rows(1).length > 0;
+    const isUnfinished = bindParameters(this, bindings).readRows(1).length > 0;
     const { changes, lastInsertRowid } = this.connection.lastWrite;
     const hasChanged = !isUnfinished && this.connection.totalChanges !== changesBefore;
     return { changes: hasChanged ? Number(changes) : 0, duration: 0, lastInsertRowid: Number(lastInsertRowid) };
   },
   statementGet(this: PreparedStatement, bindings: Bindings): object | undefined {
-    const [values] = bindParameters(this, bindings).first();
+    const [values] = bindParameters(this, bindings).readFirstRow();
     const row = values && toRow(this, values, (bytes) => Buffer.from(bytes.buffer));
     return row === undefined || this.isRaw ? row : { ...row, _metadata: { duration: 0 } };
   },
@@ -108,7 +108,7 @@ function open(opener: Opener, path: string, timeoutMs: number): Connection {
   const flags = OPEN.readWrite | OPEN.create | OPEN.uri;
   try {
     const connection = new Connection(opener, { createError, usesNormalSyncInWal: false }, path, flags, timeoutMs);
-    connection.set('foreignKeys', true);
+    connection.setFlag('foreignKeys', true);
     return connection;
   } catch (error) {
     const { rawCode } = Object(error);

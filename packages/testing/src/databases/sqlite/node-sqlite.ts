@@ -61,10 +61,10 @@ class Database {
     this.#settings = settings;
     this.#open = () => {
       const connection = connect(opener, path, settings.readOnly, timeout as number);
-      connection.set('foreignKeys', settings.enableForeignKeyConstraints);
-      connection.set('quotedInQueries', settings.enableDoubleQuotedStringLiterals);
-      connection.set('quotedInSchemas', settings.enableDoubleQuotedStringLiterals);
-      connection.set('defensive', settings.defensive);
+      connection.setFlag('foreignKeys', settings.enableForeignKeyConstraints);
+      connection.setFlag('quotedInQueries', settings.enableDoubleQuotedStringLiterals);
+      connection.setFlag('quotedInSchemas', settings.enableDoubleQuotedStringLiterals);
+      connection.setFlag('defensive', settings.defensive);
       return connection;
     };
     if (settings.open) this.open();
@@ -115,10 +115,10 @@ class Database {
 
   function(name: unknown, ...rest: unknown[]): void {
     const connection = getConnection(this);
-    const [options, compute] = rest.length < 2 ? [{}, rest[0]] : rest;
-    if (typeof compute !== 'function') throw invalidArgumentError('function', 'a function');
-    const { definition, read } = parseDefinition(name, options, compute.length);
-    connection.defineFunction(definition, (values) => toSqlResult(compute(...values.map(read))));
+    const [options, implementation] = rest.length < 2 ? [{}, rest[0]] : rest;
+    if (typeof implementation !== 'function') throw invalidArgumentError('function', 'a function');
+    const { definition, read } = parseFunctionDefinition(name, options, implementation.length);
+    connection.defineFunction(definition, (values) => toSqlResult(implementation(...values.map(read))));
   }
 
   aggregate(name: unknown, options: Options): void {
@@ -131,7 +131,11 @@ class Database {
     };
     if (start === undefined) throw invalidArgumentError('options.start', 'a function or a primitive value');
     if (typeof step !== 'function') throw invalidArgumentError('options.step', 'a function');
-    const { definition, read } = parseDefinition(name, options, Math.max(1, step.length, inverse?.length ?? 0) - 1);
+    const { definition, read } = parseFunctionDefinition(
+      name,
+      options,
+      Math.max(1, step.length, inverse?.length ?? 0) - 1,
+    );
     connection.defineAggregate(definition, {
       start: () => (typeof start === 'function' ? start() : start),
       step: (total, values) => step(total, ...values.map(read)),
@@ -146,7 +150,7 @@ class Database {
   }
 
   enableDefensive(active: unknown): void {
-    getConnection(this).set('defensive', requireBoolean('active', active));
+    getConnection(this).setFlag('defensive', requireBoolean('active', active));
   }
 
   serialize(name: unknown = 'main'): Uint8Array {
@@ -175,7 +179,7 @@ class StatementSync {
   readonly #compiled: Statement;
   readonly #settings: StatementSettings;
   /** The number of executions so far. A new execution invalidates the iterators of earlier ones. */
-  #runs = 0;
+  #executionCount = 0;
 
   constructor(connection: Connection, statement: Statement, settings: StatementSettings) {
     if (!(connection instanceof Connection)) throw nodeError('ERR_ILLEGAL_CONSTRUCTOR', 'Illegal constructor');
@@ -193,30 +197,30 @@ class StatementSync {
   }
 
   run(...args: unknown[]): object {
-    this.#bind(args).rows(1);
+    this.#bind(args).readRows(1);
     const { changes, lastInsertRowid } = this.#connection.lastWrite;
-    const read = this.#settings.readBigInts ? BigInt : Number;
-    return { changes: read(changes), lastInsertRowid: read(lastInsertRowid) };
+    const convertInteger = this.#settings.readBigInts ? BigInt : Number;
+    return { changes: convertInteger(changes), lastInsertRowid: convertInteger(lastInsertRowid) };
   }
 
   get(...args: unknown[]): unknown {
-    return this.#shapeRows(this.#bind(args).first())[0];
+    return this.#toJsRows(this.#bind(args).readFirstRow())[0];
   }
 
   all(...args: unknown[]): unknown[] {
-    return this.#shapeRows(this.#bind(args).rows());
+    return this.#toJsRows(this.#bind(args).readRows());
   }
 
   iterate(...args: unknown[]): Iterator<unknown> {
     this.#bind(args);
-    const run = this.#runs;
+    const execution = this.#executionCount;
     let done = false;
     const next = (): object => {
       const statement = this.#statement;
-      if (!done && run !== this.#runs) throw invalidStateError('iterator was invalidated');
+      if (!done && execution !== this.#executionCount) throw invalidStateError('iterator was invalidated');
       const row = done ? undefined : statement.next();
       done = row === undefined;
-      return { __proto__: null, done, value: row === undefined ? null : this.#shapeRows([row])[0] };
+      return { __proto__: null, done, value: row === undefined ? null : this.#toJsRows([row])[0] };
     };
     const end = (): object => {
       this.#statement.reset();
@@ -257,32 +261,32 @@ class StatementSync {
     const statement = this.#statement;
     const { parameters } = statement;
     const bind = (index: number, value: unknown): void => {
-      const stored = toSqlParameter(value, index);
+      const sqlValue = toSqlParameter(value, index);
       if (index >= parameters.length)
         throw createSqliteError(this.#connection.engine, ERROR_RANGE, 'column index out of range');
-      statement.bind(index, stored);
+      statement.bind(index, sqlValue);
     };
-    this.#runs++;
+    this.#executionCount++;
     statement.reset();
-    statement.unbind();
+    statement.clearBindings();
     const [first] = args;
-    const hasNames = Object(first) === first && !ArrayBuffer.isView(first);
-    const bareNames = hasNames && this.#settings.allowBareNamedParameters ? mapBareNames(parameters) : null;
-    for (const [name, value] of hasNames ? Object.entries(first as object) : []) {
+    const hasNamedParameters = Object(first) === first && !ArrayBuffer.isView(first);
+    const bareNames = hasNamedParameters && this.#settings.allowBareNamedParameters ? mapBareNames(parameters) : null;
+    for (const [name, value] of hasNamedParameters ? Object.entries(first as object) : []) {
       const index = parameters.indexOf(bareNames?.get(name) ?? name);
       if (index >= 0) bind(index, value);
       else if (!this.#settings.allowUnknownNamedParameters)
         throw invalidStateError(`Unknown named parameter '${name}'`);
     }
     let position = 0;
-    for (const value of args.slice(Number(hasNames))) {
+    for (const value of args.slice(Number(hasNamedParameters))) {
       while (NAME_PREFIX.test(parameters[position] ?? '')) position++;
       bind(position++, value);
     }
     return statement;
   }
 
-  #shapeRows(rows: readonly Value[][]): unknown[] {
+  #toJsRows(rows: readonly Value[][]): unknown[] {
     const { readBigInts, returnArrays } = this.#settings;
     const { columnNames } = this.#statement;
     return rows.map((row) => {
@@ -330,11 +334,11 @@ class TagStore {
 
 async function backup(opener: Opener, database: object, path: string, options: Options): Promise<unknown> {
   const { source = 'main', target = 'main', rate = 100, progress } = options;
-  const from = getConnection(database);
-  const copy = connect(opener, path, false, 0).startBackup(from, String(source), String(target));
+  const sourceConnection = getConnection(database);
+  const copy = connect(opener, path, false, 0).startBackup(sourceConnection, String(source), String(target));
   try {
     for (;;) {
-      await new Promise<void>((resolve) => from.user.host.setTimer(100, resolve));
+      await new Promise<void>((resolve) => sourceConnection.owner.host.setTimer(100, resolve));
       const { isDone, ...pages } = copy.transfer(Number(rate));
       if (isDone) return pages.totalPages;
       if (typeof progress === 'function' && pages.remainingPages !== 0) progress(pages);
@@ -382,8 +386,8 @@ function toJsValue(value: Value, keepsBigInts: boolean): unknown {
 }
 
 function toSqlParameter(value: unknown, index: number): Value {
-  const stored = toSqlValue(typeof value === 'boolean' ? BigInt(value) : value);
-  if (stored !== undefined) return stored;
+  const sqlValue = toSqlValue(typeof value === 'boolean' ? BigInt(value) : value);
+  if (sqlValue !== undefined) return sqlValue;
   if (typeof value === 'bigint')
     throw nodeError('ERR_INVALID_ARG_VALUE', 'BigInt value is too large to bind.', TypeError);
   throw nodeError(
@@ -394,8 +398,8 @@ function toSqlParameter(value: unknown, index: number): Value {
 }
 
 function toSqlResult(value: unknown): Value {
-  const stored = toSqlValue(value ?? null);
-  if (stored !== undefined) return stored;
+  const sqlValue = toSqlValue(value ?? null);
+  if (sqlValue !== undefined) return sqlValue;
   let message = 'Returned JavaScript value cannot be converted to a SQLite value';
   if (typeof value === 'bigint') message = 'BigInt value is too large for SQLite';
   if (value instanceof Promise) message = 'Asynchronous user-defined functions are not supported';
@@ -404,7 +408,7 @@ function toSqlResult(value: unknown): Value {
 
 // ── Arguments and errors ──────────────────────────────────────────────────────────────────────────────────────────
 
-function parseDefinition(name: unknown, options: unknown, arity: number) {
+function parseFunctionDefinition(name: unknown, options: unknown, arity: number) {
   const flags = parseFlags(options, {
     deterministic: false,
     directOnly: false,

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { crash, type FaultSource, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../node/lines.test-support.ts';
+import { runProgram } from '../../node/run-program.test-support.ts';
 
 const NODE_SQLITE_IMPORT = `import { DatabaseSync as Database } from 'node:sqlite';`;
 const BETTER_SQLITE_IMPORT = `import Database from ${JSON.stringify(createRequire(import.meta.url).resolve('better-sqlite3'))};`;
@@ -44,7 +44,7 @@ function crashAtEveryStep(isPowerLoss: boolean, steps: number): FaultSource {
 }
 
 /** Returns, for each restart, the number of recovered transfers minus the number of acknowledged ones. */
-async function surplusAfterCrashes(source: string, faults: FaultSource): Promise<number[]> {
+async function measureSurplusCommits(source: string, faults: FaultSource): Promise<number[]> {
   const { lines, report } = await runProgram(source, { faults: [faults], faultPhaseUs: seconds(6) });
   expect(report.violation).toBeNull();
   expect(lines.filter((line) => !/^1: (?:done \d+|finds \d+ 0 ok)$/.test(line))).toEqual([]);
@@ -63,7 +63,7 @@ describe('a crash inside a call keeps transactions atomic', () => {
       6,
     ],
   ])('%s keeps all acknowledged commits and some in-flight ones', async (_name, header, pragmas, steps) => {
-    const surplus = await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps));
+    const surplus = await measureSurplusCommits(createBankProgram(header, pragmas), crashAtEveryStep(true, steps));
     expect(surplus.length).toBeGreaterThan(15);
     expect(new Set(surplus)).toEqual(new Set([0, 1]));
   });
@@ -73,10 +73,10 @@ describe('a crash inside a call keeps transactions atomic', () => {
     ['better-sqlite3 with WAL', BETTER_SQLITE_IMPORT, 'pragma journal_mode = wal', 5],
   ])('%s loses commits on power loss, but not on a process crash', async (_name, header, pragmas, steps) => {
     expect(
-      Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(true, steps)))),
+      Math.min(...(await measureSurplusCommits(createBankProgram(header, pragmas), crashAtEveryStep(true, steps)))),
     ).toBeLessThan(0);
     expect(
-      Math.min(...(await surplusAfterCrashes(createBankProgram(header, pragmas), crashAtEveryStep(false, steps)))),
+      Math.min(...(await measureSurplusCommits(createBankProgram(header, pragmas), crashAtEveryStep(false, steps)))),
     ).toBe(0);
   });
 
@@ -114,17 +114,17 @@ it('takes time and random numbers from the simulation', async () => {
 
 it('reports a full disk as SQLite does', async () => {
   const act = { type: 'diskFull', member: 1, full: true } as const;
-  const full: FaultSource = { name: 'full', weight: 1, plan: () => [{ afterUs: 0, act }] };
+  const diskFull: FaultSource = { name: 'full', weight: 1, plan: () => [{ afterUs: 0, act }] };
   const { lines } = await runProgram(createBankProgram(NODE_SQLITE_IMPORT, ''), {
     members: 3,
-    faults: [full],
+    faults: [diskFull],
     faultPhaseUs: seconds(3),
   });
   expect(lines).toContain('1: catches database or disk is full');
 });
 
 describe('processes of one member', () => {
-  const source = (timeout: number): string => `${NODE_SQLITE_IMPORT}
+  const createProgram = (timeout: number): string => `${NODE_SQLITE_IMPORT}
     import cluster from 'node:cluster';
     const db = new Database('a.db', { timeout: ${timeout} });
     const write = () => {
@@ -145,11 +145,11 @@ describe('processes of one member', () => {
     }`;
 
   it('processes share a database, and a killed process releases its locks', async () => {
-    expect((await runProgram(source(0))).lines).toEqual(['1: database is locked', '1: 11']);
+    expect((await runProgram(createProgram(0))).lines).toEqual(['1: database is locked', '1: 11']);
   });
 
   it('processes cannot wait for each other’s locks', async () => {
-    expect((await runProgram(source(100))).lines[0]).toMatch(/Waiting for a lock of SQLite .* is not simulated/);
+    expect((await runProgram(createProgram(100))).lines[0]).toMatch(/Waiting for a lock of SQLite .* is not simulated/);
   });
 });
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { seconds } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
-import { runProgram } from '../../node/lines.test-support.ts';
+import { runProgram } from '../../node/run-program.test-support.ts';
 
 const sqlite3 = JSON.stringify(createRequire(import.meta.url).resolve('sqlite3'));
 

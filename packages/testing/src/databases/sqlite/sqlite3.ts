@@ -70,7 +70,7 @@ class Scheduler {
   readonly #owner: object;
   readonly #queue: Call[] = [];
   #isLocked = false;
-  #pending = 0;
+  #inFlightCount = 0;
 
   constructor(environment: Environment, owner: object) {
     this.#environment = environment;
@@ -78,8 +78,8 @@ class Scheduler {
   }
 
   schedule({ begin, callback, isExclusive = false }: Call): void {
-    if (this.isClosed) return report(this.#owner, callback, createError(MISUSE, 'Database is closed'));
-    const mustWait = (this.#isLocked || isExclusive || this.isSerialized) && this.#pending > 0;
+    if (this.isClosed) return reportOutcome(this.#owner, callback, createError(MISUSE, 'Database is closed'));
+    const mustWait = (this.#isLocked || isExclusive || this.isSerialized) && this.#inFlightCount > 0;
     if (this.connection === null || mustWait) {
       this.#queue.push({ begin: AsyncResource.bind(begin), callback, isExclusive: isExclusive || this.isSerialized });
     } else {
@@ -88,15 +88,15 @@ class Scheduler {
     }
   }
 
-  process(): void {
+  processQueue(): void {
     if (this.isClosed) return failAll(this.#owner, this.#queue, 'Database handle is closed');
-    while (this.connection !== null && (!this.#isLocked || this.#pending === 0)) {
+    while (this.connection !== null && (!this.#isLocked || this.#inFlightCount === 0)) {
       const [call] = this.#queue;
-      if (call === undefined || (call.isExclusive && this.#pending > 0)) return;
+      if (call === undefined || (call.isExclusive && this.#inFlightCount > 0)) return;
       this.#queue.shift();
       this.#isLocked = call.isExclusive === true;
       call.begin();
-      if (this.#isLocked && this.#pending > 0) return;
+      if (this.#isLocked && this.#inFlightCount > 0) return;
     }
   }
 
@@ -113,15 +113,15 @@ class Scheduler {
       }
       if (outcome.error !== null && !('errno' in outcome.error)) throw outcome.error;
       complete(outcome.error, outcome.result as T);
-      this.process();
+      this.processQueue();
     };
-    this.#pending++;
+    this.#inFlightCount++;
     pool.submit(() => attempt(0, 0));
   }
 
   /** Marks a call as finished. The `complete` callback passed to `submit` must call this. */
-  release(): void {
-    this.#pending--;
+  finishCall(): void {
+    this.#inFlightCount--;
   }
 }
 
@@ -144,11 +144,11 @@ class DatabaseBase {
         scheduler.connection = open(environment.opener, filename, this.mode);
       } catch (error) {
         if (!('errno' in Object(error))) throw error;
-        return report(this, callback, error);
+        return reportOutcome(this, callback, error);
       }
       callback?.call(this, null);
       emit(this, 'open');
-      scheduler.process();
+      scheduler.processQueue();
     });
   }
 
@@ -204,11 +204,11 @@ class DatabaseBase {
 
   #withSerialization(isSerialized: boolean, body?: () => void): this {
     const scheduler = this.#scheduler;
-    const before = scheduler.isSerialized;
+    const wasSerialized = scheduler.isSerialized;
     scheduler.isSerialized = isSerialized;
     body?.call(this);
-    if (body !== undefined) scheduler.isSerialized = before;
-    scheduler.process();
+    if (body !== undefined) scheduler.isSerialized = wasSerialized;
+    scheduler.processQueue();
     return this;
   }
 
@@ -219,8 +219,8 @@ class DatabaseBase {
   ): this {
     const scheduler = this.#scheduler;
     const complete = (error: Error | null): void => {
-      scheduler.release();
-      report(this, callback, error);
+      scheduler.finishCall();
+      reportOutcome(this, callback, error);
       if (error === null) onSuccess?.();
     };
     scheduler.schedule({ begin: () => scheduler.submit(work, complete), callback, isExclusive: true });
@@ -236,7 +236,7 @@ class StatementBase {
   #compiled: Compiled | null = null;
   #state: 'preparing' | 'idle' | 'busy' | 'failed' | 'finalized' = 'preparing';
   /** Whether `get` has passed the last row. */
-  #isDone = false;
+  #isPastLastRow = false;
 
   constructor(database: object, sql: unknown, callback?: Callback) {
     const scheduler = schedulers.get(database);
@@ -247,8 +247,8 @@ class StatementBase {
     this.#database = database;
     const complete = (error: Error | null, compiled: Compiled | null): void => {
       this.#compiled = compiled ?? null;
-      report(this, callback, error);
-      this.#end(error === null ? 'idle' : 'failed');
+      reportOutcome(this, callback, error);
+      this.#finishCall(error === null ? 'idle' : 'failed');
     };
     scheduler.schedule({
       begin: () => scheduler.submit((connection) => connection.prepare(sql).statement, complete),
@@ -257,7 +257,7 @@ class StatementBase {
   }
 
   bind(...args: unknown[]): this {
-    return this.#call(
+    return this.#enqueueCall(
       args,
       () => {},
       (callback) => callback.call(this, null),
@@ -265,7 +265,7 @@ class StatementBase {
   }
 
   reset(callback?: Callback): this {
-    return this.#call(
+    return this.#enqueueCall(
       [callback].filter(Boolean),
       (compiled) => this.#reset(compiled),
       (done) => done.call(this, null),
@@ -275,10 +275,10 @@ class StatementBase {
   run(...args: unknown[]): this {
     const work = (compiled: Compiled, connection: Connection) => {
       this.#reset(compiled);
-      this.#isDone = compiled.next() === undefined;
+      this.#isPastLastRow = compiled.next() === undefined;
       return connection.lastWrite;
     };
-    return this.#call(args, work, (callback, { changes, lastInsertRowid }) => {
+    return this.#enqueueCall(args, work, (callback, { changes, lastInsertRowid }) => {
       callback.call(Object.assign(this, { lastID: Number(lastInsertRowid), changes: Number(changes) }), null);
     });
   }
@@ -286,17 +286,17 @@ class StatementBase {
   /** As in the real addon, the statement keeps its lock until it is reset or finalized. */
   get(...args: unknown[]): this {
     const work = (compiled: Compiled): object[] => {
-      const rows = this.#isDone ? [] : toRowObjects(compiled, compiled.nextRows(1));
-      this.#isDone = rows.length === 0;
+      const rows = this.#isPastLastRow ? [] : toRowObjects(compiled, compiled.nextRows(1));
+      this.#isPastLastRow = rows.length === 0;
       return rows;
     };
-    return this.#call(args, work, (callback, rows) => callback.call(this, null, ...rows));
+    return this.#enqueueCall(args, work, (callback, rows) => callback.call(this, null, ...rows));
   }
 
   all(...args: unknown[]): this {
-    return this.#call(
+    return this.#enqueueCall(
       args,
-      (compiled) => this.#all(compiled),
+      (compiled) => this.#readAllRows(compiled),
       (callback, rows) => callback.call(this, null, rows),
     );
   }
@@ -307,7 +307,11 @@ class StatementBase {
       for (const row of rows) callback.call(this, null, row);
       onComplete?.call(this, null, rows.length);
     };
-    return this.#call(onComplete === undefined ? args : args.slice(0, -1), (compiled) => this.#all(compiled), deliver);
+    return this.#enqueueCall(
+      onComplete === undefined ? args : args.slice(0, -1),
+      (compiled) => this.#readAllRows(compiled),
+      deliver,
+    );
   }
 
   finalize(callback?: Callback): object {
@@ -317,24 +321,24 @@ class StatementBase {
       callback?.call(this, undefined);
     };
     this.#queue.push({ begin, callback });
-    this.#process();
+    this.#processQueue();
     return this.#database;
   }
 
-  #all(compiled: Compiled): object[] {
+  #readAllRows(compiled: Compiled): object[] {
     this.#reset(compiled);
-    const rows = toRowObjects(compiled, compiled.rows());
-    this.#isDone = true;
+    const rows = toRowObjects(compiled, compiled.readRows());
+    this.#isPastLastRow = true;
     return rows;
   }
 
   #reset(compiled: Compiled): void {
     compiled.reset();
-    this.#isDone = false;
+    this.#isPastLastRow = false;
   }
 
   /** `args` holds the SQL parameters, optionally followed by a callback. */
-  #call<T>(
+  #enqueueCall<T>(
     args: readonly unknown[],
     work: (compiled: Compiled, connection: Connection) => T,
     deliver: (callback: Callback, result: T) => void,
@@ -350,23 +354,23 @@ class StatementBase {
     const begin = (): void => {
       this.#state = 'busy';
       this.#scheduler.submit(bindAndWork, (error, result) => {
-        if (error !== null) report(this, callback, error);
+        if (error !== null) reportOutcome(this, callback, error);
         else if (callback !== undefined) deliver(callback, result);
-        this.#end('idle');
+        this.#finishCall('idle');
       });
     };
     this.#queue.push({ begin: AsyncResource.bind(begin), callback });
-    this.#process();
+    this.#processQueue();
     return this;
   }
 
-  #end(state: 'idle' | 'failed'): void {
+  #finishCall(state: 'idle' | 'failed'): void {
     this.#state = state;
-    this.#scheduler.release();
-    this.#process();
+    this.#scheduler.finishCall();
+    this.#processQueue();
   }
 
-  #process(): void {
+  #processQueue(): void {
     while (this.#state === 'idle' && this.#queue.length > 0) this.#queue.shift()?.begin();
     if (this.#state === 'finalized') failAll(this, this.#queue, 'Statement is already finalized');
     // The constructor's callback has already received the error.
@@ -384,17 +388,18 @@ function open(opener: Opener, filename: string, mode: number): Connection {
     mode,
     DEFAULT_BUSY_TIMEOUT_MS,
   );
-  connection.set('foreignKeys', false);
-  connection.set('quotedInQueries', true);
-  connection.set('quotedInSchemas', true);
+  connection.setFlag('foreignKeys', false);
+  connection.setFlag('quotedInQueries', true);
+  connection.setFlag('quotedInSchemas', true);
   return connection;
 }
 
 function parseParameters(args: readonly unknown[]): Parameters {
   const [first] = args;
-  const isValue = Object(first) !== first || first instanceof RegExp || first instanceof Date || Buffer.isBuffer(first);
+  const isScalar =
+    Object(first) !== first || first instanceof RegExp || first instanceof Date || Buffer.isBuffer(first);
   if (Array.isArray(first)) return first.map((value, i) => [i + 1, toSqlValue(value)]);
-  if (isValue) return args.map((value, i) => [i + 1, toSqlValue(value)]);
+  if (isScalar) return args.map((value, i) => [i + 1, toSqlValue(value)]);
   return Object.entries(first as object).map(([key, value]) => [
     /^\d+$/.test(key) ? Number(key) : key,
     toSqlValue(value),
@@ -416,7 +421,7 @@ function toSqlValue(value: unknown): Value | undefined {
 
 function bindAll(compiled: Compiled, parameters: Parameters): void {
   const names = compiled.parameters;
-  compiled.unbind();
+  compiled.clearBindings();
   for (const [key, value] of parameters) {
     if (value === undefined) continue;
     const index = typeof key === 'number' ? key - 1 : names.indexOf(key);
@@ -426,11 +431,11 @@ function bindAll(compiled: Compiled, parameters: Parameters): void {
 }
 
 function toRowObjects({ columnNames }: Compiled, rows: readonly Value[][]): object[] {
-  const read = (value: Value | undefined): unknown => {
+  const toJsValue = (value: Value | undefined): unknown => {
     if (value instanceof Uint8Array) return Buffer.from(value.buffer);
     return typeof value === 'bigint' ? Number(value) : value;
   };
-  return rows.map((row) => Object.fromEntries(columnNames.map((name, i) => [name, read(row[i])])));
+  return rows.map((row) => Object.fromEntries(columnNames.map((name, i) => [name, toJsValue(row[i])])));
 }
 
 function getTrailingCallback(args: readonly unknown[]): Callback | undefined {
@@ -439,7 +444,7 @@ function getTrailingCallback(args: readonly unknown[]): Callback | undefined {
 }
 
 /** Passes the outcome to the callback. If there is no callback, an error is emitted as an event. */
-function report(owner: object, callback: Callback | undefined, error: unknown): void {
+function reportOutcome(owner: object, callback: Callback | undefined, error: unknown): void {
   if (callback !== undefined) callback.call(owner, error);
   else if (error !== null) emit(owner, 'error', error);
 }
@@ -448,7 +453,7 @@ function failAll(owner: object, queue: Call[], message: string): void {
   const calls = queue.splice(0);
   const error = calls.length === 0 ? null : createError(MISUSE, message);
   for (const { callback } of calls) callback?.call(owner, error);
-  if (calls.every(({ callback }) => callback === undefined)) report(owner, undefined, error);
+  if (calls.every(({ callback }) => callback === undefined)) reportOutcome(owner, undefined, error);
 }
 
 /** Emits an event. The cast is safe because the package copies the methods of `EventEmitter` to the addon's classes. */

@@ -22,7 +22,7 @@ const POWERSAFE_OVERWRITE = 0x1000;
 const MAX_PATH_BYTES = 512;
 /** The offset of the header byte that is 2 in WAL mode. */
 const FORMAT_OFFSET = 18;
-const JULIAN_MS_IN_1970 = 210_866_760_000_000n;
+const UNIX_EPOCH_JULIAN_MS = 210_866_760_000_000n;
 
 /** A process or thread that uses SQLite. */
 export interface SqliteProcess {
@@ -32,25 +32,25 @@ export interface SqliteProcess {
 
 /** The connection whose call SQLite is currently executing. */
 export interface Caller {
-  readonly user: SqliteProcess;
+  readonly owner: SqliteProcess;
   /**
    * Called before each disk operation with a description such as `sync shop.db-wal`. Throws if the process crashes
    * there.
    */
-  onStep(next: string): void;
+  beforeDiskOperation(description: string): void;
   /** Called when the header of a database has been read or written. */
-  onFormat(path: string, isWal: boolean): void;
+  onHeaderAccess(path: string, isWal: boolean): void;
   onPragma(name: string, value: string | null): void;
 }
 
 interface File {
-  readonly user: SqliteProcess;
+  readonly owner: SqliteProcess;
   readonly path: string;
   readonly fd: number;
   readonly isDatabase: boolean;
   /** Whether the next sync includes the directory, which makes the name of a new journal durable. */
   needsDirectorySync: boolean;
-  lock: number;
+  lockLevel: number;
   /**
    * The addresses of the shared-memory regions, or null if not mapped. All open files with the same path share the
    * array.
@@ -69,24 +69,27 @@ export class Vfs {
   /** Must be set before each call into SQLite. */
   caller: Caller | null = null;
   /** An exception that could not propagate through SQLite. The caller rethrows it afterwards. */
-  thrown: { readonly error: unknown } | null = null;
+  pendingException: { readonly error: unknown } | null = null;
   /** The open files, by the address of their `sqlite3_file`. */
   readonly #files = new Map<number, File>();
-  readonly #methods: number;
+  readonly #ioMethodsAddress: number;
   /** The holder of the lock that was last denied. */
-  #holder: SqliteProcess | null = null;
+  #blockingProcess: SqliteProcess | null = null;
   #temporaryFileCount = 0;
 
   constructor() {
     const { engine } = this;
-    this.#methods = this.#allocateStruct([2], this.#fileMethods());
-    const vfs = this.#allocateStruct([2, 4, MAX_PATH_BYTES, 0, engine.store('simulated'), 0], this.#systemMethods());
+    this.#ioMethodsAddress = this.#allocateStruct([2], this.#createIoMethods());
+    const vfs = this.#allocateStruct(
+      [2, 4, MAX_PATH_BYTES, 0, engine.copyToMemory('simulated'), 0],
+      this.#createVfsMethods(),
+    );
     engine.call('vfs_register', vfs, 1);
   }
 
   /** Releases the locks of a dead process. Nothing is written, so other processes see its unfinished transactions. */
-  releaseLocks(user: SqliteProcess): void {
-    for (const [address, file] of this.#files) if (file.user === user) this.#files.delete(address);
+  releaseLocks(owner: SqliteProcess): void {
+    for (const [address, file] of this.#files) if (file.owner === owner) this.#files.delete(address);
   }
 
   get #caller(): Caller {
@@ -94,34 +97,41 @@ export class Vfs {
   }
 
   /** The methods of `sqlite3_vfs`, in struct order. */
-  #systemMethods(): readonly Method[] {
+  #createVfsMethods(): readonly Method[] {
     const { engine } = this;
-    const text = (address: number): string => engine.readString(address) ?? '';
+    const readString = (address: number): string => engine.readString(address) ?? '';
     const open = (_: number, name: number, address: number, flags: number, outFlags: number): void => {
       this.#writeInt32(address, 0);
       this.#files.set(address, this.#open(engine.readString(name), flags));
-      this.#writeInt32(address, this.#methods);
+      this.#writeInt32(address, this.#ioMethodsAddress);
       if (outFlags !== 0) this.#writeInt32(outFlags, flags);
     };
     const access = (_: number, name: number, _flags: number, out: number): void => {
-      const { kernel } = this.#caller.user;
-      this.#writeInt32(out, Number(kernel.find(text(name)) !== null && kernel.status(text(name), 'stat').size > 0));
+      const { kernel } = this.#caller.owner;
+      this.#writeInt32(
+        out,
+        Number(kernel.find(readString(name)) !== null && kernel.stat(readString(name), 'stat').size > 0),
+      );
     };
     const fullPath = (_: number, name: number, capacity: number, out: number): number => {
-      const path = Buffer.from(`${this.#caller.user.kernel.resolve(text(name))}\0`);
+      const path = Buffer.from(`${this.#caller.owner.kernel.resolve(readString(name))}\0`);
       if (path.length <= capacity) engine.bytes.set(path, out);
       return path.length <= capacity ? OK : CANNOT_OPEN;
     };
     const random = (_: number, length: number, out: number): number => {
-      for (let i = 0; i < length; i++) engine.bytes[out + i] = this.#caller.user.host.draw(256);
+      for (let i = 0; i < length; i++) engine.bytes[out + i] = this.#caller.owner.host.draw(256);
       return length;
     };
     const now = (_: number, out: number): void => {
-      engine.bytes.writeBigInt64LE(JULIAN_MS_IN_1970 + BigInt(Math.floor(this.#caller.user.host.wallMs())), out);
+      engine.bytes.writeBigInt64LE(UNIX_EPOCH_JULIAN_MS + BigInt(Math.floor(this.#caller.owner.host.wallMs())), out);
     };
     return [
       ['iiiiii', CANNOT_OPEN, open],
-      ['iiii', IO_ERROR.delete, (_: number, name: number, syncs: number) => this.#delete(text(name), syncs !== 0)],
+      [
+        'iiii',
+        IO_ERROR.delete,
+        (_: number, name: number, syncs: number) => this.#delete(readString(name), syncs !== 0),
+      ],
       ['iiiii', IO_ERROR.any, access],
       ['iiiii', CANNOT_OPEN, fullPath],
       ...[null, null, null, null],
@@ -133,68 +143,70 @@ export class Vfs {
   }
 
   /** The methods of `sqlite3_io_methods`, in struct order. */
-  #fileMethods(): readonly Method[] {
+  #createIoMethods(): readonly Method[] {
     const fileMethod = (
       signature: string,
-      error: number,
+      errorCode: number,
       implementation: (file: File, ...args: never[]) => number | void,
     ): Method => [
       signature,
-      error,
+      errorCode,
       (address: number, ...args) => {
         const file = this.#files.get(address);
-        return file === undefined ? error : implementation(file, ...args);
+        return file === undefined ? errorCode : implementation(file, ...args);
       },
     ];
     const close = (address: number): void => {
       const file = this.#files.get(address);
       this.#files.delete(address);
-      file?.user.kernel.close(file.fd);
+      file?.owner.kernel.close(file.fd);
     };
-    const size = ({ user, fd }: File, out: number): void => {
-      this.engine.bytes.writeBigInt64LE(BigInt(user.kernel.status(fd, 'fstat').size), out);
+    const size = ({ owner, fd }: File, out: number): void => {
+      this.engine.bytes.writeBigInt64LE(BigInt(owner.kernel.stat(fd, 'fstat').size), out);
     };
     const isReserved = (file: File, out: number): void =>
-      this.#writeInt32(out, Number([file, ...this.#otherHandles(file)].some(({ lock }) => lock >= RESERVED)));
+      this.#writeInt32(out, Number([file, ...this.#otherHandles(file)].some(({ lockLevel }) => lockLevel >= RESERVED)));
     return [
       ['ii', IO_ERROR.any, close],
       fileMethod('iiiij', IO_ERROR.read, this.#read.bind(this)),
       fileMethod('iiiij', IO_ERROR.write, this.#write.bind(this)),
-      fileMethod('iij', IO_ERROR.truncate, ({ user, fd, path }, length: bigint) => {
-        this.#step('truncate', path);
-        user.kernel.truncate(fd, Number(length));
+      fileMethod('iij', IO_ERROR.truncate, ({ owner, fd, path }, length: bigint) => {
+        this.#beforeDiskOperation('truncate', path);
+        owner.kernel.truncate(fd, Number(length));
       }),
       fileMethod('iii', IO_ERROR.sync, this.#sync.bind(this)),
       fileMethod('iii', IO_ERROR.any, size),
       fileMethod('iii', IO_ERROR.any, this.#lock.bind(this)),
-      fileMethod('iii', IO_ERROR.any, (file, level: number) => void (file.lock = Math.min(file.lock, level))),
+      fileMethod('iii', IO_ERROR.any, (file, level: number) => void (file.lockLevel = Math.min(file.lockLevel, level))),
       fileMethod('iii', IO_ERROR.any, isReserved),
-      fileMethod('iiii', IO_ERROR.any, (_, operation: number, argument: number) => this.#control(operation, argument)),
+      fileMethod('iiii', IO_ERROR.any, (_, operation: number, argument: number) =>
+        this.#handleFileControl(operation, argument),
+      ),
       ['ii', 0, () => 4_096],
       ['ii', 0, () => POWERSAFE_OVERWRITE],
-      fileMethod('iiiiii', IO_ERROR.any, this.#map.bind(this)),
-      fileMethod('iiiii', IO_ERROR.any, this.#lockMemory.bind(this)),
+      fileMethod('iiiiii', IO_ERROR.any, this.#mapSharedMemory.bind(this)),
+      fileMethod('iiiii', IO_ERROR.any, this.#lockSharedMemory.bind(this)),
       ['vi', 0, () => {}],
-      fileMethod('iii', IO_ERROR.any, this.#unmap.bind(this)),
+      fileMethod('iii', IO_ERROR.any, this.#unmapSharedMemory.bind(this)),
     ];
   }
 
   /** Allocates a C struct of these integers followed by pointers to these methods, and returns its address. */
   #allocateStruct(numbers: readonly number[], methods: readonly Method[]): number {
-    const fields = [...numbers, ...methods.map((method) => (method === null ? 0 : this.#pointerTo(method)))];
+    const fields = [...numbers, ...methods.map((method) => (method === null ? 0 : this.#createMethodPointer(method)))];
     // Later versions of the structures have up to three more fields.
     const address = this.engine.allocate(4 * (fields.length + 3));
     for (const [i, field] of fields.entries()) this.#writeInt32(address + 4 * i, field);
     return address;
   }
 
-  #pointerTo([signature, code, implementation]: NonNullable<Method>): number {
+  #createMethodPointer([signature, code, implementation]: NonNullable<Method>): number {
     return this.engine.createFunctionPointer(signature, (...args) => {
       try {
         return implementation(...args) ?? OK;
       } catch (error) {
         const { syscall, code: reason } = error as NodeJS.ErrnoException;
-        if (syscall === undefined) this.thrown ??= { error };
+        if (syscall === undefined) this.pendingException ??= { error };
         return reason === 'ENOSPC' && code === IO_ERROR.write ? FULL : code;
       }
     });
@@ -204,64 +216,64 @@ export class Vfs {
     this.engine.bytes.writeInt32LE(value, address);
   }
 
-  #step(action: string, path: string): void {
-    this.#caller.onStep(`${action} ${posix.basename(path)}`);
+  #beforeDiskOperation(action: string, path: string): void {
+    this.#caller.beforeDiskOperation(`${action} ${posix.basename(path)}`);
   }
 
   // ── Files ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Opens a file, or a temporary file if `name` is null. */
   #open(name: string | null, flags: number): File {
-    const { user } = this.#caller;
+    const { owner } = this.#caller;
     const path = name ?? `/tmp/etilqs_${++this.#temporaryFileCount}`;
     const shouldCreate = (flags & OPEN.create) !== 0;
     const access = (flags & OPEN.readWrite) === 0 ? constants.O_RDONLY : constants.O_RDWR;
-    const fd = user.kernel.open(path, access | (shouldCreate ? constants.O_CREAT : 0), 0o644);
-    if (name === null) user.kernel.unlink(path);
+    const fd = owner.kernel.open(path, access | (shouldCreate ? constants.O_CREAT : 0), 0o644);
+    if (name === null) owner.kernel.unlink(path);
     const [isDatabase, needsDirectorySync] = [
       (flags & OPEN.database) !== 0,
       shouldCreate && (flags & OPEN.anyJournal) !== 0,
     ];
-    return { user, path, fd, isDatabase, needsDirectorySync, lock: 0, regions: null, shared: 0, exclusive: 0 };
+    return { owner, path, fd, isDatabase, needsDirectorySync, lockLevel: 0, regions: null, shared: 0, exclusive: 0 };
   }
 
   #read(file: File, address: number, length: number, offset: bigint): number {
-    const bytes = file.user.kernel.read(file.fd, length, Number(offset));
+    const bytes = file.owner.kernel.read(file.fd, length, Number(offset));
     this.engine.bytes.fill(0, address + bytes.length, address + length).set(bytes, address);
-    this.#noteFormat(file, bytes, offset);
+    this.#reportHeaderAccess(file, bytes, offset);
     return bytes.length < length ? IO_ERROR.short : OK;
   }
 
   #write(file: File, address: number, length: number, offset: bigint): void {
     const bytes = this.engine.bytes.subarray(address, address + length);
-    this.#step('write to', file.path);
-    file.user.kernel.write(file.fd, bytes, Number(offset));
-    this.#noteFormat(file, bytes, offset);
+    this.#beforeDiskOperation('write to', file.path);
+    file.owner.kernel.write(file.fd, bytes, Number(offset));
+    this.#reportHeaderAccess(file, bytes, offset);
   }
 
-  #noteFormat({ isDatabase, path }: File, bytes: Uint8Array, offset: bigint): void {
-    if (isDatabase && offset === 0n) this.#caller.onFormat(path, bytes[FORMAT_OFFSET] === 2);
+  #reportHeaderAccess({ isDatabase, path }: File, bytes: Uint8Array, offset: bigint): void {
+    if (isDatabase && offset === 0n) this.#caller.onHeaderAccess(path, bytes[FORMAT_OFFSET] === 2);
   }
 
   #sync(file: File): void {
-    this.#step('sync', file.path);
-    file.user.kernel.sync(file.fd);
+    this.#beforeDiskOperation('sync', file.path);
+    file.owner.kernel.sync(file.fd);
     if (file.needsDirectorySync) this.#syncDirectoryOf(file.path);
     file.needsDirectorySync = false;
   }
 
   #delete(path: string, syncsDirectory: boolean): number {
-    const { kernel } = this.#caller.user;
+    const { kernel } = this.#caller.owner;
     if (kernel.find(path) === null) return DELETE_NOT_FOUND;
-    this.#step('remove', path);
+    this.#beforeDiskOperation('remove', path);
     kernel.unlink(path);
     if (syncsDirectory) this.#syncDirectoryOf(path);
     return OK;
   }
 
   #syncDirectoryOf(path: string): void {
-    const { kernel } = this.#caller.user;
-    this.#step('sync the directory of', path);
+    const { kernel } = this.#caller.owner;
+    this.#beforeDiskOperation('sync the directory of', path);
     const fd = kernel.open(posix.dirname(path), constants.O_RDONLY);
     try {
       kernel.sync(fd);
@@ -270,7 +282,7 @@ export class Vfs {
     }
   }
 
-  #control(operation: number, argument: number): number {
+  #handleFileControl(operation: number, argument: number): number {
     if (operation !== CONTROL_PRAGMA) return NOT_FOUND;
     const [name, value] = [4, 8].map((offset) =>
       this.engine.readString(this.engine.bytes.readInt32LE(argument + offset)),
@@ -285,43 +297,43 @@ export class Vfs {
     return [...this.#files.values()].filter((other) => other !== file && other.path === file.path);
   }
 
-  #isHeld(file: File, holds: (other: File) => boolean): boolean {
-    this.#holder = this.#otherHandles(file).find(holds)?.user ?? null;
-    return this.#holder !== null;
+  #isHeldByOther(file: File, conflicts: (other: File) => boolean): boolean {
+    this.#blockingProcess = this.#otherHandles(file).find(conflicts)?.owner ?? null;
+    return this.#blockingProcess !== null;
   }
 
   #lock(file: File, level: number): number {
-    if (file.lock >= level) return OK;
-    if (this.#isHeld(file, ({ lock }) => lock >= (level === SHARED ? PENDING : RESERVED))) return BUSY;
+    if (file.lockLevel >= level) return OK;
+    if (this.#isHeldByOther(file, ({ lockLevel }) => lockLevel >= (level === SHARED ? PENDING : RESERVED))) return BUSY;
     // A writer that is waiting for readers blocks new readers.
-    if (level === EXCLUSIVE && file.lock === RESERVED) file.lock = PENDING;
-    if (level === EXCLUSIVE && this.#isHeld(file, ({ lock }) => lock >= SHARED)) return BUSY;
-    file.lock = level;
+    if (level === EXCLUSIVE && file.lockLevel === RESERVED) file.lockLevel = PENDING;
+    if (level === EXCLUSIVE && this.#isHeldByOther(file, ({ lockLevel }) => lockLevel >= SHARED)) return BUSY;
+    file.lockLevel = level;
     return OK;
   }
 
   /** Returns immediately if the lock is held by the same thread, because no wait could release it. */
   #sleep(): void {
-    if (this.#holder === null || this.#holder === this.#caller.user) return;
+    if (this.#blockingProcess === null || this.#blockingProcess === this.#caller.owner) return;
     throw new NotSimulated(
       'Waiting for a lock of SQLite that another process or thread holds',
       'the holder cannot run during a synchronous call',
     );
   }
 
-  #map(file: File, region: number, bytes: number, extend: number, out: number): void {
+  #mapSharedMemory(file: File, region: number, bytes: number, extend: number, out: number): void {
     file.regions ??= this.#otherHandles(file).find(({ regions }) => regions !== null)?.regions ?? [];
     while (extend !== 0 && file.regions.length <= region) file.regions.push(this.engine.allocate(bytes));
     this.#writeInt32(out, file.regions[region] ?? 0);
   }
 
-  #unmap(file: File): void {
+  #unmapSharedMemory(file: File): void {
     const isLast = this.#otherHandles(file).every(({ regions }) => regions === null);
     if (isLast) for (const address of file.regions ?? []) this.engine.call('free', address);
     Object.assign(file, { regions: null, shared: 0, exclusive: 0 });
   }
 
-  #lockMemory(file: File, first: number, count: number, flags: number): number {
+  #lockSharedMemory(file: File, first: number, count: number, flags: number): number {
     const mask = ((1 << count) - 1) << first;
     if ((flags & MEMORY_LOCK.unlock) !== 0) {
       file.shared &= ~mask;
@@ -329,7 +341,7 @@ export class Vfs {
       return OK;
     }
     const isShared = (flags & MEMORY_LOCK.shared) !== 0;
-    if (this.#isHeld(file, ({ shared, exclusive }) => ((exclusive | (isShared ? 0 : shared)) & mask) !== 0))
+    if (this.#isHeldByOther(file, ({ shared, exclusive }) => ((exclusive | (isShared ? 0 : shared)) & mask) !== 0))
       return BUSY;
     file[isShared ? 'shared' : 'exclusive'] |= mask;
     return OK;

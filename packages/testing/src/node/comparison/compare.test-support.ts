@@ -57,7 +57,7 @@ const SIMULATED_DRIVER = `
 `;
 
 /** Declares one test for each program. The keys are the titles. */
-export function compare(programs: Readonly<Record<string, Source>>, options: Options = {}): void {
+export function compareWithNode(programs: Readonly<Record<string, Source>>, options: Options = {}): void {
   const { prelude = '', processes = 2, virtualSeconds = 5 } = options;
   const sources = Object.values(programs).map((each) =>
     typeof each === 'string' ? { 'main.mjs': `${prelude}\n${each}` } : each,
@@ -97,9 +97,9 @@ async function writePrograms(folder: string, sources: readonly Readonly<Record<s
 }
 
 async function runInNode(folder: string, count: number, processes: number) {
-  const numbers = Array.from({ length: count }, (_, number) => number);
+  const programIndexes = Array.from({ length: count }, (_, number) => number);
   const workerOutputs = Array.from({ length: processes }, async (_, workerIndex) => {
-    const assigned = numbers.filter((number) => number % processes === workerIndex).map(String);
+    const assigned = programIndexes.filter((number) => number % processes === workerIndex).map(String);
     const env = { MEMBER: '1', MEMBERS: '1' };
     const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'real.mjs'), ...assigned], { env });
     return JSON.parse(stdout);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { runProgram } from '../lines.test-support.ts';
-import { compare } from './compare.test-support.ts';
+import { runProgram } from '../run-program.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import nodeCrypto from 'node:crypto';
@@ -24,7 +24,7 @@ const SIGNATURES = `
     console.log(await verify(signature, data), await verify(signature, bytes(3)), await verify(bytes(5), data));
   }`;
 
-compare(
+compareWithNode(
   {
     'subtle generates keys, signs and verifies': SIGNATURES,
     'subtle encrypts and decrypts with AES': `

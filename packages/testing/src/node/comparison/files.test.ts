@@ -1,4 +1,4 @@
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import fs, { constants } from 'node:fs';
@@ -18,7 +18,7 @@ const prelude = `
  * Returns a program that makes the call in its synchronous, callback and promise forms. Each form starts in a directory
  * with one file and two subdirectories.
  */
-function inEachForm(name: string, args: string, logHelper = 'logError'): string {
+function createProgramForAllForms(name: string, args: string, logHelper = 'logError'): string {
   return `
     for (const [form, call] of Object.entries({ sync: fs.${name}Sync, callback: promisify(fs.${name}), promise: fsp.${name} })) {
       fs.mkdirSync(form + '/full', { recursive: true });
@@ -81,10 +81,10 @@ const CODE_ONLY_CALLS: Readonly<Record<string, readonly string[]>> = {
 
 const createPrograms = (calls: typeof CALLS, logHelper: string) =>
   Object.entries(calls).flatMap(([name, argumentLists]) =>
-    argumentLists.map((args) => [`${name}(${args})`, inEachForm(name, args, logHelper)]),
+    argumentLists.map((args) => [`${name}(${args})`, createProgramForAllForms(name, args, logHelper)]),
   );
 
-compare(
+compareWithNode(
   {
     ...Object.fromEntries([...createPrograms(CALLS, 'logError'), ...createPrograms(CODE_ONLY_CALLS, 'logErrorCode')]),
     'each flag decides what can be read and where writes land': `

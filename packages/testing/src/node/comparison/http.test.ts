@@ -1,5 +1,5 @@
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib';
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import http from 'node:http';
@@ -51,7 +51,7 @@ const createRedirectProgram = (status: number): string => `
     log(response.status, response.redirected, response.url.replace(url, ''), await response.text());
   });`;
 
-compare(
+compareWithNode(
   {
     'a fully received fetch body can be read exactly once, by any method': `await withServer(
       (request, response) => response.setHeader('content-type', 'application/x-www-form-urlencoded').end('\\ufeff[1]'),

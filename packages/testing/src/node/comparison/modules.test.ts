@@ -1,30 +1,31 @@
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
-const NOT_FOUND = 'class NotFound extends Error { constructor() { super(); this.name = this.constructor.name; } }';
-const FAILURE =
+const NOT_FOUND_CLASS =
+  'class NotFound extends Error { constructor() { super(); this.name = this.constructor.name; } }';
+const FAILURE_HELPER =
   'const failure = (act) => { try { return act(); } catch (error) { return error.code ?? error.name; } };';
-const MODE = '(function () { return this === undefined ? "strict" : "sloppy"; })()';
+const STRICTNESS_PROBE = '(function () { return this === undefined ? "strict" : "sloppy"; })()';
 
-compare({
+compareWithNode({
   'same-named classes and functions in different modules keep their names': {
     'main.mjs': `import * as a from './a.mjs'; import * as b from './b.mjs';
       for (const each of [a, b]) console.log(new each.NotFound().name, each.find.name, each.arrow.name, each.default.name);`,
-    'a.mjs': `export ${NOT_FOUND} export function find() {} export const arrow = () => {}; export default class Service {}`,
-    'b.mjs': `export ${NOT_FOUND} export function find() {} export const arrow = () => {}; export default class Service {}`,
+    'a.mjs': `export ${NOT_FOUND_CLASS} export function find() {} export const arrow = () => {}; export default class Service {}`,
+    'b.mjs': `export ${NOT_FOUND_CLASS} export function find() {} export const arrow = () => {}; export default class Service {}`,
   },
   'classes named like globals keep their names': {
     'main.mjs': `import { Map as Own } from './a.mjs'; console.log(Own.name, new Own(), new Map());`,
     'a.mjs': 'export class Map { static self = Map.name; }',
   },
   'strict mode is decided per file': {
-    'main.mjs': `import a from './sloppy.cjs'; import b from './strict.cjs'; import c from './plain.js'; console.log(${MODE}, a, b, c);`,
-    'sloppy.cjs': `module.exports = ${MODE};`,
-    'strict.cjs': `'use strict'; module.exports = ${MODE};`,
-    'plain.js': `module.exports = ${MODE};`,
+    'main.mjs': `import a from './sloppy.cjs'; import b from './strict.cjs'; import c from './plain.js'; console.log(${STRICTNESS_PROBE}, a, b, c);`,
+    'sloppy.cjs': `module.exports = ${STRICTNESS_PROBE};`,
+    'strict.cjs': `'use strict'; module.exports = ${STRICTNESS_PROBE};`,
+    'plain.js': `module.exports = ${STRICTNESS_PROBE};`,
   },
   'an ES module that CommonJS requires or imports is strict, and runs once': {
-    'main.cjs': `console.log(${MODE}, require('./a.mjs').mode); import('./a.mjs').then(({ mode }) => console.log(mode));`,
-    'a.mjs': `console.log('runs'); export const mode = ${MODE};`,
+    'main.cjs': `console.log(${STRICTNESS_PROBE}, require('./a.mjs').mode); import('./a.mjs').then(({ mode }) => console.log(mode));`,
+    'a.mjs': `console.log('runs'); export const mode = ${STRICTNESS_PROBE};`,
   },
   'sloppy-mode syntax works in CommonJS': {
     'main.cjs': `#!/usr/bin/env node
@@ -34,7 +35,7 @@ compare({
       console.log('not reached');`,
   },
   'a .js file without a package type is detected as ESM by its syntax': {
-    'main.js': `import { a } from './a.js'; console.log(a, ${MODE});`,
+    'main.js': `import { a } from './a.js'; console.log(a, ${STRICTNESS_PROBE});`,
     'a.js': 'exports.a = 1;',
   },
   'CommonJS may declare the names of globals': {
@@ -55,7 +56,7 @@ compare({
     'a.cjs': 'exports.n = 1;',
   },
   'an optional package may be missing': {
-    'main.cjs': `${FAILURE} console.log(failure(() => require('not-installed')), failure(() => require.resolve('./none')));
+    'main.cjs': `${FAILURE_HELPER} console.log(failure(() => require('not-installed')), failure(() => require.resolve('./none')));
       import('not-installed').catch(({ code }) => console.log(code));`,
   },
   'a require cycle sees partial exports': {
@@ -63,7 +64,7 @@ compare({
     'a.cjs': `console.log(Object.keys(require('./main.cjs')));`,
   },
   'a file runs again after it has thrown, or has left the cache': {
-    'main.cjs': `${FAILURE} for (const _ of [1, 2]) console.log(failure(() => require('./throws.cjs')));
+    'main.cjs': `${FAILURE_HELPER} for (const _ of [1, 2]) console.log(failure(() => require('./throws.cjs')));
       require('./a.cjs'); delete require.cache[require.resolve('./a.cjs')]; require('./a.cjs');`,
     'throws.cjs': `console.log('tries'); throw new RangeError();`,
     'a.cjs': `console.log('runs', module.loaded, require('path').basename(module.parent.filename), require.main === module);`,
@@ -151,7 +152,7 @@ compare({
     'broken.mjs': 'export let',
   },
   'require marks an ES module for interop, and rejects a top-level await': {
-    'main.cjs': `${FAILURE} console.log(require('./a.mjs').__esModule, require('./a.mjs').default, require('./b.mjs'), failure(() => require('./c.mjs')));`,
+    'main.cjs': `${FAILURE_HELPER} console.log(require('./a.mjs').__esModule, require('./a.mjs').default, require('./b.mjs'), failure(() => require('./c.mjs')));`,
     'a.mjs': 'export default 1;',
     'b.mjs': `const all = 2; export { all as 'module.exports' };`,
     'c.mjs': 'await 0;',

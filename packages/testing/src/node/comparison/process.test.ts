@@ -1,4 +1,4 @@
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import assert from 'node:assert';
@@ -19,23 +19,28 @@ const prelude = `
   const wasm = Buffer.from('0061736d0100000001070160027f7f017f030201000707010361646400000a09010700200020016a0b', 'hex');
 `;
 
-const FORMATS = { Gzip: 'Gunzip', Deflate: 'Inflate', DeflateRaw: 'InflateRaw', BrotliCompress: 'BrotliDecompress' };
+const DECOMPRESSOR_BY_COMPRESSOR = {
+  Gzip: 'Gunzip',
+  Deflate: 'Inflate',
+  DeflateRaw: 'InflateRaw',
+  BrotliCompress: 'BrotliDecompress',
+};
 const lowerFirst = (name: string): string => name.replace(/^./, (letter) => letter.toLowerCase());
 
-compare(
+compareWithNode(
   {
     ...Object.fromEntries(
-      Object.entries(FORMATS).flatMap(([pack, unpack]) => [
+      Object.entries(DECOMPRESSOR_BY_COMPRESSOR).flatMap(([compressor, decompressor]) => [
         [
-          `${pack} works synchronously and with a callback`,
-          `const packed = await promisify(zlib.${lowerFirst(pack)})('abcabc');
-           log(packed, String(zlib.${lowerFirst(unpack)}Sync(packed)));
-           await logOutcome(() => promisify(zlib.${lowerFirst(unpack)})(packed.subarray(0, 3)));`,
+          `${compressor} works synchronously and with a callback`,
+          `const packed = await promisify(zlib.${lowerFirst(compressor)})('abcabc');
+           log(packed, String(zlib.${lowerFirst(decompressor)}Sync(packed)));
+           await logOutcome(() => promisify(zlib.${lowerFirst(decompressor)})(packed.subarray(0, 3)));`,
         ],
         [
-          `${pack} works as a stream`,
-          `const [pack, unpack] = [zlib.create${pack}({ params: { 1: 1 } }), new zlib.${unpack}()];
-           log(await pipeline(Readable.from([long, long]), pack, unpack, text) === long + long, pack.bytesWritten, pack instanceof zlib.${pack});`,
+          `${compressor} works as a stream`,
+          `const [pack, unpack] = [zlib.create${compressor}({ params: { 1: 1 } }), new zlib.${decompressor}()];
+           log(await pipeline(Readable.from([long, long]), pack, unpack, text) === long + long, pack.bytesWritten, pack instanceof zlib.${compressor});`,
         ],
       ]),
     ),

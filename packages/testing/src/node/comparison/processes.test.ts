@@ -1,4 +1,4 @@
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import cluster from 'node:cluster';
@@ -23,7 +23,7 @@ function parentAndChild(parent: string, child: string): Record<string, string> {
   };
 }
 
-compare(
+compareWithNode(
   {
     'a child exchanges messages as JSON, and ends when its channel is closed': parentAndChild(
       `const child = fork(other, ['a', 1], { env: { NAME: 'mine' } });

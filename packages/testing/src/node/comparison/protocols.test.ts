@@ -1,5 +1,5 @@
 import { generate } from 'selfsigned';
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const { cert, private: key } = await generate([{ name: 'commonName', value: 'localhost' }], {
   keyType: 'ec',
@@ -40,7 +40,7 @@ const prelude = `
   const bindUdp = async (options = 'udp4') => { const socket = dgram.createSocket(options); await once(socket.bind(0, host), 'listening'); return socket; };
 `;
 
-compare(
+compareWithNode(
   {
     'lookup finds localhost': `
       dns.lookup('localhost', 4, (...found) => log(...found));

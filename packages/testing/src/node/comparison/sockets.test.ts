@@ -1,4 +1,4 @@
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import net from 'node:net';
@@ -28,7 +28,7 @@ const prelude = `
   };
 `;
 
-compare(
+compareWithNode(
   {
     'onread fills the supplied buffer, and pauses when its callback returns false': `
       const callback = (length, bytes) => (log(bytes.toString('utf8', 0, length)), bytes[0] !== 101);

@@ -1,4 +1,4 @@
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import os from 'node:os';
@@ -7,7 +7,7 @@ const prelude = `
   import v8 from 'node:v8';
   const shapeOf = (value) => Object.entries(value).map(([name, field]) => name + ':' + typeof field).sort().join();`;
 
-compare(
+compareWithNode(
   {
     'performance keeps marks and measures, and notifies observers asynchronously': `
       const summarize = (entries) => entries.map(({ entryType, name, startTime, duration, detail }) => [entryType, name, startTime, duration, detail].join()).join(' ');

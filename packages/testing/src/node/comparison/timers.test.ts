@@ -1,4 +1,4 @@
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
@@ -29,7 +29,7 @@ const ASYNC_APIS = {
   compression: `zlib.gzip('a', done)`,
 };
 
-compare(
+compareWithNode(
   {
     ...Object.fromEntries(
       Object.entries(ASYNC_APIS).map(([name, start]) => [

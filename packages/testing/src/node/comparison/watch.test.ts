@@ -1,5 +1,5 @@
 import { describe } from 'vitest';
-import { compare } from './compare.test-support.ts';
+import { compareWithNode } from './compare.test-support.ts';
 
 const prelude = `
   import fs from 'node:fs';
@@ -9,7 +9,7 @@ const prelude = `
   const runInSequence = async (...acts) => { for (const act of acts) { act(); await sleep(30); } };`;
 
 describe.runIf(process.platform === 'linux')('file watching and globbing on Linux', () => {
-  compare(
+  compareWithNode(
     {
       'watch reports changes to the entries of a directory': `
         const watcher = fs.watch('.', console.log);

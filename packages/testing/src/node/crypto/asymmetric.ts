@@ -20,7 +20,7 @@ const CURVES = [
 ] as const;
 
 /** For each key type: the last byte of its object identifier (RFC 8410), and the size of its private key in bytes. */
-const OCTET_KEYS: Readonly<Record<string, readonly [number, number]>> = {
+const OKP_KEY_TYPES: Readonly<Record<string, readonly [number, number]>> = {
   x25519: [110, 32],
   x448: [111, 56],
   ed25519: [112, 32],
@@ -40,7 +40,7 @@ export function generatePrivateKey(host: Host, type: string, options: KeyPairOpt
     const [d, ...point] = [scalar, x, y].map((value) => toBytes(value, size).toString('base64url'));
     return importJwk({ kty: 'EC', crv, d, x: point[0], y: point[1] });
   }
-  const [id, size] = OCTET_KEYS[type] ?? [];
+  const [id, size] = OKP_KEY_TYPES[type] ?? [];
   if (id === undefined || size === undefined)
     throw new NotSimulated(`Generating a key of type ${type}`, UNSUPPORTED_REASON);
   const key = encodeDer(
@@ -58,9 +58,9 @@ function importJwk(key: object): KeyObject {
 
 /** Returns a random scalar, and the curve's base point multiplied by that scalar. */
 export function generatePoint(host: Host, curve: string) {
-  const found = CURVES.find(([jwk, openSsl]) => curve === jwk || curve === openSsl);
-  if (found === undefined) throw new NotSimulated(`A key or signature on the curve ${curve}`, UNSUPPORTED_REASON);
-  const [crv, name, order] = found;
+  const curveEntry = CURVES.find(([jwk, openSsl]) => curve === jwk || curve === openSsl);
+  if (curveEntry === undefined) throw new NotSimulated(`A key or signature on the curve ${curve}`, UNSUPPORTED_REASON);
+  const [crv, name, order] = curveEntry;
   const size = Math.ceil(bitLength(order) / 8);
   const scalar = 1n + (toBigInt(randomBuffer(host, size)) % (order - 1n));
   const ecdh = crypto.createECDH(name);
@@ -83,12 +83,12 @@ function generateRsaKey(host: Host, { modulusLength = 0, publicExponent = 65_537
     // With the two highest bits set, the product has the full length.
     let candidate =
       BigInt.asUintN(bits, toBigInt(randomBuffer(host, Math.ceil(bits / 8)))) | (3n << BigInt(bits - 2)) | 1n;
-    while (invert(e, candidate - 1n) === 0n || !crypto.checkPrimeSync(candidate)) candidate += 2n;
+    while (modInverse(e, candidate - 1n) === 0n || !crypto.checkPrimeSync(candidate)) candidate += 2n;
     return candidate;
   };
   const [p, q] = [generatePrime(Math.ceil(modulusLength / 2)), generatePrime(Math.floor(modulusLength / 2))];
-  const d = invert(e, (p - 1n) * (q - 1n));
-  const numbers = Object.entries({ n: p * q, e, d, p, q, dp: d % (p - 1n), dq: d % (q - 1n), qi: invert(q, p) });
+  const d = modInverse(e, (p - 1n) * (q - 1n));
+  const numbers = Object.entries({ n: p * q, e, d, p, q, dp: d % (p - 1n), dq: d % (q - 1n), qi: modInverse(q, p) });
   const fields = numbers.map(([name, value]) => [name, toBytes(value).toString('base64url')]);
   return importJwk({ kty: 'RSA', ...Object.fromEntries(fields) });
 }
@@ -127,12 +127,12 @@ export function sign(host: Host, algorithm: string | null | undefined, data: Uin
 }
 
 /** SEC 1, section 4.1.3. */
-function signEcdsa(host: Host, hashed: Buffer, key: KeyObject, encoding = 'der'): Buffer {
+function signEcdsa(host: Host, messageHash: Buffer, key: KeyObject, encoding = 'der'): Buffer {
   const { order, size, scalar, x } = generatePoint(host, String(key.asymmetricKeyDetails?.namedCurve));
   const d = toBigInt(Buffer.from(String(key.export({ format: 'jwk' }).d), 'base64url'));
-  const z = toBigInt(hashed) >> BigInt(Math.max(0, 8 * hashed.length - bitLength(order)));
+  const z = toBigInt(messageHash) >> BigInt(Math.max(0, 8 * messageHash.length - bitLength(order)));
   const r = x % order;
-  const pair = [r, (invert(scalar, order) * (z + r * d)) % order];
+  const pair = [r, (modInverse(scalar, order) * (z + r * d)) % order];
   if (encoding !== 'der') return Buffer.concat(pair.map((value) => toBytes(value, size)));
   return encodeDer(0x30, ...pair.map((value) => encodeDer(2, toBytes(value, Math.floor(bitLength(value) / 8) + 1))));
 }
@@ -140,12 +140,18 @@ function signEcdsa(host: Host, hashed: Buffer, key: KeyObject, encoding = 'der')
 /** RFC 8017, section 9.1.1. A negative `saltLength` is one of OpenSSL's constants: -1 for the digest's size. */
 function signPss(host: Host, hash: string, data: Uint8Array, key: KeyObject, saltLength = -2): Buffer {
   const bits = modulusBits(key) - 1;
-  const hashed = digest(hash, data);
-  const block = Buffer.alloc(Math.ceil(bits / 8) - hashed.length - 1);
-  const salt = randomBuffer(host, saltLength >= 0 ? saltLength : saltLength === -1 ? hashed.length : block.length - 1);
+  const messageHash = digest(hash, data);
+  const block = Buffer.alloc(Math.ceil(bits / 8) - messageHash.length - 1);
+  const salt = randomBuffer(
+    host,
+    saltLength >= 0 ? saltLength : saltLength === -1 ? messageHash.length : block.length - 1,
+  );
   block.set([1, ...salt], block.length - salt.length - 1);
-  const salted = digest(hash, Buffer.concat([Buffer.alloc(8), hashed, salt]));
-  const encoded = BigInt.asUintN(bits, toBigInt(Buffer.concat([mask(hash, block, salted), salted, Buffer.of(0xbc)])));
+  const saltedHash = digest(hash, Buffer.concat([Buffer.alloc(8), messageHash, salt]));
+  const encoded = BigInt.asUintN(
+    bits,
+    toBigInt(Buffer.concat([applyMgf1Mask(hash, block, saltedHash), saltedHash, Buffer.of(0xbc)])),
+  );
   return crypto.privateEncrypt({ key, padding: RSA_NO_PADDING }, toBytes(encoded, Math.ceil((bits + 1) / 8)));
 }
 
@@ -162,15 +168,15 @@ export function publicEncrypt(host: Host, keyArgument: unknown, input: Uint8Arra
     const filler = randomBuffer(host, realCiphertext.length - data.length - 3).map((byte) => byte || 1);
     return encrypt(Buffer.of(2), filler, Buffer.of(0), data);
   }
-  const label = digest(oaepHash, oaepLabel);
-  const zeros = Buffer.alloc(realCiphertext.length - data.length - 2 * label.length - 2);
-  const seed = randomBuffer(host, label.length);
-  const block = mask(oaepHash, Buffer.concat([label, zeros, Buffer.of(1), data]), seed);
-  return encrypt(mask(oaepHash, seed, block), block);
+  const labelHash = digest(oaepHash, oaepLabel);
+  const zeros = Buffer.alloc(realCiphertext.length - data.length - 2 * labelHash.length - 2);
+  const seed = randomBuffer(host, labelHash.length);
+  const block = applyMgf1Mask(oaepHash, Buffer.concat([labelHash, zeros, Buffer.of(1), data]), seed);
+  return encrypt(applyMgf1Mask(oaepHash, seed, block), block);
 }
 
 /** XORs `bytes` with the MGF1 mask generated from `seed` (RFC 8017, appendix B.2.1). */
-function mask(hash: string, bytes: Uint8Array, seed: Uint8Array): Uint8Array {
+function applyMgf1Mask(hash: string, bytes: Uint8Array, seed: Uint8Array): Uint8Array {
   const stream: number[] = [];
   for (let counter = 0n; stream.length < bytes.length; counter++) {
     stream.push(...digest(hash, Buffer.concat([seed, toBytes(counter, 4)])));
@@ -193,7 +199,7 @@ function encodeDer(tag: number, ...parts: Uint8Array[]): Buffer {
 }
 
 /** Returns the modular inverse, or 0 if there is none. */
-function invert(value: bigint, modulus: bigint): bigint {
+function modInverse(value: bigint, modulus: bigint): bigint {
   let [a, b, x, y] = [value % modulus, modulus, 1n, 0n];
   while (b !== 0n) [a, b, x, y] = [b, a % b, y, x - (a / b) * y];
   return a === 1n ? (x + modulus) % modulus : 0n;

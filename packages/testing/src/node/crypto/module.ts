@@ -69,7 +69,7 @@ export function createCryptoModule(host: Host, pool: ThreadPool, webcrypto = cre
 }
 
 function createRandomFunctions(host: Host, pool: ThreadPool): Exports {
-  const fillPart = (target: Uint8Array | ArrayBuffer, offset = 0, size?: number): unknown => {
+  const fillRange = (target: Uint8Array | ArrayBuffer, offset = 0, size?: number): unknown => {
     const view = ArrayBuffer.isView(target) ? target : new Uint8Array(target);
     fillRandom(host, view.subarray(offset, size === undefined ? undefined : offset + size));
     return target;
@@ -85,8 +85,8 @@ function createRandomFunctions(host: Host, pool: ThreadPool): Exports {
   };
   const randomBytes = withCallback(pool, (size: number) => randomBuffer(host, size));
   return {
-    randomFill: withCallback(pool, fillPart),
-    randomFillSync: fillPart,
+    randomFill: withCallback(pool, fillRange),
+    randomFillSync: fillRange,
     randomBytes,
     pseudoRandomBytes: randomBytes,
     randomInt: withCallback(pool, pickInteger),
@@ -104,7 +104,8 @@ function createKeyFunctions(host: Host, pool: ThreadPool): Exports {
     real.createSecretKey(randomBuffer(host, real.generateKeySync(type as 'aes', options).symmetricKeySize ?? 0));
   const generateKeyPairSync = (type: string, options: KeyPairOptions & Encodings = {}) => {
     const key = generatePrivateKey(host, type, options);
-    const encode = (each: real.KeyObject, encoding: undefined): unknown => (encoding ? each.export(encoding) : each);
+    const encode = (keyObject: real.KeyObject, encoding: undefined): unknown =>
+      encoding ? keyObject.export(encoding) : keyObject;
     return {
       publicKey: encode(real.createPublicKey(key), options.publicKeyEncoding),
       privateKey: encode(key, options.privateKeyEncoding),

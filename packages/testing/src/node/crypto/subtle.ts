@@ -12,7 +12,7 @@ type Key = webcrypto.CryptoKey;
 type Usage = webcrypto.KeyUsage;
 
 /** The fields of all algorithms. `name` is in upper case, and `hash` is OpenSSL's name. */
-interface Parameters {
+interface AlgorithmParams {
   readonly name: string;
   readonly hash: string;
   readonly length?: number;
@@ -38,44 +38,44 @@ const { RSA_PKCS1_PSS_PADDING } = crypto.constants;
  * The real `importKey` and `exportKey`, which do not use the thread pool. They come from the prototype, because
  * globals.ts redirects the instance's methods to the simulator.
  */
-const REAL: Readonly<Record<'importKey' | 'exportKey', (...args: unknown[]) => Promise<Key>>> = Object.getPrototypeOf(
-  crypto.subtle,
-);
-const UNSUPPORTED_METHODS = stubMethods('crypto.subtle', REAL);
-const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL.exportKey, crypto.subtle, args);
+const REAL_SUBTLE: Readonly<Record<'importKey' | 'exportKey', (...args: unknown[]) => Promise<Key>>> =
+  Object.getPrototypeOf(crypto.subtle);
+const UNSUPPORTED_METHODS = stubMethods('crypto.subtle', REAL_SUBTLE);
+const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL_SUBTLE.exportKey, crypto.subtle, args);
 
 /** The material of imported keys. Node deprecates `KeyObject.from` for keys that are not extractable. */
-const materials = new WeakMap<Key, KeyObject>();
+const keyMaterial = new WeakMap<Key, KeyObject>();
 
 async function importKey(...args: unknown[]): Promise<Key> {
-  const importWith = (importArgs: unknown[]): Promise<Key> => Reflect.apply(REAL.importKey, crypto.subtle, importArgs);
+  const importWith = (importArgs: unknown[]): Promise<Key> =>
+    Reflect.apply(REAL_SUBTLE.importKey, crypto.subtle, importArgs);
   const [format, data, algorithm, extractable, usages] = args;
   if (extractable) return importWith(args);
-  const extract = async (): Promise<KeyObject> => {
-    if (format === 'raw' && /^(?:PBKDF2|HKDF)$/.test(parse(algorithm).name))
+  const extractMaterial = async (): Promise<KeyObject> => {
+    if (format === 'raw' && /^(?:PBKDF2|HKDF)$/.test(parseAlgorithm(algorithm).name))
       return crypto.createSecretKey(toBuffer(data));
     return KeyObject.from(
       await importWith([format, format === 'jwk' ? { ...Object(data), ext: true } : data, algorithm, true, usages]),
     );
   };
-  const [key, material] = await Promise.all([importWith(args), extract().catch(() => null)]);
-  if (material !== null) materials.set(key, material);
+  const [key, material] = await Promise.all([importWith(args), extractMaterial().catch(() => null)]);
+  if (material !== null) keyMaterial.set(key, material);
   return key;
 }
 
 function toKeyObject(key: Key): KeyObject {
-  return materials.get(key) ?? KeyObject.from(key);
+  return keyMaterial.get(key) ?? KeyObject.from(key);
 }
 
 export function createSubtle(host: Host, pool: ThreadPool): Exports {
-  const cipher = (usage: Usage, algorithm: unknown, key: Key, data: unknown): Promise<ArrayBuffer> =>
+  const runCipher = (usage: Usage, algorithm: unknown, key: Key, data: unknown): Promise<ArrayBuffer> =>
     pool.run(() => {
       const [parameters, bytes] = [parseAndCheckUsage(usage, algorithm, key), toBuffer(data)];
       const isEncrypting = usage === 'encrypt' || usage === 'wrapKey';
       return runOperation(() =>
         parameters.name === 'RSA-OAEP'
-          ? oaep(host, isEncrypting, parameters, key, bytes)
-          : aes(isEncrypting, parameters, key, bytes),
+          ? runRsaOaep(host, isEncrypting, parameters, key, bytes)
+          : runAes(isEncrypting, parameters, key, bytes),
       );
     });
   const derive = (usage: Usage, algorithm: unknown, key: Key, length: number | null): Promise<ArrayBuffer> =>
@@ -103,31 +103,33 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
         const parameters = parseAndCheckUsage('verify', algorithm, key);
         if (parameters.name === 'HMAC') return hmac(key, toBuffer(data)).equals(toBuffer(signature));
         const [hash, options] = getSignatureScheme(parameters, key);
-        const isEcdsa = parameters.name === 'ECDSA';
         // Node throws for an ECDSA signature of the wrong size, whereas the standard requires returning false.
-        if (
-          isEcdsa &&
-          toBuffer(signature).length !== 2 * Math.ceil(Number(Object(key.algorithm).namedCurve.slice(2)) / 8)
-        )
-          return false;
+        if (parameters.name === 'ECDSA' && toBuffer(signature).length !== getEcdsaSignatureBytes(key)) return false;
         return crypto.verify(hash, toBuffer(data), options, toBuffer(signature));
       }),
-    encrypt: (algorithm: unknown, key: Key, data: unknown) => cipher('encrypt', algorithm, key, data),
-    decrypt: (algorithm: unknown, key: Key, data: unknown) => cipher('decrypt', algorithm, key, data),
+    encrypt: (algorithm: unknown, key: Key, data: unknown) => runCipher('encrypt', algorithm, key, data),
+    decrypt: (algorithm: unknown, key: Key, data: unknown) => runCipher('decrypt', algorithm, key, data),
     deriveBits: (algorithm: unknown, key: Key, length = null) => derive('deriveBits', algorithm, key, length),
-    deriveKey: async (algorithm: unknown, key: Key, derived: unknown, ...rest: unknown[]) =>
-      importKey('raw', await derive('deriveKey', algorithm, key, getSecretBits(parse(derived))), derived, ...rest),
+    deriveKey: async (algorithm: unknown, key: Key, keyType: unknown, ...rest: unknown[]) =>
+      importKey(
+        'raw',
+        await derive('deriveKey', algorithm, key, getKeyLengthBits(parseAlgorithm(keyType))),
+        keyType,
+        ...rest,
+      ),
     generateKey: async (algorithm: unknown, extractable: boolean, usages: Iterable<Usage>) =>
-      importGenerated(await pool.run(() => generateKey(host, parse(algorithm))), algorithm, extractable, [...usages]),
+      importGeneratedKey(await pool.run(() => generateKey(host, parseAlgorithm(algorithm))), algorithm, extractable, [
+        ...usages,
+      ]),
     wrapKey: async (format: string, key: Key, wrappingKey: Key, algorithm: unknown) => {
       const exported = await exportKey(format, key);
-      if (format !== 'jwk') return cipher('wrapKey', algorithm, wrappingKey, exported);
+      if (format !== 'jwk') return runCipher('wrapKey', algorithm, wrappingKey, exported);
       const json = JSON.stringify(exported);
-      const size = parse(algorithm).name === 'AES-KW' ? 8 * Math.ceil(json.length / 8) : 0;
-      return cipher('wrapKey', algorithm, wrappingKey, Buffer.from(json.padEnd(size)));
+      const size = parseAlgorithm(algorithm).name === 'AES-KW' ? 8 * Math.ceil(json.length / 8) : 0;
+      return runCipher('wrapKey', algorithm, wrappingKey, Buffer.from(json.padEnd(size)));
     },
     unwrapKey: async (format: string, wrapped: unknown, key: Key, algorithm: unknown, ...rest: unknown[]) => {
-      const bytes = await cipher('unwrapKey', algorithm, key, wrapped);
+      const bytes = await runCipher('unwrapKey', algorithm, key, wrapped);
       return importKey(format, format === 'jwk' ? JSON.parse(Buffer.from(bytes).toString()) : bytes, ...rest);
     },
   };
@@ -137,7 +139,7 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
  * Imports a generated key. Returns a secret key, or a key pair with the usages split between its public and private
  * key.
  */
-async function importGenerated(
+async function importGeneratedKey(
   key: Buffer | KeyObject,
   algorithm: unknown,
   extractable: boolean,
@@ -164,15 +166,15 @@ async function importGenerated(
   };
 }
 
-function parse(algorithm: unknown): Parameters {
+function parseAlgorithm(algorithm: unknown): AlgorithmParams {
   const fields = typeof algorithm === 'string' ? { name: algorithm } : Object(algorithm);
   return { ...fields, name: String(fields.name).toUpperCase(), hash: fields.hash && parseHash(fields.hash) };
 }
 
 /** Parses an algorithm, and checks that the key may be used with it. */
-function parseAndCheckUsage(usage: Usage, algorithm: unknown, key: Key): Parameters {
+function parseAndCheckUsage(usage: Usage, algorithm: unknown, key: Key): AlgorithmParams {
   if (!types.isCryptoKey(key)) throw invalidTypeError('key', 'an instance of CryptoKey', key);
-  const parameters = parse(algorithm);
+  const parameters = parseAlgorithm(algorithm);
   if (parameters.name === key.algorithm.name.toUpperCase() && key.usages.includes(usage)) return parameters;
   throw new DOMException(`Unable to use this key to ${usage}`, 'InvalidAccessError');
 }
@@ -209,14 +211,14 @@ function unsupportedAlgorithmError(name: string): Error {
 }
 
 function hmac(key: Key, data: Uint8Array): Buffer {
-  return crypto.createHmac(parse(key.algorithm).hash, toKeyObject(key)).update(data).digest();
+  return crypto.createHmac(parseAlgorithm(key.algorithm).hash, toKeyObject(key)).update(data).digest();
 }
 
 /** Returns the hash and the key options with which `node:crypto` signs and verifies. */
-function getSignatureScheme(parameters: Parameters, cryptoKey: Key): [string | null, crypto.SignKeyObjectInput] {
+function getSignatureScheme(parameters: AlgorithmParams, cryptoKey: Key): [string | null, crypto.SignKeyObjectInput] {
   const { name, hash, saltLength } = parameters;
   const key = toKeyObject(cryptoKey);
-  const keyHash = parse(cryptoKey.algorithm).hash;
+  const keyHash = parseAlgorithm(cryptoKey.algorithm).hash;
   if (name === 'ECDSA') return [hash, { key, dsaEncoding: 'ieee-p1363' }];
   if (name === 'RSA-PSS') return [keyHash, { key, padding: RSA_PKCS1_PSS_PADDING, saltLength }];
   if (name === 'RSASSA-PKCS1-V1_5' || name === 'HMAC') return [keyHash, { key }];
@@ -224,42 +226,48 @@ function getSignatureScheme(parameters: Parameters, cryptoKey: Key): [string | n
   throw unsupportedAlgorithmError(name);
 }
 
-function oaep(host: Host, isEncrypting: boolean, { label = EMPTY }: Parameters, key: Key, data: Buffer): Buffer {
-  const options = { key: toKeyObject(key), oaepHash: parse(key.algorithm).hash, oaepLabel: toBuffer(label) };
+function runRsaOaep(
+  host: Host,
+  isEncrypting: boolean,
+  { label = EMPTY }: AlgorithmParams,
+  key: Key,
+  data: Buffer,
+): Buffer {
+  const options = { key: toKeyObject(key), oaepHash: parseAlgorithm(key.algorithm).hash, oaepLabel: toBuffer(label) };
   return isEncrypting ? publicEncrypt(host, options, data) : crypto.privateDecrypt(options, data);
 }
 
-function aes(isEncrypting: boolean, parameters: Parameters, key: Key, data: Buffer): Buffer {
+function runAes(isEncrypting: boolean, parameters: AlgorithmParams, key: Key, data: Buffer): Buffer {
   const { name, iv, additionalData = EMPTY, tagLength = 128 } = parameters;
   const bits = Object(key.algorithm).length;
-  const create = (cipher: string, initialVector: unknown, options?: object) =>
+  const createCipher = (cipher: string, ivBytes: unknown, options?: object) =>
     Reflect.apply(isEncrypting ? crypto.createCipheriv : crypto.createDecipheriv, null, [
       cipher,
       toKeyObject(key),
-      toBuffer(initialVector),
+      toBuffer(ivBytes),
       options,
     ]) as crypto.CipherGCM & crypto.DecipherGCM;
-  const finish = (cipher: crypto.CipherGCM, input: Buffer): Buffer =>
+  const transform = (cipher: crypto.CipherGCM, input: Buffer): Buffer =>
     Buffer.concat([cipher.update(input), cipher.final()]);
-  if (name === 'AES-CBC') return finish(create(`aes-${bits}-cbc`, iv), data);
-  if (name === 'AES-KW') return finish(create(`id-aes${bits}-wrap`, KEY_WRAP_IV), data);
+  if (name === 'AES-CBC') return transform(createCipher(`aes-${bits}-cbc`, iv), data);
+  if (name === 'AES-KW') return transform(createCipher(`id-aes${bits}-wrap`, KEY_WRAP_IV), data);
   if (name === 'AES-CTR') {
     // Only the last `length` bits of the counter increment. OpenSSL would carry into the higher bits.
     const [counter, period] = [toBigInt(toBuffer(parameters.counter)), 2n ** BigInt(parameters.length ?? 0)];
     if (period === 1n || BigInt(data.length) > 16n * period) throw new RangeError('The counter would repeat.');
-    const wrapsAt = Math.min(data.length, 16 * Number(period - (counter % period)));
-    const head = finish(create(`aes-${bits}-ctr`, parameters.counter), data.subarray(0, wrapsAt));
-    const wrapped = create(`aes-${bits}-ctr`, toBytes(counter - (counter % period), 16));
-    return Buffer.concat([head, finish(wrapped, data.subarray(wrapsAt))]);
+    const wrapOffset = Math.min(data.length, 16 * Number(period - (counter % period)));
+    const head = transform(createCipher(`aes-${bits}-ctr`, parameters.counter), data.subarray(0, wrapOffset));
+    const tailCipher = createCipher(`aes-${bits}-ctr`, toBytes(counter - (counter % period), 16));
+    return Buffer.concat([head, transform(tailCipher, data.subarray(wrapOffset))]);
   }
   if (name !== 'AES-GCM') throw unsupportedAlgorithmError(name);
   const authTagLength = tagLength / 8;
-  const gcm = create(`aes-${bits}-gcm`, iv, { authTagLength }).setAAD(toBuffer(additionalData));
-  if (isEncrypting) return Buffer.concat([finish(gcm, data), gcm.getAuthTag()]);
-  return finish(gcm.setAuthTag(data.subarray(-authTagLength)), data.subarray(0, -authTagLength));
+  const gcm = createCipher(`aes-${bits}-gcm`, iv, { authTagLength }).setAAD(toBuffer(additionalData));
+  if (isEncrypting) return Buffer.concat([transform(gcm, data), gcm.getAuthTag()]);
+  return transform(gcm.setAuthTag(data.subarray(-authTagLength)), data.subarray(0, -authTagLength));
 }
 
-function deriveBits(parameters: Parameters, cryptoKey: Key, bits: number | null): Uint8Array {
+function deriveBits(parameters: AlgorithmParams, cryptoKey: Key, bits: number | null): Uint8Array {
   const { name, hash, salt, info, iterations = 0 } = parameters;
   const key = toKeyObject(cryptoKey);
   if (name === 'PBKDF2' || name === 'HKDF') {
@@ -276,17 +284,22 @@ function deriveBits(parameters: Parameters, cryptoKey: Key, bits: number | null)
 }
 
 /** Returns the size of a secret key, or null if the algorithm has none. HMAC defaults to the hash's block size. */
-function getSecretBits({ name, hash, length }: Parameters): number | null {
+function getKeyLengthBits({ name, hash, length }: AlgorithmParams): number | null {
   return length ?? (name === 'HMAC' ? (/^sha(?:384|512)$/.test(hash) ? 1_024 : 512) : null);
 }
 
-function generateKey(host: Host, parameters: Parameters): Buffer | KeyObject {
+function generateKey(host: Host, parameters: AlgorithmParams): Buffer | KeyObject {
   const { name, publicExponent = EMPTY } = parameters;
   if (name === 'HMAC' || name.startsWith('AES-')) {
-    const bits = getSecretBits(parameters) ?? 0;
+    const bits = getKeyLengthBits(parameters) ?? 0;
     if (name === 'HMAC' || [128, 192, 256].includes(bits)) return randomBuffer(host, Math.ceil(bits / 8));
     throw new DOMException('AES key length must be 128, 192, or 256 bits', 'OperationError');
   }
   const type = name.startsWith('RSA') ? 'rsa' : name.startsWith('ECD') ? 'ec' : name.toLowerCase();
   return generatePrivateKey(host, type, { ...parameters, publicExponent: Number(toBigInt(toBuffer(publicExponent))) });
+}
+
+function getEcdsaSignatureBytes(key: Key): number {
+  const curveBits = Number(Object(key.algorithm).namedCurve.slice('P-'.length));
+  return 2 * Math.ceil(curveBits / 8);
 }

@@ -95,7 +95,7 @@ export function parseOptions(value: unknown): Options {
   return options;
 }
 
-export function checkSignal({ signal }: Options): void {
+export function throwIfAborted({ signal }: Options): void {
   if (signal?.aborted) throw abortError(signal);
 }
 

@@ -10,7 +10,6 @@ import type { Host } from '../../runtime/host.ts';
 import { fileError, invalidTypeError, invalidValueError, nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import {
-  checkSignal,
   encodeName,
   type Options,
   parseBoolean,
@@ -25,6 +24,7 @@ import {
   parseReadArguments,
   parseTime,
   parseWriteArguments,
+  throwIfAborted,
   toBytes,
 } from './arguments.ts';
 import { expandGlob } from './glob.ts';
@@ -42,12 +42,12 @@ export interface Context {
   readonly host: Host;
 }
 
-const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
+const TEMP_NAME_ALPHABET = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
 /** The chunk size of `writeFile` in `node:fs/promises`. */
 const CHUNK_BYTES = 512 * 1_024;
 const MAX_LENGTH = Number.MAX_SAFE_INTEGER;
 
-function* runRead<T>(operation: () => T): Steps<T> {
+function* runAfterDiskWait<T>(operation: () => T): Steps<T> {
   yield;
   return operation();
 }
@@ -64,12 +64,12 @@ function* runMutation<T>(operation: () => T): Steps<T> {
 
 function open({ kernel }: Context, path: unknown, flags: unknown, mode: unknown): Steps<number> {
   const args = [parsePath(path), parseFlags(flags), parseMode(mode, 0o666)] as const;
-  return runRead(() => kernel.open(...args));
+  return runAfterDiskWait(() => kernel.open(...args));
 }
 
 function close({ kernel }: Context, descriptor: unknown): Steps {
   const fd = parseFd(descriptor);
-  return runRead(() => kernel.close(fd));
+  return runAfterDiskWait(() => kernel.close(fd));
 }
 
 function read(context: Context, fd: unknown, buffer: unknown, ...rest: unknown[]): Steps<number> {
@@ -100,7 +100,7 @@ function* writev(context: Context, descriptor: unknown, buffers: unknown, positi
   yield;
   const bytes = Buffer.concat(views);
   context.kernel.write(fd, bytes, parsePosition(position));
-  if (context.kernel.syncsWrites(fd)) yield* fsync(context, fd);
+  if (context.kernel.hasSyncFlag(fd)) yield* fsync(context, fd);
   else yield;
   return bytes.length;
 }
@@ -141,8 +141,8 @@ function* withOpenFile<T>(
 function readFile({ kernel }: Context, file: unknown, rawOptions: unknown): Steps<string | Buffer> {
   const options = parseOptions(rawOptions);
   return withOpenFile(kernel, parseTarget(file), [parseFlags(options['flag'])], (fd) =>
-    runRead(() => {
-      checkSignal(options);
+    runAfterDiskWait(() => {
+      throwIfAborted(options);
       const { buffer, byteOffset, length } = kernel.read(fd, 2 ** 31, null);
       const content = Buffer.from(buffer, byteOffset, length);
       return options.encoding ? content.toString(options.encoding as BufferEncoding) : content;
@@ -156,10 +156,10 @@ function* writeFile(context: Context, file: unknown, data: unknown, rawOptions: 
   const bytes = toBytes(data, options.encoding);
   const openMode: [number, number] = [parseFlags(options['flag'] || flag), parseMode(options['mode'], 0o666)];
   const target = parseTarget(file);
-  checkSignal(options);
+  throwIfAborted(options);
   yield* withOpenFile(context.kernel, target, openMode, function* (fd) {
     for (let offset = 0; offset === 0 || offset < bytes.length; offset += CHUNK_BYTES) {
-      checkSignal(options);
+      throwIfAborted(options);
       yield* writev(context, fd, [bytes.subarray(offset, offset + CHUNK_BYTES)], null);
     }
     if (flush) yield* fsync(context, fd);
@@ -182,7 +182,7 @@ function* copyFile(context: Context, source: unknown, destination: unknown, rawM
   try {
     const bytes = yield* readFile(context, from, null);
     if (!isExclusive && kernel.resolve(from) === kernel.resolve(to)) return;
-    const { mode } = kernel.status(from, 'copyfile');
+    const { mode } = kernel.stat(from, 'copyfile');
     yield* writeFile(context, to, bytes, { mode }, isExclusive ? 'wx' : 'w');
   } catch (error) {
     const { code, syscall } = error as NodeJS.ErrnoException;
@@ -199,7 +199,7 @@ function* cp(context: Context, source: unknown, destination: unknown, rawOptions
   if (isWanted instanceof Promise)
     throw new NotSimulated('An asynchronous `filter` of fs.cp', 'copies cannot wait for it');
   if (!isWanted) return;
-  const { isDirectory, atimeMs, mtimeMs } = kernel.status(from, 'lstat');
+  const { isDirectory, atimeMs, mtimeMs } = kernel.stat(from, 'lstat');
   const existingTarget = kernel.find(to);
   const copyError = (code: string, reason: string): Error => nodeError(`ERR_FS_${code}`, `${reason}: ${from} to ${to}`);
   if (`${kernel.resolve(to)}/`.startsWith(`${kernel.resolve(from)}/`))
@@ -237,9 +237,9 @@ function mkdir({ kernel }: Context, directory: unknown, rawOptions: unknown): St
       missing.unshift(ancestor);
       if (ancestor === posix.dirname(ancestor)) break;
     }
-    const found = kernel.find(ancestor);
-    if (!found?.isDirectory) {
-      throw fileError(found === null ? 'ENOENT' : missing.length === 0 ? 'EEXIST' : 'ENOTDIR', 'mkdir', path);
+    const ancestorEntry = kernel.find(ancestor);
+    if (!ancestorEntry?.isDirectory) {
+      throw fileError(ancestorEntry === null ? 'ENOENT' : missing.length === 0 ? 'EEXIST' : 'ENOTDIR', 'mkdir', path);
     }
     for (const each of missing) if (kernel.find(each) === null) kernel.mkdir(each, mode);
     return missing[0];
@@ -249,7 +249,8 @@ function mkdir({ kernel }: Context, directory: unknown, rawOptions: unknown): St
 function mkdtemp({ kernel, host }: Context, rawPrefix: unknown, encoding: unknown): Steps<string | Buffer> {
   const [prefix, options] = [parsePath(rawPrefix, 'prefix'), parseOptions(encoding)];
   return runMutation(() => {
-    const path = prefix + Array.from({ length: 6 }, () => LETTERS[host.draw(LETTERS.length)]).join('');
+    const path =
+      prefix + Array.from({ length: 6 }, () => TEMP_NAME_ALPHABET[host.draw(TEMP_NAME_ALPHABET.length)]).join('');
     kernel.mkdir(path, 0o700, 'mkdtemp');
     return encodeName(path, options);
   });
@@ -298,7 +299,7 @@ function listEntries(kernel: Kernel, path: string, options: Options, syscall?: s
 
 function readdir({ kernel }: Context, directory: unknown, rawOptions: unknown): Steps<unknown[]> {
   const [path, options] = [parsePath(directory), parseOptions(rawOptions)];
-  return runRead(() => {
+  return runAfterDiskWait(() => {
     if (options['withFileTypes']) return listEntries(kernel, path, options);
     return listEntries(kernel, path, { recursive: options['recursive'] }).map(({ parentPath, name }) =>
       encodeName(posix.relative(kernel.resolve(path), kernel.resolve(posix.join(parentPath, name))), options),
@@ -308,11 +309,11 @@ function readdir({ kernel }: Context, directory: unknown, rawOptions: unknown): 
 
 function opendir({ kernel }: Context, directory: unknown, rawOptions: unknown): Steps<Dir> {
   const [path, options] = [parsePath(directory), parseOptions(rawOptions)];
-  return runRead(() => new Dir(path, listEntries(kernel, path, options, 'opendir')));
+  return runAfterDiskWait(() => new Dir(path, listEntries(kernel, path, options, 'opendir')));
 }
 
 function glob({ kernel }: Context, pattern: unknown, options: unknown): Steps<unknown[]> {
-  return runRead(() => expandGlob(kernel, pattern, options));
+  return runAfterDiskWait(() => expandGlob(kernel, pattern, options));
 }
 
 /** Reports a 64 GiB ext4 file system that is half free. */
@@ -329,7 +330,7 @@ function statfs({ kernel }: Context, file: unknown, options: unknown): Steps<obj
     ffree: 2 ** 21,
   };
   const convert = Object(options).bigint === true ? BigInt : Number;
-  return runRead(() => {
+  return runAfterDiskWait(() => {
     kernel.getExisting(path, 'statfs');
     return Object.fromEntries(Object.entries(stats).map(([name, value]) => [name, convert(value)]));
   });
@@ -337,13 +338,13 @@ function statfs({ kernel }: Context, file: unknown, options: unknown): Steps<obj
 
 function realpath({ kernel }: Context, file: unknown, rawOptions: unknown): Steps<string | Buffer> {
   const [path, options] = [parsePath(file), parseOptions(rawOptions)];
-  return runRead(() => encodeName(kernel.getExisting(path || '.', 'realpath').path, options));
+  return runAfterDiskWait(() => encodeName(kernel.getExisting(path || '.', 'realpath').path, options));
 }
 
 function readlink({ kernel }: Context, file: unknown, options: unknown): Steps {
   const path = parsePath(file);
   parseOptions(options);
-  return runRead(() => {
+  return runAfterDiskWait(() => {
     kernel.getExisting(path, 'readlink');
     throw fileError('EINVAL', 'readlink', path);
   });
@@ -351,8 +352,8 @@ function readlink({ kernel }: Context, file: unknown, options: unknown): Steps {
 
 function access({ kernel }: Context, file: unknown, rawMode: unknown): Steps {
   const [path, mode] = [parsePath(file), parseInteger(rawMode ?? 0, 'mode', 0, 7)];
-  return runRead(() => {
-    const status = kernel.status(path, 'access');
+  return runAfterDiskWait(() => {
+    const status = kernel.stat(path, 'access');
     const isExecutable = status.isDirectory || (status.mode & 0o111) !== 0;
     if ((mode & constants.X_OK) !== 0 && !isExecutable) throw fileError('EACCES', 'access', path);
   });
@@ -380,25 +381,25 @@ function unlink({ kernel }: Context, file: unknown): Steps {
  */
 function createAttributeCalls(prefix: '' | 'f' | 'l'): Record<string, Call> {
   const parseLocation = prefix === 'f' ? parseFd : parsePath;
-  const change = ({ kernel }: Context, target: Target, name: string, changes: object): Steps =>
+  const changeAttributes = ({ kernel }: Context, target: Target, name: string, changes: object): Steps =>
     runMutation(() => kernel.changeAttributes(target, prefix + name, changes));
   return {
     [`${prefix}stat`]: ({ kernel }, file, rawOptions) => {
       const [target, { bigint }] = [parseLocation(file), Object(rawOptions)];
-      return runRead(() => createStats(kernel.status(target, `${prefix}stat`), bigint === true));
+      return runAfterDiskWait(() => createStats(kernel.stat(target, `${prefix}stat`), bigint === true));
     },
     [`${prefix}chmod`]: (context, file, mode) =>
-      change(context, parseLocation(file), 'chmod', { mode: parseMode(mode) }),
+      changeAttributes(context, parseLocation(file), 'chmod', { mode: parseMode(mode) }),
     [`${prefix}chown`]: (context, file, uid, gid) => {
       const target = parseLocation(file);
       const owners = Object.entries({ uid, gid }).filter(([name, id]) => parseInteger(id, name, -1, 2 ** 32 - 1) >= 0);
-      return change(context, target, 'chown', Object.fromEntries(owners));
+      return changeAttributes(context, target, 'chown', Object.fromEntries(owners));
     },
     [`${prefix}utimes`]: (context, file, atime, mtime) => {
       const nowMs = context.host.wallMs();
       const times = { atimeMs: parseTime(atime, 'atime', nowMs), mtimeMs: parseTime(mtime, 'mtime', nowMs) };
       if (Number.isNaN(times.atimeMs + times.mtimeMs)) throw invalidValueError('time', mtime);
-      return change(context, parseLocation(file), 'utime', times);
+      return changeAttributes(context, parseLocation(file), 'utime', times);
     },
   };
 }

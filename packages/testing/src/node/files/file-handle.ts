@@ -5,7 +5,7 @@ import { createInterface, type Interface } from 'node:readline';
 import { Readable } from 'node:stream';
 import type { Context } from '../network/context.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { checkSignal, parseOptions } from './arguments.ts';
+import { parseOptions, throwIfAborted } from './arguments.ts';
 import { PATH_CALLS } from './calls.ts';
 import type { Files } from './files.ts';
 import { watchEvents } from './watch.ts';
@@ -45,10 +45,10 @@ async function writeAll(files: Files, name: string, file: unknown, data: unknown
   const options = parseOptions(rawOptions);
   const { flag = name === 'writeFile' ? 'w' : 'a', mode, flush } = options;
   const reportAction = files.host.here();
-  checkSignal(options);
+  throwIfAborted(options);
   const fd = file instanceof FileHandle ? target : await files.callAsync('open', [target, flag, mode], reportAction);
   try {
-    checkSignal(options);
+    throwIfAborted(options);
     for await (const chunk of data as AsyncIterable<unknown>) {
       await files.callAsync('writeFile', [fd, chunk, { ...options, flush: false }], reportAction);
     }
@@ -79,7 +79,7 @@ export class FileHandle extends EventEmitter {
   // These are arrow functions, because programs may call them unbound.
   readFile = (options?: unknown) => this.#call('readFile', options);
   writeFile = (data: unknown, options?: unknown) =>
-    this.#track(writeAll(this.#files, 'writeFile', this, data, options));
+    this.#trackInFlight(writeAll(this.#files, 'writeFile', this, data, options));
   appendFile = this.writeFile;
   truncate = (length?: number) => this.#call('ftruncate', length);
   stat = (options?: unknown) => this.#call('fstat', options);
@@ -101,7 +101,7 @@ export class FileHandle extends EventEmitter {
   };
 
   async read(...args: unknown[]) {
-    const [buffer, ...range] = withBuffer(args);
+    const [buffer, ...range] = normalizeReadArguments(args);
     return withoutPrototype({ bytesRead: await this.#call('read', buffer, ...range), buffer });
   }
 
@@ -118,11 +118,11 @@ export class FileHandle extends EventEmitter {
   }
 
   createReadStream(options?: unknown): ReadStream {
-    return this.#stream(ReadStream, options);
+    return this.#createStream(ReadStream, options);
   }
 
   createWriteStream(options?: unknown): WriteStream {
-    return this.#stream(WriteStream, options);
+    return this.#createStream(WriteStream, options);
   }
 
   readLines(options?: unknown): Interface {
@@ -137,7 +137,7 @@ export class FileHandle extends EventEmitter {
     await this.close();
   }
 
-  #stream<T extends ReadStream | WriteStream>(StreamClass: { readonly prototype: T }, options: unknown): T {
+  #createStream<T extends ReadStream | WriteStream>(StreamClass: { readonly prototype: T }, options: unknown): T {
     // Programs may patch a handle's methods, so the stream must go through them.
     const toCallbackApi =
       (name: 'read' | 'write' | 'writev' | 'sync') =>
@@ -163,10 +163,10 @@ export class FileHandle extends EventEmitter {
   }
 
   async #call(name: string, ...args: unknown[]): Promise<unknown> {
-    return this.#track(this.#files.callAsync(name, [getOpenDescriptor(this, name), ...args]));
+    return this.#trackInFlight(this.#files.callAsync(name, [getOpenDescriptor(this, name), ...args]));
   }
 
-  async #track<T>(call: Promise<T>): Promise<T> {
+  async #trackInFlight<T>(call: Promise<T>): Promise<T> {
     this.#inFlight.add(call);
     try {
       return await call;
@@ -179,7 +179,7 @@ export class FileHandle extends EventEmitter {
 /**
  * Normalizes the arguments of `read` so that the buffer comes first. Programs may pass it in the options, or omit it.
  */
-export function withBuffer(args: readonly unknown[]): readonly unknown[] {
+export function normalizeReadArguments(args: readonly unknown[]): readonly unknown[] {
   const [first] = args;
   if (args.length > 1 || ArrayBuffer.isView(first) || (typeof first !== 'object' && first !== undefined)) return args;
   const { buffer = Buffer.alloc(BUFFER_BYTES) } = Object(first);

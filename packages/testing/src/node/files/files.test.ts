@@ -7,8 +7,8 @@ import { type Fault, scenario } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
 import { play } from '../../runner/run.ts';
-import { runProgram } from '../lines.test-support.ts';
 import { program } from '../program.ts';
+import { runProgram } from '../run-program.test-support.ts';
 
 const SEEDS = 60;
 const folder = temporaryDirectory();

@@ -24,13 +24,13 @@ export class Files {
     const reportAction = this.host.here();
     const steps = (CALLS[name] as Call)(this, ...args);
     for (;;) {
-      const step = this.#next(steps, reportAction);
+      const step = this.#runStep(steps, reportAction);
       if (step.done) return step.value;
     }
   }
 
   /** Returns the text of a file that is on the member's disk, or null. */
-  readWrittenFile(path: string): string | null {
+  readFromSimulatedDisk(path: string): string | null {
     return this.kernel.isOnSimulatedDisk(path) ? (this.callSync('readFile', path, 'utf8') as string) : null;
   }
 
@@ -38,27 +38,27 @@ export class Files {
   callAsync(name: string, args: readonly unknown[], reportAction = this.host.here()): Promise<unknown> {
     const steps = (CALLS[name] as Call)(this, ...args);
     try {
-      return this.#finish(steps, this.#next(steps, reportAction), reportAction);
+      return this.#runToCompletion(steps, this.#runStep(steps, reportAction), reportAction);
     } catch (error) {
       if (error instanceof TypeError || error instanceof RangeError) throw error;
       return Promise.reject(error);
     }
   }
 
-  async #finish(
+  async #runToCompletion(
     steps: Steps<unknown>,
-    first: ReturnType<Steps<unknown>['next']>,
+    firstStep: ReturnType<Steps<unknown>['next']>,
     reportAction: ReportAction | null,
   ): Promise<unknown> {
-    let step = first;
+    let step = firstStep;
     while (!step.done) {
       const result = await (step.value === undefined ? this.#waitForDisk() : this.host.submit(step.value));
-      step = this.#next(steps, reportAction, result);
+      step = this.#runStep(steps, reportAction, result);
     }
     return step.value;
   }
 
-  #next(
+  #runStep(
     steps: Steps<unknown>,
     reportAction: ReportAction | null,
     result?: DiskResult,

@@ -6,7 +6,7 @@ import type { Host, ReportAction } from '../../runtime/host.ts';
 import { fileError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import { isInside, type ProgramFiles } from './program-files.ts';
-import { type Attributes, type Entry, Tree } from './tree.ts';
+import { type Attributes, type Entry, OverlayTree } from './tree.ts';
 
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
 const MAX_FILE_BYTES = 2 ** 30;
@@ -18,7 +18,7 @@ type FileAction = Extract<Parameters<ReportAction>[0], { type: 'file' }>;
 /** A path as the program gave it, or a file descriptor. */
 export type Target = string | number;
 
-export interface Status extends Attributes {
+export interface FileStatus extends Attributes {
   readonly isDirectory: boolean;
   readonly size: number;
   readonly nlink: number;
@@ -46,14 +46,14 @@ export class Kernel {
   reportAction: ReportAction | null = null;
   umask = 0o022;
   readonly #host: Host;
-  readonly #tree: Tree;
+  readonly #tree: OverlayTree;
   readonly #print: (bytes: Uint8Array) => void;
   readonly #openFiles = new Map<number, OpenFile>();
   #cwd: string;
 
   constructor(host: Host, programFiles: ProgramFiles, print: (bytes: Uint8Array) => void) {
     this.#host = host;
-    this.#tree = new Tree(host, programFiles);
+    this.#tree = new OverlayTree(host, programFiles);
     this.#print = print;
     this.#cwd = programFiles.startDirectory;
     for (const [fd, path] of DEVICES.entries())
@@ -97,11 +97,11 @@ export class Kernel {
   open(path: string, flags: number, mode = 0o666): number {
     const isWritable = (flags & (O_WRONLY | O_RDWR)) !== 0;
     let entry = this.find(path);
-    const problem =
+    const errorCode =
       entry === null ? this.#getMissingFileOpenError(path, flags) : getOpenError(entry, flags, isWritable);
-    if (problem !== null) {
-      this.#report(isWritable ? 'write' : 'read', this.resolve(path), { error: problem });
-      throw fileError(problem, 'open', path);
+    if (errorCode !== null) {
+      this.#report(isWritable ? 'write' : 'read', this.resolve(path), { error: errorCode });
+      throw fileError(errorCode, 'open', path);
     }
     entry ??= this.#create(path, false, mode);
     let fd = 0;
@@ -113,13 +113,13 @@ export class Kernel {
   }
 
   close(fd: number): void {
-    this.#get(fd, 'close');
+    this.#getOpenFile(fd, 'close');
     this.#openFiles.delete(fd);
   }
 
   /** Without a position, reads at the descriptor's current offset. */
   read(fd: number, length: number, position: number | null): Uint8Array {
-    const openFile = this.#get(fd, 'read');
+    const openFile = this.#getOpenFile(fd, 'read');
     const { entry, flags } = openFile;
     if ((flags & O_WRONLY) !== 0) throw fileError('EBADF', 'read');
     if (entry.isDirectory) throw fileError('EISDIR', 'read');
@@ -133,7 +133,8 @@ export class Kernel {
       const result = this.#host.disk().execute({ type: 'read', file, offset, length }, entry.file);
       bytes = result.type === 'bytes' ? result.bytes : new Uint8Array();
       const isWorthReporting = result.type === 'error' || bytes.length > 0 || offset === 0;
-      if (isWorthReporting) this.#finish(result, 'read', entry, 'read', { data: bytes, ...(offset > 0 && { offset }) });
+      if (isWorthReporting)
+        this.#reportAndCheck(result, 'read', entry, 'read', { data: bytes, ...(offset > 0 && { offset }) });
     }
     if (position === null) openFile.position += bytes.length;
     return bytes;
@@ -141,7 +142,7 @@ export class Kernel {
 
   /** Without a position, writes at the descriptor's current offset. The bytes are copied. */
   write(fd: number, data: Uint8Array, position: number | null): void {
-    const openFile = this.#get(fd, 'write');
+    const openFile = this.#getOpenFile(fd, 'write');
     const { entry, flags } = openFile;
     if ((flags & (O_WRONLY | O_RDWR)) === 0) throw fileError('EBADF', 'write');
     if (entry.file === null) return entry.path === '/dev/null' ? undefined : this.#print(data);
@@ -154,24 +155,24 @@ export class Kernel {
     const result = this.#host.disk().execute({ type: 'write', file, offset, bytes }, entry.file);
     this.#touch(entry);
     const offsetDetail = !isAppend && offset > 0 && { offset };
-    this.#finish(result, 'write', entry, isAppend ? 'append' : 'write', { data: bytes, ...offsetDetail });
+    this.#reportAndCheck(result, 'write', entry, isAppend ? 'append' : 'write', { data: bytes, ...offsetDetail });
     if (position === null) openFile.position = offset + bytes.length;
   }
 
   /** Whether the descriptor was opened with O_SYNC or O_DSYNC. */
-  syncsWrites(fd: number): boolean {
+  hasSyncFlag(fd: number): boolean {
     return ((this.#openFiles.get(fd)?.flags ?? 0) & (O_SYNC | O_DSYNC)) !== 0;
   }
 
   truncate(fd: number, length: number): void {
-    const { entry, flags } = this.#get(fd, 'ftruncate');
+    const { entry, flags } = this.#getOpenFile(fd, 'ftruncate');
     if ((flags & (O_WRONLY | O_RDWR)) === 0 || entry.file === null) throw fileError('EINVAL', 'ftruncate');
     this.#truncate(entry, length);
   }
 
   /** Returns the disk operation that `sync` would perform for this descriptor. */
   createSyncOperation(fd: number): DiskOperation {
-    const { entry } = this.#get(fd, 'fsync');
+    const { entry } = this.#getOpenFile(fd, 'fsync');
     return entry.isDirectory ? { type: 'syncDirectory' } : { type: 'sync', file: this.#tree.toDiskName(entry.path) };
   }
 
@@ -180,7 +181,7 @@ export class Kernel {
    * already waited for it. The sync is executed again, because the file may have been renamed meanwhile.
    */
   sync(fd: number, earlierResult?: DiskResult): void {
-    const { entry } = this.#get(fd, 'fsync');
+    const { entry } = this.#getOpenFile(fd, 'fsync');
     if (isDevice(entry)) throw fileError('EINVAL', 'fsync');
     if (entry.file === null && !entry.isDirectory) return;
     const hasFailed = earlierResult?.type === 'error' && earlierResult.code !== 'ENOENT';
@@ -188,10 +189,10 @@ export class Kernel {
       ? earlierResult
       : this.#host.disk().execute(this.createSyncOperation(fd), entry.file ?? undefined);
     const path = entry.isDirectory ? `${entry.path.replace(/\/$/, '')}/` : entry.path;
-    this.#finish(result, 'fsync', { ...entry, path }, 'sync');
+    this.#reportAndCheck(result, 'fsync', { ...entry, path }, 'sync');
   }
 
-  status(target: Target, syscall: string): Status {
+  stat(target: Target, syscall: string): FileStatus {
     const entry = this.#getEntry(target, syscall);
     const tree = this.#tree;
     const { isDirectory } = entry;
@@ -214,26 +215,26 @@ export class Kernel {
   }
 
   mkdir(path: string, mode = 0o777, syscall = 'mkdir'): void {
-    const problem = this.find(path.replace(/(.)\/+$/, '$1')) === null ? this.#getCreationError(path) : 'EEXIST';
-    if (problem !== null) throw fileError(problem, syscall, path);
+    const errorCode = this.find(path.replace(/(.)\/+$/, '$1')) === null ? this.#getCreationError(path) : 'EEXIST';
+    if (errorCode !== null) throw fileError(errorCode, syscall, path);
     this.#create(path, true, mode);
   }
 
   rmdir(path: string): void {
     if (this.list(path, 'rmdir').length > 0) throw fileError('ENOTEMPTY', 'rmdir', path);
-    this.#unlink(this.getExisting(path, 'rmdir'), 'rmdir', path);
+    this.#removeOrRename(this.getExisting(path, 'rmdir'), 'rmdir', path);
   }
 
   unlink(path: string): void {
     const entry = this.getExisting(path, 'unlink');
     if (entry.isDirectory) throw fileError('EISDIR', 'unlink', path);
-    this.#unlink(entry, 'unlink', path);
+    this.#removeOrRename(entry, 'unlink', path);
   }
 
   link(path: string, dest: string): void {
     const entry = this.getExisting(path, 'link', dest);
-    const problem = this.find(dest) === null ? this.#getCreationError(dest) : 'EEXIST';
-    if (problem !== null || entry.isDirectory) throw fileError(problem ?? 'EPERM', 'link', path, dest);
+    const errorCode = this.find(dest) === null ? this.#getCreationError(dest) : 'EEXIST';
+    if (errorCode !== null || entry.isDirectory) throw fileError(errorCode ?? 'EPERM', 'link', path, dest);
     this.#tree.link(entry, this.resolve(dest));
     this.#notify('create', this.resolve(dest));
   }
@@ -243,26 +244,26 @@ export class Kernel {
     const replaced = this.find(dest);
     const to = this.resolve(dest);
     if (to === entry.path || (entry.file !== null && replaced?.file === entry.file)) return;
-    let problem = replaced === null ? this.#getCreationError(dest) : null;
-    if (entry.isDirectory && isInside(to, entry.path)) problem ??= 'EINVAL';
-    if (replaced?.isDirectory === !entry.isDirectory) problem ??= entry.isDirectory ? 'ENOTDIR' : 'EISDIR';
-    if (replaced?.isDirectory && this.#tree.list(to).length > 0) problem ??= 'ENOTEMPTY';
-    if (problem !== null) throw fileError(problem, 'rename', path, dest);
-    this.#unlink(entry, 'rename', path, dest);
+    let errorCode = replaced === null ? this.#getCreationError(dest) : null;
+    if (entry.isDirectory && isInside(to, entry.path)) errorCode ??= 'EINVAL';
+    if (replaced?.isDirectory === !entry.isDirectory) errorCode ??= entry.isDirectory ? 'ENOTDIR' : 'EISDIR';
+    if (replaced?.isDirectory && this.#tree.list(to).length > 0) errorCode ??= 'ENOTEMPTY';
+    if (errorCode !== null) throw fileError(errorCode, 'rename', path, dest);
+    this.#removeOrRename(entry, 'rename', path, dest);
     this.#notify(replaced === null ? 'create' : 'remove', to);
     for (const openFile of this.#openFiles.values()) {
-      const { path: old, file } = openFile.entry;
-      if (file === null || !isInside(old, entry.path)) continue;
-      openFile.entry = { ...openFile.entry, path: to + old.slice(entry.path.length) };
+      const { path: oldPath, file } = openFile.entry;
+      if (file === null || !isInside(oldPath, entry.path)) continue;
+      openFile.entry = { ...openFile.entry, path: to + oldPath.slice(entry.path.length) };
     }
   }
 
   /** Returns a function that removes the listener. */
   watch(listener: ChangeListener): () => void {
     const disk = this.#host.disk();
-    const all = listeners.get(disk) ?? new Set();
-    listeners.set(disk, all.add(listener));
-    return () => void all.delete(listener);
+    const diskListeners = listeners.get(disk) ?? new Set();
+    listeners.set(disk, diskListeners.add(listener));
+    return () => void diskListeners.delete(listener);
   }
 
   #notify(...change: Parameters<ChangeListener>): void {
@@ -280,10 +281,10 @@ export class Kernel {
     this.#notify('modify', entry.path);
   }
 
-  #unlink(entry: Entry, syscall: string, path: string, dest?: string): void {
+  #removeOrRename(entry: Entry, syscall: string, path: string, dest?: string): void {
     if (isDevice(entry) || this.#tree.isImmovable(entry.path)) throw fileError('EBUSY', syscall, path, dest);
     const to = dest === undefined ? null : this.resolve(dest);
-    const error = this.#tree.unlink(entry, to);
+    const error = this.#tree.removeOrRename(entry, to);
     const details = { ...(to !== null && { to: this.#tree.toDiskName(to) }), ...(error !== null && { error }) };
     this.#report(to === null ? 'remove' : 'rename', entry.path, details);
     if (error !== null) throw fileError(error, syscall, path, dest);
@@ -296,21 +297,21 @@ export class Kernel {
     const file = this.#tree.toDiskName(entry.path);
     const result = this.#host.disk().execute({ type: 'truncate', file, length }, entry.file ?? undefined);
     this.#touch(entry);
-    this.#finish(result, 'ftruncate', entry, 'truncate', { offset: length });
+    this.#reportAndCheck(result, 'ftruncate', entry, 'truncate', { offset: length });
   }
 
   /** Copies a program file up to the simulated disk if needed, and redirects its open descriptors to the copy. */
   #copyUp(entry: Entry): Entry {
     if (entry.file !== null) return entry;
-    const stored = { ...entry, file: this.#tree.copyUp(entry) };
+    const copy = { ...entry, file: this.#tree.copyUp(entry) };
     for (const openFile of this.#openFiles.values()) {
-      if (openFile.entry.file === null && openFile.entry.path === entry.path) openFile.entry = stored;
+      if (openFile.entry.file === null && openFile.entry.path === entry.path) openFile.entry = copy;
     }
-    return stored;
+    return copy;
   }
 
   /** Reports a disk operation to the tracer, and throws its error if it failed. */
-  #finish(result: DiskResult, syscall: string, entry: Entry, action: FileAction['action'], details = {}): void {
+  #reportAndCheck(result: DiskResult, syscall: string, entry: Entry, action: FileAction['action'], details = {}): void {
     this.#report(action, entry.path, result.type === 'error' ? { ...details, error: result.code } : details);
     if (result.type === 'error') throw fileError(result.code, syscall);
   }
@@ -319,14 +320,14 @@ export class Kernel {
     this.reportAction?.({ ...details, type: 'file', action, path: this.#tree.toDiskName(path) || './' });
   }
 
-  #get(fd: number, syscall: string): OpenFile {
+  #getOpenFile(fd: number, syscall: string): OpenFile {
     const openFile = this.#openFiles.get(fd);
     if (openFile === undefined) throw fileError('EBADF', syscall);
     return openFile;
   }
 
   #getEntry(target: Target, syscall: string): Entry {
-    return typeof target === 'number' ? this.#get(target, syscall).entry : this.getExisting(target, syscall);
+    return typeof target === 'number' ? this.#getOpenFile(target, syscall).entry : this.getExisting(target, syscall);
   }
 
   #getLookupError(path: string): string {

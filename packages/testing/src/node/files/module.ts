@@ -6,7 +6,7 @@ import type { Context } from '../network/context.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
 import { parseOptions, parsePath } from './arguments.ts';
 import { CALLS } from './calls.ts';
-import { FileHandle, withBuffer } from './file-handle.ts';
+import { FileHandle, normalizeReadArguments } from './file-handle.ts';
 import type { Files } from './files.ts';
 import { Dir } from './stats.ts';
 import { createWatchFunctions } from './watch.ts';
@@ -77,7 +77,7 @@ function withCallback(files: Files, name: string): FsFunction {
   const call = (...rawArguments: unknown[]): void => {
     const callbackIndex = rawArguments.findLastIndex((argument) => typeof argument === 'function');
     const [first, ...rest] = callbackIndex < 0 ? rawArguments : rawArguments.slice(0, callbackIndex);
-    const args = [first, ...(name === 'read' ? withBuffer(rest) : rest)];
+    const args = [first, ...(name === 'read' ? normalizeReadArguments(rest) : rest)];
     // Node validates the other arguments before the callback. `close` needs no callback.
     if (callbackIndex < 0) CALLS[name]?.(files, ...args);
     const done =

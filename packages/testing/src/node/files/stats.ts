@@ -1,14 +1,14 @@
 /** What `stat`, `readdir` and `opendir` return. */
 import { constants, Dirent, Stats } from 'node:fs';
 import { nodeError } from '../errors.ts';
-import type { Status } from './kernel.ts';
+import type { FileStatus } from './kernel.ts';
 
 const { S_IFDIR, S_IFREG } = constants;
 /** libuv's numbers for the kinds of entries. */
-const KINDS = { file: 1, directory: 2 };
-const TIMES = ['atime', 'mtime', 'ctime', 'birthtime'] as const;
+const DIRENT_TYPES = { file: 1, directory: 2 };
+const TIME_FIELDS = ['atime', 'mtime', 'ctime', 'birthtime'] as const;
 
-const MISSING_FILE_STATUS: Status = {
+const MISSING_FILE_STATUS: FileStatus = {
   isDirectory: false,
   nlink: 0,
   uid: 0,
@@ -23,17 +23,17 @@ const MISSING_FILE_STATUS: Status = {
 };
 
 /** `watchFile` passes null for a file that does not exist. */
-export function createStats(fileStatus: Status | null, bigint: boolean): Stats {
+export function createStats(fileStatus: FileStatus | null, bigint: boolean): Stats {
   const status = fileStatus ?? MISSING_FILE_STATUS;
   const { isDirectory, nlink, uid, gid, ino, size } = status;
   const mode = fileStatus === null ? 0 : status.mode | (isDirectory ? S_IFDIR : S_IFREG);
   const blocks = 8 * Math.ceil(size / 4_096);
   const numbers: Record<string, number> = { dev: 1, mode, nlink, uid, gid, rdev: 0, blksize: 4_096, ino, size, blocks };
-  for (const time of TIMES) numbers[`${time}Ms`] = status[`${time}Ms`];
+  for (const time of TIME_FIELDS) numbers[`${time}Ms`] = status[`${time}Ms`];
   const stats = Object.assign(Object.create(Stats.prototype), numbers);
   if (!bigint) return stats;
   for (const [name, value] of Object.entries(numbers)) stats[name] = BigInt(Math.floor(value));
-  for (const time of TIMES) {
+  for (const time of TIME_FIELDS) {
     stats[`${time}Ns`] = BigInt(Math.round(status[`${time}Ms`] * 1_000)) * 1_000n;
     Object.defineProperty(stats, time, { value: new Date(status[`${time}Ms`]) });
   }
@@ -43,7 +43,7 @@ export function createStats(fileStatus: Status | null, bigint: boolean): Stats {
 }
 
 export function createDirent(name: string | Buffer, isDirectory: boolean, parentPath: string): Dirent {
-  return Reflect.construct(Dirent, [name, isDirectory ? KINDS.directory : KINDS.file, parentPath]);
+  return Reflect.construct(Dirent, [name, isDirectory ? DIRENT_TYPES.directory : DIRENT_TYPES.file, parentPath]);
 }
 
 type Callback = (error: unknown, value?: unknown) => void;

@@ -27,7 +27,7 @@ export interface Attributes {
 /** The suffix of a whiteout: an entry on the simulated disk that hides the program file of the same name. */
 const WHITEOUT = '\0hidden';
 /** The timestamp of all program files. Their real timestamps differ between machines. */
-const INSTALLED_MS = Date.UTC(2023, 0, 1);
+const PROGRAM_FILE_TIME_MS = Date.UTC(2023, 0, 1);
 const EMPTY = new Uint8Array();
 
 const attributes = new WeakMap<DiskFile, Attributes>();
@@ -40,7 +40,7 @@ const lastInodes = new WeakMap<SimulatedDisk, number>();
  * ship with the program). A program file is copied up to the disk before it is modified. Paths are absolute, and the
  * caller has checked that each change is allowed.
  */
-export class Tree {
+export class OverlayTree {
   readonly #host: Host;
   readonly #programFiles: ProgramFiles;
   #hasRestoredDirectories = false;
@@ -79,8 +79,10 @@ export class Tree {
       .filter((each) => each.startsWith(prefix));
     const names = diskPaths.map((each) => each.slice(prefix.length).split('/')[0] ?? '');
     const programFileNames = this.#programFiles.find(path)?.isDirectory ? this.#programFiles.list(path) : [];
-    const all = [...new Set([...names, ...programFileNames])].filter((name) => name !== '' && !name.endsWith(WHITEOUT));
-    return all.filter((name) => this.find(prefix + name) !== null).sort();
+    const candidates = [...new Set([...names, ...programFileNames])].filter(
+      (name) => name !== '' && !name.endsWith(WHITEOUT),
+    );
+    return candidates.filter((name) => this.find(prefix + name) !== null).sort();
   }
 
   /**
@@ -112,7 +114,7 @@ export class Tree {
   }
 
   /** Removes an entry, or renames it if `to` is given. Returns the disk's error code, or null. */
-  unlink(entry: Entry, to: string | null): string | null {
+  removeOrRename(entry: Entry, to: string | null): string | null {
     const suffix = entry.isDirectory ? '/' : '';
     const file = this.toDiskName(entry.path) + suffix;
     this.#copyUpTree(entry);
@@ -165,7 +167,8 @@ export class Tree {
   getAttributes({ path, isDirectory, file }: Entry): Attributes {
     const existing = file === null ? undefined : attributes.get(file);
     return (
-      existing ?? newAttributes(this.#programFiles.find(path)?.inode ?? 0, isDirectory ? 0o755 : 0o644, INSTALLED_MS)
+      existing ??
+      newAttributes(this.#programFiles.find(path)?.inode ?? 0, isDirectory ? 0o755 : 0o644, PROGRAM_FILE_TIME_MS)
     );
   }
 

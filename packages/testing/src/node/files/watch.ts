@@ -8,12 +8,12 @@ import { posix } from 'node:path';
 import { fileError, invalidTypeError } from '../errors.ts';
 import type { Context, Handle } from '../network/context.ts';
 import type { Exports } from '../not-simulated.ts';
-import { checkSignal, encodeName, parseOptions, parsePath } from './arguments.ts';
+import { encodeName, parseOptions, parsePath, throwIfAborted } from './arguments.ts';
 import type { ChangeListener, Kernel } from './kernel.ts';
 import { isInside } from './program-files.ts';
 import { createStats } from './stats.ts';
 
-const NOTIFY_US = 50;
+const NOTIFY_DELAY_US = 50;
 const DEFAULT_POLL_MS = 5_007;
 
 type Listener = (...args: unknown[]) => void;
@@ -24,13 +24,13 @@ class Watcher extends EventEmitter {
   readonly #handle: Handle;
   readonly #resource = new AsyncResource('SimulatedWatcher');
   #hasRef: boolean;
-  #cancel = (): void => {};
+  #cancelTimer = (): void => {};
 
-  constructor(context: Context, persistent: unknown, release: () => void = () => {}) {
+  constructor(context: Context, persistent: unknown, closeResource: () => void = () => {}) {
     super();
     this.#context = context;
     this.#hasRef = persistent !== false;
-    this.#handle = { keepsAlive: () => this.#hasRef, release };
+    this.#handle = { keepsAlive: () => this.#hasRef, closeResource };
     context.handles.add(this.#handle);
   }
 
@@ -45,23 +45,23 @@ class Watcher extends EventEmitter {
   }
 
   protected schedule(afterUs: number, callback: () => void): void {
-    this.#cancel = this.#context.host.setTimer(
+    this.#cancelTimer = this.#context.host.setTimer(
       afterUs,
       () => this.#resource.runInAsyncScope(callback),
       () => false,
     );
   }
 
-  protected finish(event: string): void {
+  protected closeAndEmit(event: string): void {
     if (!this.#context.handles.delete(this.#handle)) return;
-    this.#cancel();
-    this.#handle.release();
+    this.#cancelTimer();
+    this.#handle.closeResource();
     process.nextTick(() => this.emit(event));
   }
 }
 
 class FSWatcher extends Watcher {
-  readonly #pending: (readonly [type: string, name: string])[] = [];
+  readonly #pendingEvents: (readonly [type: string, name: string])[] = [];
   readonly #encode: (name: string) => string | Buffer;
 
   constructor(context: Context, kernel: Kernel, file: unknown, rawOptions: unknown) {
@@ -90,21 +90,21 @@ class FSWatcher extends Watcher {
   }
 
   close(): void {
-    this.#pending.length = 0;
-    this.finish('close');
+    this.#pendingEvents.length = 0;
+    this.closeAndEmit('close');
   }
 
   #enqueue(types: readonly string[], name: string): void {
-    const last = this.#pending.at(-1);
+    const last = this.#pendingEvents.at(-1);
     // inotify merges a change with an identical one that is still unread.
     if (types.join() === 'change' && last?.[0] === 'change' && last[1] === name) return;
-    this.#pending.push(...types.map((type) => [type, name] as const));
-    if (last === undefined) this.schedule(NOTIFY_US, () => this.#deliver());
+    this.#pendingEvents.push(...types.map((type) => [type, name] as const));
+    if (last === undefined) this.schedule(NOTIFY_DELAY_US, () => this.#deliver());
   }
 
   #deliver(): void {
-    const event = this.#pending.shift();
-    if (this.#pending.length > 0) this.schedule(0, () => this.#deliver());
+    const event = this.#pendingEvents.shift();
+    if (this.#pendingEvents.length > 0) this.schedule(0, () => this.#deliver());
     if (event !== undefined) this.emit('change', event[0], this.#encode(event[1]));
   }
 }
@@ -114,27 +114,27 @@ class StatWatcher extends Watcher {
     const { bigint = false, interval = DEFAULT_POLL_MS, persistent } = Object(rawOptions);
     super(context, persistent);
     const readStats = (): Stats | null =>
-      kernel.find(path) === null ? null : createStats(kernel.status(path, 'stat'), bigint);
+      kernel.find(path) === null ? null : createStats(kernel.stat(path, 'stat'), bigint);
     const fingerprint = (stats: Stats | null): string =>
       stats === null ? '' : [stats.ino, stats.size, stats.mode, stats.mtimeMs, stats.ctimeMs].join();
     const missingFileStats = createStats(null, bigint);
-    const first = readStats();
-    let previous = first ?? missingFileStats;
+    const initialStats = readStats();
+    let previous = initialStats ?? missingFileStats;
     // If the file does not exist, the first poll emits a change event.
-    let version = first === null ? null : fingerprint(first);
+    let lastFingerprint = initialStats === null ? null : fingerprint(initialStats);
     const poll = (): void => {
       this.schedule(1_000 * Math.max(1, Math.trunc(interval)), poll);
       const [current, before] = [readStats(), previous];
-      if (fingerprint(current) === version) return;
-      version = fingerprint(current);
+      if (fingerprint(current) === lastFingerprint) return;
+      lastFingerprint = fingerprint(current);
       previous = current ?? previous;
       this.emit('change', current ?? missingFileStats, before);
     };
-    this.schedule(NOTIFY_US, poll);
+    this.schedule(NOTIFY_DELAY_US, poll);
   }
 
   stop(): void {
-    this.finish('stop');
+    this.closeAndEmit('stop');
   }
 }
 
@@ -177,7 +177,7 @@ export async function* watchEvents(
   rawOptions: unknown,
 ): AsyncGenerator<object> {
   const options = parseOptions(rawOptions);
-  checkSignal(options);
+  throwIfAborted(options);
   const watcher = new FSWatcher(context, kernel, file, rawOptions);
   try {
     for await (const [eventType, filename] of on(watcher, 'change', { signal: options['signal'] as AbortSignal })) {

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
 import { findPackageRoot, ProgramFiles } from '../files/program-files.ts';
-import type { Code } from '../processes/machine.ts';
+import type { Executable } from '../processes/machine.ts';
 import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
 import { MimeTable } from './mime-table.ts';
@@ -44,9 +44,9 @@ export const NO_HARNESS: Harness = { stubs: {}, wrapLoad: (load) => load() };
 
 export interface Application {
   /** The entry point, including its preloaded modules. */
-  readonly main: Code;
+  readonly main: Executable;
   /** Returns the code of a file that the program starts as a process or thread. */
-  readonly getCode: (file: string) => Code;
+  readonly getCode: (file: string) => Executable;
   /** Returns the file and line in the program at which an error was thrown, or null. */
   readonly locateError: (error: Error) => string | null;
 }
@@ -66,12 +66,12 @@ export async function loadApplication(
   ]);
   const options = { sources, resolver: new Resolver(sources, replacements), mimeTable: new MimeTable() };
   const preloaded = preload.map((each) => resolvePreload(each, file, sources));
-  const files = compileAhead(
+  const files = precompile(
     [...preloaded, file, ...starts.map((each) => requireExistingPath(each, 'The file'))],
     options,
   );
   const programFiles = createProgramFiles(file, cwd === undefined ? findPackageRoot(file) : toRealPath(cwd), files);
-  const createCode = (entry: string, preloadedFiles: readonly string[], wrap: Harness['wrapLoad']): Code => ({
+  const createCode = (entry: string, preloadedFiles: readonly string[], wrap: Harness['wrapLoad']): Executable => ({
     file: entry,
     programFiles,
     run: (system, host) => {
@@ -95,7 +95,7 @@ export async function loadApplication(
  * missing package or a syntax error before the simulation starts, and speeds up the first run. Other files are compiled
  * on demand.
  */
-function compileAhead(entries: readonly string[], { sources, resolver, mimeTable }: LoaderOptions): Set<string> {
+function precompile(entries: readonly string[], { sources, resolver, mimeTable }: LoaderOptions): Set<string> {
   const [requiredFiles, optionalFiles, missing] = [new Set(entries), new Set<string>(), new Set<string>()];
   const importers = new Set<string>();
   for (const files of [requiredFiles, optionalFiles]) {

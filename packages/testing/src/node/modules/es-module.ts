@@ -3,7 +3,7 @@ import type { ModuleHooks, ModuleRecord, Reference } from './es-transform.ts';
 
 type Listener = (value: unknown) => void;
 /** Subscribes a listener to an export. The listener is called when the export is initialized, and after each change. */
-type Binding = (listener: Listener) => void;
+type Subscribe = (listener: Listener) => void;
 
 /** What an ES module can import. */
 export interface Importable {
@@ -19,7 +19,7 @@ export interface Importable {
 
 interface Export {
   readonly read: () => unknown;
-  readonly bind: Binding;
+  readonly subscribe: Subscribe;
 }
 
 type ModuleGenerator = Generator<void, void> | AsyncGenerator<void, void>;
@@ -27,7 +27,7 @@ type ModuleGenerator = Generator<void, void> | AsyncGenerator<void, void>;
 export interface EsModuleOptions {
   readonly record: ModuleRecord;
   readonly meta: object;
-  readonly start: (hooks: ModuleHooks) => ModuleGenerator;
+  readonly createGenerator: (hooks: ModuleHooks) => ModuleGenerator;
   readonly resolve: (specifier: string) => Importable;
   /**
    * Whether missing imports are tolerated. TypeScript can import a type without `import type`, and no such export
@@ -42,20 +42,20 @@ export class EsModule implements Importable {
   readonly #listeners = new Map<number, Listener[]>();
   #state: 'new' | 'instantiated' | 'evaluating' | 'running' | 'evaluated' = 'new';
   #generator!: ModuleGenerator;
-  #read!: (index: number) => unknown;
-  #write!: (index: number, value: unknown) => void;
+  #readExport!: (index: number) => unknown;
+  #writeImport!: (index: number, value: unknown) => void;
   /**
    * The indexes of unbound imports. A name that `export *` re-exports from a CommonJS module can be bound only after
    * that module has run.
    */
-  #unbound: readonly number[];
+  #unboundImports: readonly number[];
   #namespace: object | undefined;
-  #promise: Promise<void> | undefined;
+  #evaluationPromise: Promise<void> | undefined;
   #failure: { readonly error: unknown } | undefined;
 
   constructor(options: EsModuleOptions) {
     this.#options = options;
-    this.#unbound = [...options.record.imports.keys()];
+    this.#unboundImports = [...options.record.imports.keys()];
   }
 
   get namespace(): object {
@@ -83,10 +83,10 @@ export class EsModule implements Importable {
     if (this.#state !== 'new') return;
     this.#state = 'instantiated';
     created.push(this);
-    const { record, meta, start, resolve } = this.#options;
-    this.#generator = start({
+    const { record, meta, createGenerator, resolve } = this.#options;
+    this.#generator = createGenerator({
       meta,
-      link: (read, write) => void ([this.#read, this.#write] = [read, write]),
+      link: (read, write) => void ([this.#readExport, this.#writeImport] = [read, write]),
       changed: (index, result) => {
         for (const listener of this.#listeners.get(index) ?? []) this.#publish(index, listener);
         return result;
@@ -99,12 +99,12 @@ export class EsModule implements Importable {
 
   evaluate(): Promise<void> | undefined {
     if (this.#failure !== undefined) throw this.#failure.error;
-    if (this.#state !== 'instantiated') return this.#state === 'evaluated' ? undefined : this.#promise;
+    if (this.#state !== 'instantiated') return this.#state === 'evaluated' ? undefined : this.#evaluationPromise;
     this.#state = 'evaluating';
     try {
       const pending = [...this.#dependencies.values()].flatMap((dependency) => dependency.evaluate() ?? []);
-      this.#promise = pending.length === 0 ? this.#run() : Promise.all(pending).then(() => this.#run());
-      return this.#promise;
+      this.#evaluationPromise = pending.length === 0 ? this.#run() : Promise.all(pending).then(() => this.#run());
+      return this.#evaluationPromise;
     } catch (error) {
       this.#failure = { error };
       throw error;
@@ -115,7 +115,7 @@ export class EsModule implements Importable {
     const { exports, starExports } = this.#options.record;
     const ownExport = exports.get(name);
     if (typeof ownExport === 'number')
-      return { read: () => this.#read(ownExport), bind: (listener) => this.#bind(ownExport, listener) };
+      return { read: () => this.#readExport(ownExport), subscribe: (listener) => this.#subscribe(ownExport, listener) };
     if (ownExport !== undefined) return this.#resolveReference(ownExport);
     if (name === 'default' || visited.has(this)) return null;
     visited.add(this);
@@ -137,19 +137,19 @@ export class EsModule implements Importable {
   #run(): Promise<void> | undefined {
     this.#bindImports();
     const { record, mayImportTypes } = this.#options;
-    const missing = record.imports[this.#unbound[0] ?? -1];
-    if (missing !== undefined && !mayImportTypes) {
-      const { specifier, name } = missing;
+    const missingImport = record.imports[this.#unboundImports[0] ?? -1];
+    if (missingImport !== undefined && !mayImportTypes) {
+      const { specifier, name } = missingImport;
       throw new SyntaxError(`The requested module '${specifier}' does not provide an export named '${name}'`);
     }
     this.#state = 'running';
     const step = this.#generator.next();
-    if (step instanceof Promise) return step.then(() => this.#finish());
-    this.#finish();
+    if (step instanceof Promise) return step.then(() => this.#finishEvaluation());
+    this.#finishEvaluation();
     return undefined;
   }
 
-  #finish(): void {
+  #finishEvaluation(): void {
     this.#state = 'evaluated';
     // Publish all exports again, because a `var` in a block or loop does not report its assignment.
     for (const [index, listeners] of this.#listeners) for (const listener of listeners) this.#publish(index, listener);
@@ -157,22 +157,22 @@ export class EsModule implements Importable {
   }
 
   #bindImports(): void {
-    this.#unbound = this.#unbound.filter((index) => {
+    this.#unboundImports = this.#unboundImports.filter((index) => {
       const found = this.#resolveReference(this.#options.record.imports[index] as Reference);
-      found?.bind((value) => this.#write(index, value));
+      found?.subscribe((value) => this.#writeImport(index, value));
       return found === null;
     });
   }
 
-  #bind(index: number, listener: Listener): void {
+  #subscribe(index: number, listener: Listener): void {
     this.#listeners.set(index, [...(this.#listeners.get(index) ?? []), listener]);
     const hasRun = this.#state === 'running' || this.#state === 'evaluated';
-    if (hasRun || this.#options.record.hoisted.has(index)) this.#publish(index, listener);
+    if (hasRun || this.#options.record.hoistedExports.has(index)) this.#publish(index, listener);
   }
 
   #publish(index: number, listener: Listener): void {
     try {
-      listener(this.#read(index));
+      listener(this.#readExport(index));
     } catch {
       // The variable is in its temporal dead zone. It is published when its declaration runs.
     }
@@ -181,7 +181,7 @@ export class EsModule implements Importable {
   #resolveReference({ specifier, name }: Reference): Export | null {
     const dependency = this.#getDependency(specifier);
     if (name !== null) return dependency.resolveExport(name);
-    return { read: () => dependency.namespace, bind: (listener) => listener(dependency.namespace) };
+    return { read: () => dependency.namespace, subscribe: (listener) => listener(dependency.namespace) };
   }
 
   #getDependency(specifier: string): Importable {
@@ -196,17 +196,17 @@ export class EsModule implements Importable {
 /** CommonJS, JSON or a built-in module, as an ES module sees it. */
 export class SyntheticModule implements Importable {
   readonly #load: () => unknown;
-  readonly #honoursEsModule: boolean;
+  readonly #usesEsModuleInterop: boolean;
   readonly #loadCallbacks: (() => void)[] = [];
-  #loaded: { readonly exports: unknown } | undefined;
+  #loadResult: { readonly exports: unknown } | undefined;
   #namespace: object | undefined;
 
   /**
    * If `usesEsModuleInterop` is set, the default export follows TypeScript's `esModuleInterop` instead of Node's rule.
    */
-  constructor(load: () => unknown, honoursEsModule: boolean) {
+  constructor(load: () => unknown, usesEsModuleInterop: boolean) {
     this.#load = load;
-    this.#honoursEsModule = honoursEsModule;
+    this.#usesEsModuleInterop = usesEsModuleInterop;
   }
 
   get namespace(): object {
@@ -221,31 +221,31 @@ export class SyntheticModule implements Importable {
   instantiate(): void {}
 
   evaluate(): undefined {
-    this.#loaded ??= { exports: this.#load() };
+    this.#loadResult ??= { exports: this.#load() };
     for (const resume of this.#loadCallbacks.splice(0)) resume();
   }
 
   resolveExport(name: string, visited?: Set<Importable>): Export | null {
     if (visited !== undefined && !this.exportedNames().includes(name)) return null;
     const read = (): unknown => this.#read(name);
-    return { read, bind: (listener) => this.#whenLoaded(() => listener(read())) };
+    return { read, subscribe: (listener) => this.#whenLoaded(() => listener(read())) };
   }
 
   exportedNames(): string[] {
-    const exports = this.#loaded?.exports;
+    const exports = this.#loadResult?.exports;
     if (Object(exports) !== exports) return ['default'];
     const names = typeof exports === 'function' ? Object.keys(exports) : Object.getOwnPropertyNames(exports);
     return ['default', ...names];
   }
 
   #read(name: string): unknown {
-    const exports = this.#loaded?.exports;
-    const isExportsObject = name === 'default' && !(this.#honoursEsModule && Object(exports).__esModule);
+    const exports = this.#loadResult?.exports;
+    const isExportsObject = name === 'default' && !(this.#usesEsModuleInterop && Object(exports).__esModule);
     return isExportsObject ? exports : Object(exports)[name];
   }
 
   #whenLoaded(callback: () => void): void {
-    if (this.#loaded === undefined) this.#loadCallbacks.push(callback);
+    if (this.#loadResult === undefined) this.#loadCallbacks.push(callback);
     else callback();
   }
 }

@@ -9,7 +9,7 @@ import {
   applyEdits,
   child,
   children,
-  DynamicImports,
+  DynamicImportScanner,
   type Edit,
   getName,
   insert,
@@ -34,7 +34,7 @@ export interface ModuleRecord {
   readonly exports: ReadonlyMap<string, Reference | number>;
   readonly starExports: readonly string[];
   /** The indexes of exported function declarations, which have a value before the body runs. */
-  readonly hoisted: ReadonlySet<number>;
+  readonly hoistedExports: ReadonlySet<number>;
   readonly hasTopLevelAwait: boolean;
 }
 
@@ -49,13 +49,13 @@ export interface ModuleHooks {
 export interface TransformResult {
   readonly record: ModuleRecord;
   /** The generated prologue that precedes the module's code. It is a single line, to preserve line numbers. */
-  readonly head: string;
+  readonly prologue: string;
   readonly body: string;
   readonly dynamicImports: readonly string[];
 }
 
 const DEFAULT_LOCAL = '__dflt';
-const ANONYMOUS = /^(?:Arrow)?(?:Function|Class)(?:Declaration|Expression)$/;
+const FUNCTION_OR_CLASS_TYPE = /^(?:Arrow)?(?:Function|Class)(?:Declaration|Expression)$/;
 
 export function transformModule(code: string, tree: SyntaxNode): TransformResult {
   return new ModuleTransform(code).run(tree);
@@ -70,7 +70,7 @@ class ModuleTransform {
   /** The local name or the re-export, by exported name. */
   readonly #exports = new Map<string, Reference | string>();
   readonly #starExports: string[] = [];
-  readonly #locals = new Map<string, number>();
+  readonly #exportIndexByLocal = new Map<string, number>();
   #hasTopLevelAwait = false;
 
   constructor(code: string) {
@@ -81,7 +81,7 @@ class ModuleTransform {
     const statements = children(tree, 'body');
     for (const statement of statements) this.#readStatement(statement);
     const exports = new Map([...this.#exports].map(([name, target]) => [name, this.#resolveBinding(target)]));
-    const importScanner = new DynamicImports(this.#code);
+    const importScanner = new DynamicImportScanner(this.#code);
     // At the same offset, an edit that closes an expression must be applied before a statement-level edit.
     const statementEdits = this.#edits.splice(0);
     walk(tree, (node, isInFunction) => {
@@ -89,12 +89,12 @@ class ModuleTransform {
       this.#visit(node, isInFunction);
     });
     const edits = [...this.#edits, ...importScanner.edits, ...statementEdits];
-    const hoisted = new Set<number>();
+    const hoistedExports = new Set<number>();
     for (const statement of statements) {
       const declaration = child(statement, 'declaration') ?? statement;
       const isDefault = statement.type === 'ExportDefaultDeclaration' && !isNamedDeclaration(declaration);
       for (const index of this.#getExportIndexes(isDefault ? [DEFAULT_LOCAL] : declaredNames(declaration))) {
-        if (declaration.type === 'FunctionDeclaration' && !isDefault) hoisted.add(index);
+        if (declaration.type === 'FunctionDeclaration' && !isDefault) hoistedExports.add(index);
         else edits.push(insert(statement.end, `;__es.changed(${index});`));
       }
     }
@@ -103,12 +103,12 @@ class ModuleTransform {
       imports: [...this.#imports.values()],
       exports,
       starExports: this.#starExports,
-      hoisted,
+      hoistedExports,
       hasTopLevelAwait: this.#hasTopLevelAwait,
     };
     return {
       record,
-      head: this.#buildPrologue(),
+      prologue: this.#buildPrologue(),
       body: applyEdits(this.#code, edits),
       dynamicImports: importScanner.specifiers,
     };
@@ -116,7 +116,7 @@ class ModuleTransform {
 
   #buildPrologue(): string {
     const imported = [...this.#imports.keys()];
-    const reads = [...this.#locals].map(([local, index]) => `case ${index}: return ${local};`);
+    const reads = [...this.#exportIndexByLocal].map(([local, index]) => `case ${index}: return ${local};`);
     const writes = imported.map((local, index) => `case ${index}: ${local} = __v; break;`);
     return [
       `${this.#hasTopLevelAwait ? 'async ' : ''}function* () { 'use strict';`,
@@ -128,13 +128,13 @@ class ModuleTransform {
 
   #resolveBinding(target: Reference | string): Reference | number {
     if (typeof target !== 'string') return target;
-    const binding = this.#imports.get(target) ?? this.#locals.get(target) ?? this.#locals.size;
-    if (typeof binding === 'number') this.#locals.set(target, binding);
+    const binding = this.#imports.get(target) ?? this.#exportIndexByLocal.get(target) ?? this.#exportIndexByLocal.size;
+    if (typeof binding === 'number') this.#exportIndexByLocal.set(target, binding);
     return binding;
   }
 
   #getExportIndexes(names: readonly string[]): number[] {
-    return names.flatMap((name) => this.#locals.get(name) ?? []);
+    return names.flatMap((name) => this.#exportIndexByLocal.get(name) ?? []);
   }
 
   #readStatement(statement: SyntaxNode): void {
@@ -164,7 +164,7 @@ class ModuleTransform {
     }
     this.#exports.set('default', DEFAULT_LOCAL);
     // Defining an anonymous function or class as a property named `default` gives it that name.
-    const [before, after] = ANONYMOUS.test(declaration.type) ? ['{default:', '}.default'] : ['', ''];
+    const [before, after] = FUNCTION_OR_CLASS_TYPE.test(declaration.type) ? ['{default:', '}.default'] : ['', ''];
     this.#edits.push(overwrite(this.#code, statement.start, declaration.start, `;let ${DEFAULT_LOCAL}=${before}`));
     this.#edits.push(insert(declaration.end, after));
   }

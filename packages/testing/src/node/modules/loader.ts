@@ -11,7 +11,7 @@ import type { MimeTable } from './mime-table.ts';
 import { createModuleClass, type Module, type ModuleClass, type ResolveOptions } from './module-class.ts';
 import type { Resolver, Stub, Target } from './resolver.ts';
 import { type CompiledFile, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
-import { IMPORT } from './syntax.ts';
+import { IMPORT_ALIAS } from './syntax.ts';
 
 /** The state that all processes of a program share. */
 export interface LoaderOptions {
@@ -39,7 +39,7 @@ export class Loader {
       _resolveFilename: this.#resolveFilename,
       createRequire: (from) => this.#createRequire(new this.#Module(toBasePath(from) ?? entry, null)),
     });
-    system.provide('module', this.#Module);
+    system.overrideModule('module', this.#Module);
   }
 
   /** Runs a file as Node runs its main script. The promise is fulfilled when the top level has run. */
@@ -61,10 +61,10 @@ export class Loader {
   /** Returns the `require` of a module. */
   #createRequire(module: Module): unknown {
     const { _cache: cache, _extensions: extensions } = this.#Module;
-    const find = (specifier: string, options?: ResolveOptions): string =>
+    const resolveFilename = (specifier: string, options?: ResolveOptions): string =>
       this.#Module._resolveFilename(specifier, module, false, options);
     const require = (specifier: string): unknown => module.require(specifier);
-    return Object.assign(require, { resolve: find, cache, main: this.#main, extensions });
+    return Object.assign(require, { resolve: resolveFilename, cache, main: this.#main, extensions });
   }
 
   /** The default implementation of `Module._resolveFilename`. */
@@ -105,7 +105,7 @@ export class Loader {
   /** Returns the path of a file that exists only on the simulated disk, or throws Node's error. */
   #resolveOnSimulatedDisk(from: string, specifier: string, kind: ResolveKind): string {
     const path = specifier.startsWith('file:') ? fileURLToPath(specifier) : resolve(dirname(from), specifier);
-    if (/^(?:[./]|file:)/.test(specifier) && this.system.readWrittenFile(path) !== null) return path;
+    if (/^(?:[./]|file:)/.test(specifier) && this.system.readFromSimulatedDisk(path) !== null) return path;
     throw kind === 'import'
       ? nodeError('ERR_MODULE_NOT_FOUND', `Cannot find module '${specifier}' imported from ${from}`)
       : nodeError('MODULE_NOT_FOUND', `Cannot find module '${specifier}'\nRequire stack:\n- ${from}`);
@@ -114,8 +114,8 @@ export class Loader {
   #getImportable(from: string, specifier: string): Importable {
     if (specifier.startsWith('data:'))
       throw new NotSimulated('Importing a `data:` URL', 'the simulator loads only files');
-    const [, bare = specifier, suffix = ''] = /^((?:[./]|file:).*?)([?#].*)$/.exec(specifier) ?? [];
-    const target = this.#resolve(from, bare, 'import');
+    const [, baseSpecifier = specifier, suffix = ''] = /^((?:[./]|file:).*?)([?#].*)$/.exec(specifier) ?? [];
+    const target = this.#resolve(from, baseSpecifier, 'import');
     const compiled = typeof target === 'string' && !isBuiltin(target) ? this.#compile(target) : null;
     if (compiled?.record) return this.#getEsModule(String(target), compiled, suffix);
     return new SyntheticModule(() => this.#require(target, null), this.#options.sources.compilesToCommonJs(from));
@@ -128,9 +128,14 @@ export class Loader {
     const module = new EsModule({
       record: compiled.record as EsModuleOptions['record'],
       meta: this.#createImportMeta(file, suffix),
-      start: (hooks) => {
-        const generator = this.#call(compiled, file, hooks, isTranspiled(file) ? this.#newModule(file, null) : null);
-        return (generator as () => ReturnType<EsModuleOptions['start']>)();
+      createGenerator: (hooks) => {
+        const generator = this.#runWrapper(
+          compiled,
+          file,
+          hooks,
+          isTranspiled(file) ? this.#newModule(file, null) : null,
+        );
+        return (generator as () => ReturnType<EsModuleOptions['createGenerator']>)();
       },
       resolve: (specifier) => this.#getImportable(file, specifier),
       mayImportTypes: isTranspiled(file),
@@ -171,7 +176,7 @@ export class Loader {
     parent?.children.push(module);
     this.#Module._cache[target] = module;
     try {
-      if (compiled.record === null) this.#call(compiled, target, null, module);
+      if (compiled.record === null) this.#runWrapper(compiled, target, null, module);
       else module.exports = requireEsModule(this.#getEsModule(target, compiled), target);
       module.loaded = true;
     } finally {
@@ -187,22 +192,22 @@ export class Loader {
     return module;
   }
 
-  #call({ bind }: CompiledFile, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
-    const load = (specifier: unknown): Promise<object> => this.import(file, specifier);
+  #runWrapper({ bindGlobals }: CompiledFile, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
+    const dynamicImport = (specifier: unknown): Promise<object> => this.import(file, specifier);
     const { globals } = this.system;
     // Replaces `Function` so that generated code can use `import()`; see `DynamicImportScanner`. Callers may use `new`.
-    load.Function = function (...args: string[]): unknown {
+    dynamicImport.Function = function (...args: string[]): unknown {
       const compile = globals[GLOBALS.indexOf('Function')] as FunctionConstructor;
       return Reflect.apply(compile, null, [
-        IMPORT,
+        IMPORT_ALIAS,
         `return function (${args.slice(0, -1).join()}) {\n${args.at(-1)}\n}`,
-      ])(load);
+      ])(dynamicImport);
     };
     const { exports, path } = module ?? {};
     const require = module && this.#createRequire(module);
-    return bind(this.system.onGlobalsChange, ...globals).call(
+    return bindGlobals(this.system.onGlobalsChange, ...globals).call(
       exports,
-      load,
+      dynamicImport,
       hooks,
       exports,
       require,
@@ -213,7 +218,7 @@ export class Loader {
   }
 
   #compile(file: string): CompiledFile {
-    const writtenSource = this.system.readWrittenFile(file);
+    const writtenSource = this.system.readFromSimulatedDisk(file);
     if (writtenSource !== null && extname(file) === '.json') return compileJson(writtenSource);
     if (writtenSource !== null) throw new NotSimulated(`Loading ${file}`, 'the program has written this code itself');
     if (extname(file) === '.node')

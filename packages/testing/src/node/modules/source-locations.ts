@@ -8,7 +8,7 @@ import type { Sources } from './sources.ts';
 
 const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):(\d+)\)?$/gm;
 const MAP_COMMENT = /^\/\/[#@] sourceMappingURL=(\S+)\s*$/gm;
-const PACKAGE = /[\\/]node_modules[\\/]/;
+const NODE_MODULES_PATH = /[\\/]node_modules[\\/]/;
 
 interface LoadedMap {
   readonly map: SourceMap;
@@ -28,7 +28,7 @@ export class SourceLocations {
   locateError({ stack = '' }: Error): string | null {
     for (const [, name = '', line, column] of stack.matchAll(FRAME)) {
       const file = name.startsWith('file:') ? fileURLToPath(name) : name;
-      if (this.#sources.find(file) === undefined) continue;
+      if (this.#sources.findCompiled(file) === undefined) continue;
       const original = this.#findOriginal(file, Number(line), Number(column)) ?? { file, line };
       return `${relative('', original.file)}:${original.line}`;
     }
@@ -37,14 +37,14 @@ export class SourceLocations {
 
   #findOriginal(file: string, line: number, column: number): { readonly file: string; readonly line: number } | null {
     if (!this.#maps.has(file)) this.#maps.set(file, this.#loadMap(file));
-    const loaded = this.#maps.get(file);
-    const entry = loaded?.map.findEntry(line - 1, column - 1);
-    if (!loaded || !entry || !('originalSource' in entry)) return null;
+    const loadedMap = this.#maps.get(file);
+    const entry = loadedMap?.map.findEntry(line - 1, column - 1);
+    if (!loadedMap || !entry || !('originalSource' in entry)) return null;
     // Webpack names its sources webpack://PROJECT/./src/main.ts.
     const [, projectRelativePath] = /^webpack:\/\/[^/]*\/(.*)/.exec(entry.originalSource) ?? [];
     const url = URL.parse(
       projectRelativePath ?? entry.originalSource,
-      (projectRelativePath ? getProjectUrl(file) : loaded.base).href,
+      (projectRelativePath ? getProjectUrl(file) : loadedMap.base).href,
     );
     return url?.protocol === 'file:' && existsSync(url)
       ? { file: fileURLToPath(url), line: entry.originalLine + 1 }
@@ -53,10 +53,10 @@ export class SourceLocations {
 
   /** Loads a file's source map. Installed packages are not mapped, and an unreadable map is ignored, as in Node. */
   #loadMap(file: string): LoadedMap | null {
-    const compiledMap = this.#sources.find(file)?.map;
+    const compiledMap = this.#sources.findCompiled(file)?.map;
     const fileUrl = pathToFileURL(file);
     if (compiledMap !== undefined) return { map: newMap({ ...compiledMap, sources: [fileUrl.href] }), base: fileUrl };
-    if (PACKAGE.test(file)) return null;
+    if (NODE_MODULES_PATH.test(file)) return null;
     try {
       const [, link] = [...readFileSync(file, 'utf8').matchAll(MAP_COMMENT)].at(-1) ?? [];
       if (link === undefined) return null;

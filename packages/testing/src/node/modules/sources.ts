@@ -11,12 +11,12 @@ import { Script } from 'node:vm';
 import { findPackageRoot } from '../files/program-files.ts';
 import { GLOBALS, type System } from '../system.ts';
 import { type ModuleRecord, transformModule } from './es-transform.ts';
-import { applyEdits, DynamicImports, IMPORT, walk } from './syntax.ts';
+import { applyEdits, DynamicImportScanner, IMPORT_ALIAS, walk } from './syntax.ts';
 import type { Toolchain } from './toolchain.ts';
 
 const REQUIRE = /\brequire\s*\(\s*(['"`])([^'"`\n]+)\1\s*\)/g;
 const COMMENT_LINES = /^\s*(?:\*|\/\/).*$/gm;
-const TRANSPILED = /\.(?:[cm]?ts|[jt]sx)$/;
+const TRANSPILED_EXTENSION = /\.(?:[cm]?ts|[jt]sx)$/;
 /** The `export {}` that TypeScript appends to a file whose imports were all types. */
 const EMPTY_EXPORT = /^export \{\};\s*$(?![\s\S])/m;
 const EXPLICIT_EMPTY_EXPORT = /^\s*export\s*\{\s*\}/m;
@@ -30,7 +30,7 @@ export interface CompiledFile {
    * module hooks, and the arguments of Node's module wrapper. For an ES module, it returns the module's generator
    * function.
    */
-  readonly bind: (
+  readonly bindGlobals: (
     onChange: System['onGlobalsChange'],
     ...globals: readonly unknown[]
   ) => (...args: unknown[]) => unknown;
@@ -46,14 +46,14 @@ export class Sources {
   readonly #toolchain: Toolchain;
   readonly #compiledFiles = new Map<string, CompiledFile>();
   readonly #resolutionCache = new Map<string, Map<string, string | null>>();
-  readonly #isInModulePackage = new Map<string, boolean>();
+  readonly #isEsmByPackageRoot = new Map<string, boolean>();
 
   constructor(toolchain: Toolchain) {
     this.#toolchain = toolchain;
   }
 
   /** Returns the file's compiled form, or undefined if it has not been compiled. */
-  find(file: string): CompiledFile | undefined {
+  findCompiled(file: string): CompiledFile | undefined {
     return this.#compiledFiles.get(file);
   }
 
@@ -74,7 +74,7 @@ export class Sources {
 
   /** Whether the file is TypeScript that a compiler would turn into CommonJS. */
   compilesToCommonJs(file: string): boolean {
-    return isTranspiled(file) && !this.#isDeclaredModule(file);
+    return isTranspiled(file) && !this.#isDeclaredAsEsm(file);
   }
 
   #resolve(from: string, specifier: string, kind: ResolveKind): string | null {
@@ -95,14 +95,14 @@ export class Sources {
 
   #compile(file: string): CompiledFile {
     const helper = this.#toolchain.helpers.get(file);
-    if (helper !== undefined) return this.#compileModule(file, helper);
+    if (helper !== undefined) return this.#compileEsModule(file, helper);
     const source = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
     if (extname(file) === '.json') return compileJson(source);
     const original = source.replace(/^#!/, '//');
     const { code, map } = isTranspiled(file)
       ? this.#toolchain.transpile(file, original)
       : { code: original, map: undefined };
-    if (this.#isDeclaredModule(file)) return this.#compileModule(file, code, map);
+    if (this.#isDeclaredAsEsm(file)) return this.#compileEsModule(file, code, map);
     try {
       const hasGeneratedExport = map !== undefined && !EXPLICIT_EMPTY_EXPORT.test(original);
       return this.#compileCommonJs(file, hasGeneratedExport ? code.replace(EMPTY_EXPORT, '') : code, map);
@@ -112,47 +112,51 @@ export class Sources {
       // TypeScript compiles `export =` to `module.exports =`, but keeps the `import` statements.
       const hasExportAssignment = map !== undefined && /^module\.exports = /m.test(code);
       const tail = `\nconst __all = module.exports; export { __all as default, __all as 'module.exports' };`;
-      return this.#compileModule(file, hasExportAssignment ? code + tail : code, map);
+      return this.#compileEsModule(file, hasExportAssignment ? code + tail : code, map);
     }
   }
 
   #compileCommonJs(file: string, code: string, map?: object): CompiledFile {
-    const importScanner = new DynamicImports(code);
+    const importScanner = new DynamicImportScanner(code);
     if (/\bimport\s*\(/.test(code.replace(COMMENT_LINES, ''))) {
       walk(this.#toolchain.parse(file, code, 'commonjs'), (node) => importScanner.visit(node));
     }
-    const head = `function (${IMPORT}, __es, ${COMMONJS_NAMES}) {`;
-    const bind = compileFunction(file, head, `${applyEdits(code, importScanner.edits)}\n}`, map);
-    return { bind, record: null, optionalImports: findOptionalSpecifiers(code, importScanner.specifiers), map };
+    const head = `function (${IMPORT_ALIAS}, __es, ${COMMONJS_NAMES}) {`;
+    const bindGlobals = compileFunction(file, head, `${applyEdits(code, importScanner.edits)}\n}`, map);
+    return { bindGlobals, record: null, optionalImports: findOptionalSpecifiers(code, importScanner.specifiers), map };
   }
 
-  #compileModule(file: string, code: string, map?: object): CompiledFile {
-    const { record, head, body, dynamicImports } = transformModule(code, this.#toolchain.parse(file, code, 'module'));
+  #compileEsModule(file: string, code: string, map?: object): CompiledFile {
+    const { record, prologue, body, dynamicImports } = transformModule(
+      code,
+      this.#toolchain.parse(file, code, 'module'),
+    );
     // TypeScript sources also get `require` and friends, because they are often written to be compiled to CommonJS.
-    const names = `${IMPORT}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
-    const bind = compileFunction(pathToFileURL(file).href, `(${names}) => ${head}`, `${body}\n}`, map);
-    return { bind, record, optionalImports: findOptionalSpecifiers(code, dynamicImports), map };
+    const names = `${IMPORT_ALIAS}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
+    const bindGlobals = compileFunction(pathToFileURL(file).href, `(${names}) => ${prologue}`, `${body}\n}`, map);
+    return { bindGlobals, record, optionalImports: findOptionalSpecifiers(code, dynamicImports), map };
   }
 
-  #isDeclaredModule(file: string): boolean {
+  #isDeclaredAsEsm(file: string): boolean {
     if (/\.[cm][jt]s$/.test(file)) return /\.m[jt]s$/.test(file);
     const folder = findPackageRoot(file);
-    if (!this.#isInModulePackage.has(folder)) this.#isInModulePackage.set(folder, readPackageType(folder) === 'module');
-    return this.#isInModulePackage.get(folder) === true;
+    if (!this.#isEsmByPackageRoot.has(folder))
+      this.#isEsmByPackageRoot.set(folder, readPackageType(folder) === 'module');
+    return this.#isEsmByPackageRoot.get(folder) === true;
   }
 }
 
 export function isTranspiled(file: string): boolean {
-  return TRANSPILED.test(file);
+  return TRANSPILED_EXTENSION.test(file);
 }
 
 export function compileJson(source: string): CompiledFile {
   const run = (...[, , , , module]: unknown[]): void => void (Object(module).exports = JSON.parse(source));
-  return { bind: () => run, record: null, optionalImports: [] };
+  return { bindGlobals: () => run, record: null, optionalImports: [] };
 }
 
 /** Compiles the wrapper function of a file. `head` must be a single line, to preserve line numbers. */
-function compileFunction(filename: string, head: string, body: string, map?: object): CompiledFile['bind'] {
+function compileFunction(filename: string, head: string, body: string, map?: object): CompiledFile['bindGlobals'] {
   const names = GLOBALS.join(', ');
   const code = `(function (__on, ${names}) { __on((__all) => { [${names}] = __all; }); return ${head}\n${body} })`;
   if (map === undefined || debuggerUrl() === undefined) {

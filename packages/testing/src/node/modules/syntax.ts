@@ -15,7 +15,7 @@ export interface Edit {
 }
 
 /** The name that replaces `import` in `import()`. It has the same length, to preserve column numbers. */
-export const IMPORT = '__load';
+export const IMPORT_ALIAS = '__load';
 const DYNAMIC_IMPORT = /\bimport(?=\s*\()/g;
 
 export function child(node: SyntaxNode, field: string): SyntaxNode | null {
@@ -67,7 +67,7 @@ export function applyEdits(code: string, edits: readonly Edit[]): string {
 }
 
 /** Collects the edits that route `import()` to the simulator, and the literal specifiers of those calls. */
-export class DynamicImports {
+export class DynamicImportScanner {
   readonly edits: Edit[] = [];
   readonly specifiers: string[] = [];
   readonly #code: string;
@@ -78,7 +78,7 @@ export class DynamicImports {
 
   visit(node: SyntaxNode): void {
     if (node.type === 'ImportExpression') {
-      this.#rename(node.start);
+      this.#replaceImportKeyword(node.start);
       const { value, quasis } = Object(node['source']);
       const specifier = quasis?.length === 1 ? quasis[0].value.cooked : value;
       if (typeof specifier === 'string') this.specifiers.push(specifier);
@@ -94,11 +94,11 @@ export class DynamicImports {
     const source = children(call, 'arguments').at(-1);
     if (callee === null || !['Function', 'eval'].includes(getName(callee)) || !source?.type.endsWith('Literal')) return;
     const matches = [...this.#code.slice(source.start, source.end).matchAll(DYNAMIC_IMPORT)];
-    for (const { index } of matches) this.#rename(source.start + index);
-    if (matches.length > 0 && getName(callee) === 'Function') this.edits.push(insert(callee.start, `${IMPORT}.`));
+    for (const { index } of matches) this.#replaceImportKeyword(source.start + index);
+    if (matches.length > 0 && getName(callee) === 'Function') this.edits.push(insert(callee.start, `${IMPORT_ALIAS}.`));
   }
 
-  #rename(start: number): void {
-    this.edits.push({ start, end: start + IMPORT.length, text: IMPORT });
+  #replaceImportKeyword(start: number): void {
+    this.edits.push({ start, end: start + IMPORT_ALIAS.length, text: IMPORT_ALIAS });
   }
 }

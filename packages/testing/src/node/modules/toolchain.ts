@@ -16,7 +16,7 @@ export interface Toolchain {
   readonly helpers: ReadonlyMap<string, string>;
 }
 
-const HELPERS = ['decorate', 'decorateMetadata', 'decorateParam'];
+const DECORATOR_HELPERS = ['decorate', 'decorateMetadata', 'decorateParam'];
 
 export async function loadToolchain(): Promise<Toolchain> {
   const [{ parseSync, transformSync, TsconfigCache }, { ResolverFactory }] = await Promise.all([
@@ -60,7 +60,7 @@ let helpers: Promise<Map<string, string>> | undefined;
 /** Extracts the decorator helpers by bundling them, because rolldown offers no other access to them. */
 async function extractHelpers(): Promise<Map<string, string>> {
   const { build } = await import('rolldown');
-  const input = Object.fromEntries(HELPERS.map((name) => [name, `@oxc-project/runtime/helpers/${name}`]));
+  const input = Object.fromEntries(DECORATOR_HELPERS.map((name) => [name, `@oxc-project/runtime/helpers/${name}`]));
   const { output } = await build({ input, write: false, tsconfig: false, logLevel: 'silent' });
   return new Map(output.flatMap((each) => (each.type === 'chunk' ? [[String(input[each.name]), each.code]] : [])));
 }

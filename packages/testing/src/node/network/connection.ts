@@ -8,7 +8,7 @@ const DELAYED_ACK_US = 40_000;
 /** Linux's `tcp_syn_retries` and `tcp_retries2`. The RTO doubles with each retransmission (RFC 6298 §5.5). */
 const RETRANSMISSIONS_MAX = { opening: 6, open: 15 };
 /** Node's keep-alive sends ten probes, one per second. Zero-window probing continues for much longer. */
-const PROBE_US = 1_000_000;
+const PROBE_INTERVAL_US = 1_000_000;
 const PROBES_MAX = { idle: 10, blocked: 900 };
 /** The receive window: the maximum number of bytes that are sent but unread. It models the buffers of both kernels. */
 const RECEIVE_WINDOW_BYTES = 256 * 1_024;
@@ -18,7 +18,7 @@ const CHUNK_BYTES = 64 * 1_024;
 const EMPTY = new Uint8Array();
 
 /** The services that a connection needs from its member's network stack. */
-export interface Wire {
+export interface Transport {
   send(peer: number, segment: Segment): void;
   nowUs(): number;
   setTimer(afterUs: number, callback: () => void): () => void;
@@ -61,28 +61,28 @@ export class Connection {
   isOpen = false;
   /** False while the socket applies backpressure. */
   isReading = true;
-  readonly #wire: Wire;
+  readonly #transport: Transport;
   #peerId: number;
   #nextSequence = 0;
   #unacknowledged: OutgoingSegment[] = [];
   #retransmissions = 0;
   #cancelRetransmit: (() => void) | null = null;
   /** Writes that do not fit into the peer's receive window yet. */
-  #unsent: { bytes: Uint8Array; readonly done: () => void }[] = [];
+  #sendQueue: { bytes: Uint8Array; readonly done: () => void }[] = [];
   #sentBytes = 0;
   /** The right edge of the peer's receive window, in terms of `#sentBytes`. */
   #peerWindowEdge = RECEIVE_WINDOW_BYTES;
   #expectedSequence = 0;
   /** The reassembly queue: out-of-order segments by sequence number. */
   readonly #outOfOrder = new Map<number, Segment>();
-  #unread: Uint8Array[] = [];
+  #receiveQueue: Uint8Array[] = [];
   #readBytes = 0;
   /** The value of `#readBytes` when the receive window was last advertised. */
   #advertisedBytes = 0;
   #cancelDelayedAck: (() => void) | null = null;
   #lastReceivedUs = 0;
   #keepAliveUs = 0;
-  #probes = 0;
+  #unansweredProbes = 0;
   #cancelProbe: (() => void) | null = null;
   #finSent = false;
   #finReceived = false;
@@ -91,12 +91,12 @@ export class Connection {
   #isClosed = false;
 
   /** `synPayload` is given for an active open. Without it, this is a passive open, which sends a SYN-ACK. */
-  constructor(wire: Wire, { id, peer, peerId, local, remote }: ConnectionAddress, synPayload?: Uint8Array) {
+  constructor(transport: Transport, { id, peer, peerId, local, remote }: ConnectionAddress, synPayload?: Uint8Array) {
     this.id = id;
     this.peer = peer;
     this.local = local;
     this.remote = remote;
-    this.#wire = wire;
+    this.#transport = transport;
     this.#peerId = peerId;
     if (synPayload === undefined) this.#expectedSequence = 1;
     this.#send(synPayload === undefined ? 'accept' : 'open', synPayload);
@@ -112,7 +112,7 @@ export class Connection {
     if (this.#isClosed) return this.events?.onError(systemError('write', 'EPIPE'));
     // Ignore writes after the FIN: the pending promises of an exited process may still run.
     if (this.#finSent) return;
-    this.#unsent.push({ bytes, done });
+    this.#sendQueue.push({ bytes, done });
     this.#sendWithinWindow();
   }
 
@@ -140,8 +140,8 @@ export class Connection {
   /** Closes both directions. If received data is still unread, sends an RST, and the peer gets `ECONNRESET`. */
   close(): void {
     this.events = null;
-    this.#unsent = [];
-    if (!this.isOpen || this.#unread.length > 0) return this.reset();
+    this.#sendQueue = [];
+    if (!this.isOpen || this.#receiveQueue.length > 0) return this.reset();
     this.end();
     this.#closeIfDone();
   }
@@ -155,8 +155,8 @@ export class Connection {
   onSegment(segment: Segment): void {
     if (segment.kind === 'reset') return this.#onReset();
     this.#peerId = segment.from;
-    this.#lastReceivedUs = this.#wire.nowUs();
-    this.#probes = 0;
+    this.#lastReceivedUs = this.#transport.nowUs();
+    this.#unansweredProbes = 0;
     this.#peerWindowEdge = Math.max(this.#peerWindowEdge, segment.windowEdge);
     this.#onAck(segment.acknowledged);
     const hasSequenceNumber = segment.kind === 'accept' || segment.kind === 'data' || segment.kind === 'end';
@@ -186,16 +186,16 @@ export class Connection {
     ) {
       this.#outOfOrder.delete(this.#expectedSequence++);
       if (next.kind === 'end') this.#finReceived = true;
-      if (next.kind === 'data') this.#unread.push(next.payload);
+      if (next.kind === 'data') this.#receiveQueue.push(next.payload);
     }
   }
 
   #deliver(): void {
-    if (this.events === null && this.#unread.length > 0) return this.reset();
+    if (this.events === null && this.#receiveQueue.length > 0) return this.reset();
     if (this.#isDelivering || !this.isOpen) return;
     this.#isDelivering = true;
     try {
-      while (this.isReading && this.events !== null && this.#unread.length > 0) {
+      while (this.isReading && this.events !== null && this.#receiveQueue.length > 0) {
         // Clear the flag first, so that a `resume` call from inside `onData` is not overwritten.
         this.isReading = false;
         if (this.events.onData(this.#takeChunk())) this.isReading = true;
@@ -207,7 +207,7 @@ export class Connection {
       this.#isDelivering = false;
     }
     if (this.#readBytes - this.#advertisedBytes >= RECEIVE_WINDOW_BYTES / 2) this.#sendControl('window');
-    if (!this.#finReceived || this.#unread.length > 0 || this.#finDelivered) return;
+    if (!this.#finReceived || this.#receiveQueue.length > 0 || this.#finDelivered) return;
     this.#finDelivered = true;
     this.events?.onEnd();
   }
@@ -215,25 +215,25 @@ export class Connection {
   /** Coalesces received segments, as a kernel does. This exposes programs that treat each chunk as one message. */
   #takeChunk(): Buffer {
     let length = 0;
-    const count = this.#unread.findIndex((part) => (length += part.length) > CHUNK_BYTES);
-    const chunk = Buffer.concat(this.#unread.splice(0, count < 0 ? this.#unread.length : count));
+    const count = this.#receiveQueue.findIndex((part) => (length += part.length) > CHUNK_BYTES);
+    const chunk = Buffer.concat(this.#receiveQueue.splice(0, count < 0 ? this.#receiveQueue.length : count));
     this.#readBytes += chunk.length;
     return chunk;
   }
 
   #sendWithinWindow(): void {
-    for (let first = this.#unsent[0]; first !== undefined && this.isOpen; first = this.#unsent[0]) {
+    for (let first = this.#sendQueue[0]; first !== undefined && this.isOpen; first = this.#sendQueue[0]) {
       const length = Math.min(first.bytes.length, CHUNK_BYTES, this.#peerWindowEdge - this.#sentBytes);
-      if (length === 0 && first.bytes.length > 0) return this.#scheduleProbe(PROBE_US);
+      if (length === 0 && first.bytes.length > 0) return this.#scheduleProbe(PROBE_INTERVAL_US);
       if (length > 0) this.#send('data', new Uint8Array(first.bytes.subarray(0, length)));
       this.#sentBytes += length;
       first.bytes = first.bytes.subarray(length);
-      if (first.bytes.length === 0) this.#unsent.shift()?.done();
+      if (first.bytes.length === 0) this.#sendQueue.shift()?.done();
     }
   }
 
-  #onAck(count: number): void {
-    const remaining = this.#unacknowledged.filter(({ sequence }) => sequence >= count);
+  #onAck(ackedCount: number): void {
+    const remaining = this.#unacknowledged.filter(({ sequence }) => sequence >= ackedCount);
     if (remaining.length === this.#unacknowledged.length) return;
     this.#unacknowledged = remaining;
     this.#retransmissions = 0;
@@ -245,7 +245,7 @@ export class Connection {
   #onReset(): void {
     if (!this.isOpen) return this.#fail(systemError('connect', 'ECONNREFUSED', this.remote));
     if (!this.#finReceived) return this.#fail(systemError('read', 'ECONNRESET'));
-    if (this.#unsent.length > 0) return this.#fail(systemError('write', 'EPIPE'));
+    if (this.#sendQueue.length > 0) return this.#fail(systemError('write', 'EPIPE'));
     // Node stops reading after a FIN, so only the next write notices the RST.
     this.#enterClosed();
   }
@@ -267,16 +267,16 @@ export class Connection {
     this.#cancelDelayedAck = null;
     this.#advertisedBytes = this.#readBytes;
     const state = { acknowledged: this.#expectedSequence, windowEdge: this.#readBytes + RECEIVE_WINDOW_BYTES };
-    this.#wire.send(this.peer, { ...segment, ...state, from: this.id, to: this.#peerId });
+    this.#transport.send(this.peer, { ...segment, ...state, from: this.id, to: this.#peerId });
   }
 
   #scheduleAck(): void {
     if (this.#isClosed) return;
-    this.#cancelDelayedAck ??= this.#wire.setTimer(DELAYED_ACK_US, () => this.#sendControl('ack'));
+    this.#cancelDelayedAck ??= this.#transport.setTimer(DELAYED_ACK_US, () => this.#sendControl('ack'));
   }
 
   #startRetransmitTimer(): void {
-    this.#cancelRetransmit = this.#wire.setTimer(INITIAL_RTO_US * 2 ** this.#retransmissions, () => {
+    this.#cancelRetransmit = this.#transport.setTimer(INITIAL_RTO_US * 2 ** this.#retransmissions, () => {
       if (this.#retransmissions++ === RETRANSMISSIONS_MAX[this.isOpen ? 'open' : 'opening']) return this.#timeOut();
       this.retransmit();
       this.#startRetransmitTimer();
@@ -290,19 +290,19 @@ export class Connection {
 
   #scheduleProbe(afterUs: number): void {
     this.#cancelProbe?.();
-    this.#cancelProbe = afterUs === 0 || this.#isClosed ? null : this.#wire.setTimer(afterUs, () => this.#probe());
+    this.#cancelProbe = afterUs === 0 || this.#isClosed ? null : this.#transport.setTimer(afterUs, () => this.#probe());
   }
 
   #probe(): void {
-    const isBlocked = this.#unsent.length > 0;
-    const idleUs = isBlocked ? PROBE_US : this.#keepAliveUs;
+    const isBlocked = this.#sendQueue.length > 0;
+    const idleUs = isBlocked ? PROBE_INTERVAL_US : this.#keepAliveUs;
     // Pending retransmissions already detect a dead peer.
     if (idleUs === 0 || this.#unacknowledged.length > 0) return this.#scheduleProbe(idleUs);
-    const remainingUs = this.#lastReceivedUs + idleUs - this.#wire.nowUs();
+    const remainingUs = this.#lastReceivedUs + idleUs - this.#transport.nowUs();
     if (remainingUs > 0) return this.#scheduleProbe(remainingUs);
-    if (this.#probes++ >= PROBES_MAX[isBlocked ? 'blocked' : 'idle']) return this.#timeOut();
+    if (this.#unansweredProbes++ >= PROBES_MAX[isBlocked ? 'blocked' : 'idle']) return this.#timeOut();
     this.#sendControl('probe');
-    this.#scheduleProbe(PROBE_US);
+    this.#scheduleProbe(PROBE_INTERVAL_US);
   }
 
   #timeOut(): void {
@@ -325,6 +325,6 @@ export class Connection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const cancel of [this.#cancelRetransmit, this.#cancelDelayedAck, this.#cancelProbe]) cancel?.();
-    this.#wire.onClosed(this);
+    this.#transport.onClosed(this);
   }
 }

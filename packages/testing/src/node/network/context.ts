@@ -16,9 +16,9 @@ export interface Handle {
    * Called when the process has ended. It must close the resource as the kernel would, without running application
    * code.
    */
-  release(): void;
+  closeResource(): void;
   /** Called after the member's last event, whereas `closeResource` may be called mid-event. */
-  free?(): void;
+  freeNativeResources?(): void;
 }
 
 export interface Context {
@@ -27,7 +27,7 @@ export interface Context {
   readonly network: Network;
   readonly handles: Set<Handle>;
   /** Called before a network event reaches the program, so that errors are attributed to the right process. */
-  readonly enter: () => void;
+  readonly enterProcess: () => void;
   /** Whether this is a scenario's client. For a client, `localhost` resolves to any address of its member. */
   readonly isClient?: boolean;
   /** Set in a `node:cluster` worker, whose servers share their ports with the other workers. */
@@ -40,7 +40,7 @@ export type Dispatch = <T>(event: () => T) => T;
 export function createDispatcher(context: Context): Dispatch {
   const resource = new AsyncResource('SIMULATED', { requireManualDestroy: true });
   return (event) => {
-    context.enter();
+    context.enterProcess();
     return resource.runInAsyncScope(event);
   };
 }

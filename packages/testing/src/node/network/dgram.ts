@@ -4,14 +4,14 @@ import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import { type Context, createDispatcher, findCallback, type Handle } from './context.ts';
 import { afterLookupDelay } from './dns.ts';
-import { lookupError, rejectOptions, systemError, validatePort } from './error.ts';
+import { lookupError, rejectUnsupportedOptions, systemError, validatePort } from './error.ts';
 import { type Endpoint, toAddressInfo } from './host-names.ts';
-import { isBroadcast, isMulticast, type Receiver } from './network.ts';
+import { isBroadcast, isMulticast, type UdpBinding } from './network.ts';
 import { matchInstancesOf } from './server.ts';
 
 const DATAGRAM_BYTES_MAX = 65_507;
 
-const UNSUPPORTED = {
+const UNSUPPORTED_OPTIONS = {
   fd: 'simulated sockets have no file descriptors',
   ipv6Only: 'members reach each other only by IPv4',
   lookup: 'datagram sockets always use the simulated DNS',
@@ -33,10 +33,10 @@ type SendCallback = (error: Error | null, bytes?: number) => void;
 class Socket extends EventEmitter {
   readonly type: string;
   readonly #context: Context;
-  readonly #isShared: boolean;
+  readonly #allowsPortReuse: boolean;
   readonly #multicastGroups = new Set<string>();
   #state: 'unbound' | 'binding' | 'bound' | 'closed' = 'unbound';
-  #receiver: Receiver | null = null;
+  #binding: UdpBinding | null = null;
   #remote: Endpoint | null = null;
   #mayBroadcast = false;
   #hasMulticastLoopback = true;
@@ -44,9 +44,9 @@ class Socket extends EventEmitter {
   readonly #bufferBytes = { receive: 212_992, send: 212_992 };
   readonly #handle: Handle = {
     keepsAlive: () => this.#isReferenced,
-    release: () => {
-      if (this.#receiver !== null) this.#context.network.unbind(this.#receiver);
-      this.#receiver = null;
+    closeResource: () => {
+      if (this.#binding !== null) this.#context.network.unbind(this.#binding);
+      this.#binding = null;
     },
   };
 
@@ -54,13 +54,13 @@ class Socket extends EventEmitter {
     super();
     const options =
       typeof typeOrOptions === 'object' && typeOrOptions !== null ? typeOrOptions : { type: typeOrOptions };
-    rejectOptions('`dgram.createSocket`', options, UNSUPPORTED);
+    rejectUnsupportedOptions('`dgram.createSocket`', options, UNSUPPORTED_OPTIONS);
     if (options.type !== 'udp4' && options.type !== 'udp6') {
       throw nodeError('ERR_SOCKET_BAD_TYPE', 'Bad socket type specified. Valid types are: udp4, udp6', TypeError);
     }
     this.type = options.type;
     this.#context = context;
-    this.#isShared = options.reuseAddr === true || options.reusePort === true;
+    this.#allowsPortReuse = options.reuseAddr === true || options.reusePort === true;
     if (options.recvBufferSize) this.setRecvBufferSize(options.recvBufferSize);
     if (options.sendBufferSize) this.setSendBufferSize(options.sendBufferSize);
     if (onMessage !== undefined) this.on('message', onMessage);
@@ -70,11 +70,11 @@ class Socket extends EventEmitter {
   }
 
   bind(...args: readonly unknown[]): this {
-    this.#requireRunning();
+    this.#throwIfClosed();
     if (this.#state !== 'unbound') throw nodeError('ERR_SOCKET_ALREADY_BOUND', 'Socket is already bound');
     const [first, second] = args.filter((argument) => typeof argument !== 'function');
     const options = typeof first === 'object' && first !== null ? first : { port: first, address: second };
-    rejectOptions('`bind`', options, UNSUPPORTED);
+    rejectUnsupportedOptions('`bind`', options, UNSUPPORTED_OPTIONS);
     const { port, address, exclusive } = options as { port?: unknown; address?: string; exclusive?: boolean };
     const onListening = findCallback(args);
     if (onListening !== undefined) this.once('listening', onListening);
@@ -82,7 +82,7 @@ class Socket extends EventEmitter {
     process.nextTick(() => {
       if (this.#state !== 'binding') return;
       try {
-        const isShared = this.#isShared || (this.#context.onListening !== undefined && exclusive !== true);
+        const isShared = this.#allowsPortReuse || (this.#context.onListening !== undefined && exclusive !== true);
         this.#open({ address: this.#resolve(address || '::'), port: Number(port ?? 0) }, isShared);
       } catch (error) {
         this.#state = 'unbound';
@@ -96,17 +96,17 @@ class Socket extends EventEmitter {
   #open(endpoint: Endpoint, isShared: boolean): void {
     const { network, handles } = this.#context;
     const dispatch = createDispatcher(this.#context);
-    const receive: Receiver['receive'] = (bytes, from) => {
+    const receive: UdpBinding['receive'] = (bytes, from) => {
       const remote = this.#remote;
       if (remote !== null && (remote.port !== from.port || remote.address !== from.address)) return;
-      const isFromSelf = from.address === network.address && from.port === this.#receiver?.port;
+      const isFromSelf = from.address === network.address && from.port === this.#binding?.port;
       if (isFromSelf && !this.#hasMulticastLoopback) return;
       dispatch(() => {
         this.#context.host.here()?.({ type: 'socket', action: 'receive', peer: from.address, data: bytes });
         this.emit('message', Buffer.from(bytes), { ...toAddressInfo(from), size: bytes.length });
       });
     };
-    this.#receiver = network.bind({ ...endpoint, isShared, multicastGroups: this.#multicastGroups, receive });
+    this.#binding = network.bind({ ...endpoint, isShared, multicastGroups: this.#multicastGroups, receive });
     this.#state = 'bound';
     handles.add(this.#handle);
   }
@@ -120,10 +120,10 @@ class Socket extends EventEmitter {
 
   /** Runs `action` once the socket is bound. An unbound socket is first bound to a free port. */
   #whenBound(action: () => void): void {
-    this.#requireRunning();
+    this.#throwIfClosed();
     if (this.#state === 'unbound') this.bind({ port: 0, exclusive: true });
     // `bind` also takes one tick, so it completes first. Skip `action` if the socket has been closed by then.
-    process.nextTick(() => this.#receiver !== null && action());
+    process.nextTick(() => this.#binding !== null && action());
   }
 
   send(message: unknown, ...args: readonly unknown[]): void {
@@ -156,7 +156,7 @@ class Socket extends EventEmitter {
   #transmit(bytes: Buffer, to: Endpoint): void {
     if (bytes.length > DATAGRAM_BYTES_MAX) throw systemError('send', 'EMSGSIZE', to);
     if (isBroadcast(to.address) && !this.#mayBroadcast) throw systemError('send', 'EACCES', to);
-    const isSent = this.#context.network.sendDatagram(this.#receiver?.port ?? 0, to, bytes);
+    const isSent = this.#context.network.sendDatagram(this.#binding?.port ?? 0, to, bytes);
     if (!isSent) throw systemError('send', 'ENETUNREACH', to);
   }
 
@@ -184,10 +184,10 @@ class Socket extends EventEmitter {
   }
 
   close(onClose?: () => void): this {
-    this.#requireRunning();
+    this.#throwIfClosed();
     if (typeof onClose === 'function') this.once('close', onClose);
     this.#state = 'closed';
-    this.#handle.release();
+    this.#handle.closeResource();
     this.#context.handles.delete(this.#handle);
     process.nextTick(() => this.emit('close'));
     return this;
@@ -212,8 +212,8 @@ class Socket extends EventEmitter {
   }
 
   addMembership(address: string): void {
-    this.#requireRunning();
-    if (address.includes(':')) throw new NotSimulated('An IPv6 multicast group', UNSUPPORTED.ipv6Only);
+    this.#throwIfClosed();
+    if (address.includes(':')) throw new NotSimulated('An IPv6 multicast group', UNSUPPORTED_OPTIONS.ipv6Only);
     if (!isMulticast(address)) throw systemError('addMembership', 'EINVAL');
     this.#multicastGroups.add(address);
   }
@@ -268,13 +268,13 @@ class Socket extends EventEmitter {
     return this;
   }
 
-  #requireBound(syscall: string): Receiver {
-    this.#requireRunning();
-    if (this.#receiver === null) throw systemError(syscall, 'EBADF');
-    return this.#receiver;
+  #requireBound(syscall: string): UdpBinding {
+    this.#throwIfClosed();
+    if (this.#binding === null) throw systemError(syscall, 'EBADF');
+    return this.#binding;
   }
 
-  #requireRunning(): void {
+  #throwIfClosed(): void {
     if (this.#state === 'closed') throw nodeError('ERR_SOCKET_DGRAM_NOT_RUNNING', 'Not running');
   }
 }
@@ -288,13 +288,13 @@ function toBytes(part: unknown): Uint8Array {
 
 /** Returns the simulated `node:dgram`. */
 export function createDgramModule(context: Context): Record<string, unknown> {
-  const BoundSocket = class extends Socket {
+  const ProcessSocket = class extends Socket {
     constructor(options: string | Options, onMessage?: () => void) {
       super(context, options, onMessage);
     }
   };
   return {
-    Socket: matchInstancesOf(Object.defineProperty(BoundSocket, 'name', { value: 'Socket' }), Socket),
-    createSocket: (options: string | Options, onMessage?: () => void) => new BoundSocket(options, onMessage),
+    Socket: matchInstancesOf(Object.defineProperty(ProcessSocket, 'name', { value: 'Socket' }), Socket),
+    createSocket: (options: string | Options, onMessage?: () => void) => new ProcessSocket(options, onMessage),
   };
 }

@@ -8,7 +8,7 @@ import { lookupError } from './error.ts';
 
 const LOOKUP_LATENCY_US = 100;
 /** Members have only IPv4 addresses, so queries for other records return no data. */
-const RECORDS = { 4: 'A', 6: 'Aaaa', Cname: 'Cname', Mx: 'Mx', Ns: 'Ns', Srv: 'Srv', Txt: 'Txt' };
+const RECORD_TYPES = { 4: 'A', 6: 'Aaaa', Cname: 'Cname', Mx: 'Mx', Ns: 'Ns', Srv: 'Srv', Txt: 'Txt' };
 
 type Callback = (error: unknown, ...results: unknown[]) => void;
 type Query = (...args: never[]) => unknown;
@@ -31,20 +31,20 @@ function createQueries({ network }: Context): { lookup: Query; records: Record<s
   };
   const createQueryError = (syscall: string, code: string, hostname: string): Error =>
     Object.assign(nodeError(code, `${syscall} ${code} ${hostname}`), { syscall, hostname });
-  const query = (record: string, hostname: string, options?: { ttl?: boolean }): unknown[] => {
+  const query = (recordType: string, hostname: string, options?: { ttl?: boolean }): unknown[] => {
     const addresses = isIP(hostname) === 0 ? network.lookup(hostname) : [];
-    if (addresses.length === 0) throw createQueryError(`query${record}`, 'ENOTFOUND', hostname);
-    if (record !== 'A') throw createQueryError(`query${record}`, 'ENODATA', hostname);
+    if (addresses.length === 0) throw createQueryError(`query${recordType}`, 'ENOTFOUND', hostname);
+    if (recordType !== 'A') throw createQueryError(`query${recordType}`, 'ENODATA', hostname);
     return options?.ttl === true ? addresses.map((address) => ({ address, ttl: 30 })) : addresses;
   };
   const reverse = (address: string): string[] => {
-    const [member] = isIP(address) === 0 ? [] : network.names.findMembers(address);
+    const [member] = isIP(address) === 0 ? [] : network.hostNames.findMembers(address);
     if (member === undefined) throw createQueryError('getHostByAddr', 'ENOTFOUND', address);
-    return [network.names.getHostname(member)];
+    return [network.hostNames.getHostname(member)];
   };
   const resolve = (hostname: string, type = 'A'): unknown =>
     query(type.slice(0, 1) + type.slice(1).toLowerCase(), hostname);
-  const resolveMethods = Object.entries(RECORDS).map(([suffix, record]) => [
+  const resolveMethods = Object.entries(RECORD_TYPES).map(([suffix, record]) => [
     `resolve${suffix}`,
     query.bind(null, record),
   ]);
@@ -105,7 +105,7 @@ export function createOsNetworkFunctions({ host, network }: Context): Exports {
   };
   const zeroMac = '00:00:00:00:00:00';
   return {
-    hostname: () => network.names.getHostname(host.member),
+    hostname: () => network.hostNames.getHostname(host.member),
     networkInterfaces: () => ({
       lo: [
         createInterfaceInfo('127.0.0.1', '255.0.0.0', 8, zeroMac),

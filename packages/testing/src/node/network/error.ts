@@ -58,7 +58,11 @@ export function validatePort(port: unknown, name = 'Port', min = 0): number {
 }
 
 /** Throws `NotSimulated` if an unsupported option is set. `reasons` maps each such option to an explanation. */
-export function rejectOptions(apiName: string, options: object, reasons: Readonly<Record<string, string>>): void {
+export function rejectUnsupportedOptions(
+  apiName: string,
+  options: object,
+  reasons: Readonly<Record<string, string>>,
+): void {
   for (const [name, reason] of Object.entries(reasons)) {
     const value: unknown = Reflect.get(options, name);
     if (value !== undefined && value !== null && value !== false) {

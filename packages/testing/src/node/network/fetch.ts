@@ -5,7 +5,7 @@ import * as zlib from 'node:zlib';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import type { Context } from './context.ts';
-import { rejectOptions } from './error.ts';
+import { rejectUnsupportedOptions } from './error.ts';
 import { createAgentClass, type Scheme } from './http.ts';
 import { SimulatedResponse } from './response.ts';
 
@@ -18,13 +18,13 @@ const CONNECT_TIMEOUT_US = 10_000_000;
 const IDLE_TIMEOUT_MS = 300_000;
 const AGENT_OPTIONS = { keepAlive: true, keepAliveMsecs: 60_000, scheduling: 'lifo', timeout: 4_000 } as const;
 
-const UNSUPPORTED = {
+const UNSUPPORTED_OPTIONS = {
   dispatcher: "it would use undici's connections; pass the dispatcher to undici's own `fetch` instead",
   integrity: 'the simulated `fetch` checks no hashes',
 };
 
 /** One HTTP request of a `fetch` call. Each redirect creates a new one. */
-interface Call {
+interface HttpRequest {
   readonly url: URL;
   readonly method: string;
   /** The request headers, with the program's original capitalization. */
@@ -36,7 +36,7 @@ interface Call {
 /** Returns the simulated `fetch`. */
 export function createFetch(context: Context): typeof fetch {
   const agents: Partial<Record<Scheme, http.Agent>> = {};
-  const send = (call: Call): Promise<http.IncomingMessage> => {
+  const send = (call: HttpRequest): Promise<http.IncomingMessage> => {
     const scheme = call.url.protocol.slice(0, -1);
     if (scheme === 'data' || scheme === 'blob')
       throw new NotSimulated(`\`fetch\` of a ${scheme}: URL`, 'it only speaks HTTP');
@@ -46,18 +46,22 @@ export function createFetch(context: Context): typeof fetch {
     return sendRequest(call, agents[scheme], context);
   };
   return async function fetch(input, init) {
-    rejectOptions('`fetch`', init ?? {}, UNSUPPORTED);
+    rejectUnsupportedOptions('`fetch`', init ?? {}, UNSUPPORTED_OPTIONS);
     // `Request` validates the arguments. It does not get the signal, which only the connection needs.
     const { signal = input instanceof Request ? input.signal : null, ...rest } = init ?? {};
     // Do not pass a string body to `Request`, which would turn it into a stream.
-    const text = typeof rest.body === 'string' && METHODS_WITH_BODY.includes(rest.method ?? '') ? rest.body : null;
-    const request = new Request(input, text === null || input instanceof Request ? rest : { ...rest, body: null });
-    if (text !== null && !request.headers.has('content-type'))
+    const stringBody =
+      typeof rest.body === 'string' && METHODS_WITH_BODY.includes(rest.method ?? '') ? rest.body : null;
+    const request = new Request(
+      input,
+      stringBody === null || input instanceof Request ? rest : { ...rest, body: null },
+    );
+    if (stringBody !== null && !request.headers.has('content-type'))
       request.headers.set('content-type', 'text/plain;charset=UTF-8');
     signal?.throwIfAborted();
     let redirects = 0;
     try {
-      let call: Call = {
+      let call: HttpRequest = {
         ...(await getHeadersAndBody(request, rest, context)),
         url: new URL(request.url),
         method: request.method,
@@ -89,7 +93,7 @@ async function getHeadersAndBody(
   request: Request,
   init: RequestInit,
   { host }: Context,
-): Promise<Pick<Call, 'headers' | 'body'>> {
+): Promise<Pick<HttpRequest, 'headers' | 'body'>> {
   const originalNames = Array.isArray(init.headers)
     ? init.headers.map(([name]) => name)
     : Object.keys(init.headers ?? {});
@@ -110,7 +114,10 @@ async function getHeadersAndBody(
   };
 }
 
-function followRedirect(call: Call, { statusCode, headers: { location = '' } }: http.IncomingMessage): Call {
+function followRedirect(
+  call: HttpRequest,
+  { statusCode, headers: { location = '' } }: http.IncomingMessage,
+): HttpRequest {
   const url = new URL(location, call.url);
   if (!/^https?:$/.test(url.protocol)) throw new Error('URL scheme must be a HTTP(S) scheme');
   if (statusCode !== 303 && call.body instanceof ReadableStream) throw new Error('');
@@ -122,7 +129,7 @@ function followRedirect(call: Call, { statusCode, headers: { location = '' } }: 
   return { ...call, url, headers, ...(becomesGet && { method: 'GET', body: null }) };
 }
 
-function buildHeaders({ url, method, headers, body }: Call): Record<string, string> {
+function buildHeaders({ url, method, headers, body }: HttpRequest): Record<string, string> {
   const length = Buffer.isBuffer(body) ? body.length : 0;
   const needsContentLength = length > 0 || METHODS_WITH_BODY.includes(method);
   const defaults = {
@@ -137,12 +144,12 @@ function buildHeaders({ url, method, headers, body }: Call): Record<string, stri
   };
   const callerHeaders = Object.entries(headers).filter(([name]) => !/^host$/i.test(name));
   const names = callerHeaders.map(([name]) => name.toLowerCase().replace('content-length', 'transfer-encoding'));
-  const missing = Object.entries(defaults).filter(([name]) => !names.includes(name));
-  return Object.fromEntries([['host', url.host], ['connection', 'keep-alive'], ...callerHeaders, ...missing]);
+  const missingDefaults = Object.entries(defaults).filter(([name]) => !names.includes(name));
+  return Object.fromEntries([['host', url.host], ['connection', 'keep-alive'], ...callerHeaders, ...missingDefaults]);
 }
 
 /** Sends one request. Returns the response as soon as its headers have arrived; later errors go to its body. */
-function sendRequest(call: Call, agent: http.Agent, { host }: Context): Promise<http.IncomingMessage> {
+function sendRequest(call: HttpRequest, agent: http.Agent, { host }: Context): Promise<http.IncomingMessage> {
   const { url, method, body, signal } = call;
   signal?.throwIfAborted();
   return new Promise((resolve, reject) => {
@@ -156,10 +163,10 @@ function sendRequest(call: Call, agent: http.Agent, { host }: Context): Promise<
     signal?.addEventListener('abort', abort, { once: true });
     outgoing.once('close', () => signal?.removeEventListener('abort', abort)).on('error', reject);
     outgoing.once('response', (incoming) => resolve((response = incoming)));
-    outgoing.once('timeout', () => fail(undiciError(response === null ? 'Headers' : 'Body')));
+    outgoing.once('timeout', () => fail(undiciTimeoutError(response === null ? 'Headers' : 'Body')));
     outgoing.once('socket', (socket) => {
       if (!socket.connecting) return;
-      const cancel = host.setTimer(CONNECT_TIMEOUT_US, () => fail(undiciError('Connect')));
+      const cancel = host.setTimer(CONNECT_TIMEOUT_US, () => fail(undiciTimeoutError('Connect')));
       socket.once('connect', cancel).once('close', cancel);
     });
     if (!(body instanceof ReadableStream)) return void outgoing.end(body);
@@ -169,7 +176,7 @@ function sendRequest(call: Call, agent: http.Agent, { host }: Context): Promise<
 }
 
 /** Rejects the headers that undici forbids. Proxies hit this error when they forward incoming headers unchanged. */
-function checkHeaders({ headers }: Call): void {
+function checkHeaders({ headers }: HttpRequest): void {
   for (const name of Object.keys(headers).map((each) => each.toLowerCase())) {
     if (name === 'expect') {
       throw Object.assign(new Error('expect header not supported'), {
@@ -186,7 +193,7 @@ function checkHeaders({ headers }: Call): void {
   }
 }
 
-function undiciError(stage: 'Connect' | 'Headers' | 'Body'): Error {
+function undiciTimeoutError(stage: 'Connect' | 'Headers' | 'Body'): Error {
   const error = nodeError(`UND_ERR_${stage.toUpperCase()}_TIMEOUT`, `${stage} Timeout Error`);
   return Object.assign(error, { name: `${stage}TimeoutError` });
 }
@@ -201,7 +208,7 @@ function toUndiciCause(error: unknown): unknown {
   return Object.assign(nodeError('UND_ERR_SOCKET', 'other side closed'), { name: 'SocketError' });
 }
 
-function createResponse(incoming: http.IncomingMessage, call: Call, isRedirected: boolean): Response {
+function createResponse(incoming: http.IncomingMessage, call: HttpRequest, isRedirected: boolean): Response {
   const { statusCode: status = 500, statusMessage: statusText = '', rawHeaders } = incoming;
   const hasBody = !STATUSES_WITHOUT_BODY.includes(status) && call.method !== 'HEAD';
   const isFullyReceived =

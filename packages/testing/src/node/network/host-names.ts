@@ -1,7 +1,7 @@
 import { PolderError } from '@polder/core/base';
 
 const HOST_NAME = /^(?=.{1,253}$)[a-z_\d-]+(?:\.[a-z_\d-]+)*$/;
-const RESERVED = /^(?:localhost|member-\d+|[\d.]+)$/;
+const RESERVED_NAME = /^(?:localhost|member-\d+|[\d.]+)$/;
 
 /**
  * The host names and addresses of all members. Member 2 is `member-2` and `10.0.0.2`, and may also have a custom name.
@@ -13,7 +13,7 @@ export class HostNames {
   constructor(customNames: readonly (string | undefined)[]) {
     this.#hostnames = customNames.map((customName, index) => {
       const name = customName?.toLowerCase() ?? `member-${index + 1}`;
-      if (name === `member-${index + 1}` || (HOST_NAME.test(name) && !RESERVED.test(name))) return name;
+      if (name === `member-${index + 1}` || (HOST_NAME.test(name) && !RESERVED_NAME.test(name))) return name;
       const advice = 'use a name such as "redis" or "api.example.com", without a scheme or port';
       throw new PolderError('InvalidHostName', `${JSON.stringify(customName)} is not a valid host name: ${advice}`);
     });

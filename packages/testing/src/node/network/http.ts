@@ -5,7 +5,7 @@ import { urlToHttpOptions } from 'node:url';
 import { nodeError } from '../errors.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
 import { type Context, findCallback, findOptions } from './context.ts';
-import { rejectOptions } from './error.ts';
+import { rejectUnsupportedOptions } from './error.ts';
 import { createServerClass, matchInstancesOf } from './server.ts';
 import { connectSocket, Socket } from './socket.ts';
 import { connectTls, enableTls, type TlsOptions } from './tls.ts';
@@ -20,7 +20,7 @@ type OnResponse = (response: http.IncomingMessage) => void;
  */
 export function createAgentClass(context: Context, scheme: Scheme): AgentClass {
   function Agent(this: object | undefined, options: http.AgentOptions = {}): object {
-    rejectOptions('an agent', options, { proxyEnv: 'the simulated network has no proxies' });
+    rejectUnsupportedOptions('an agent', options, { proxyEnv: 'the simulated network has no proxies' });
     const agent = this instanceof http.Agent ? this : Object.create(Agent.prototype);
     Reflect.apply(http.Agent, agent, [options]);
     return Object.assign(agent, scheme === 'https' && { defaultPort: 443, protocol: 'https:' });
@@ -50,7 +50,7 @@ export function createHttpModule(context: Context, scheme: Scheme): Exports {
   }
   const Server = createServerClass(http.Server, context, (server, args) => {
     const options = findOptions<http.ServerOptions & TlsOptions>(args);
-    const ServerResponse = createDatedResponseClass(options.ServerResponse ?? http.ServerResponse, context);
+    const ServerResponse = createResponseClass(options.ServerResponse ?? http.ServerResponse, context);
     Reflect.apply(http.Server, server, [{ ...options, ServerResponse }, findCallback(args)]);
     enforceTimeouts(server, context);
     if (scheme === 'http') return;
@@ -78,12 +78,12 @@ export function createHttpModule(context: Context, scheme: Scheme): Exports {
   return exports;
 }
 
-let latestDate = { second: Number.NaN, text: '' };
+let cachedDate = { second: Number.NaN, text: '' };
 
 export function formatHttpDate({ host }: Context): string {
   const second = Math.floor(host.wallMs() / 1_000);
-  if (second !== latestDate.second) latestDate = { second, text: new Date(1_000 * second).toUTCString() };
-  return latestDate.text;
+  if (second !== cachedDate.second) cachedDate = { second, text: new Date(1_000 * second).toUTCString() };
+  return cachedDate.text;
 }
 
 interface ResponseInternals {
@@ -96,7 +96,7 @@ interface ResponseInternals {
  * Creates a response class whose `Date` header uses the member's clock instead of the real time. The override is set on
  * each instance, because Express replaces the prototype of responses.
  */
-export function createDatedResponseClass(Base: new (...args: never[]) => object, context: Context): unknown {
+export function createResponseClass(Base: new (...args: never[]) => object, context: Context): unknown {
   function storeHeader(this: ResponseInternals, firstLine: string, headers: object | null): void {
     const { sendDate } = this;
     const names = Array.isArray(headers)

@@ -1,7 +1,7 @@
 import * as http from 'node:http';
 import * as http2 from 'node:http2';
 import { type Context, createDispatcher, findCallback, findOptions } from './context.ts';
-import { createDatedResponseClass, enforceTimeouts, formatHttpDate, getInternalField } from './http.ts';
+import { createResponseClass, enforceTimeouts, formatHttpDate, getInternalField } from './http.ts';
 import { createListen } from './server.ts';
 import { connectSocket, Socket } from './socket.ts';
 import { connectTls, enableTls, TLSSocket, type TlsOptions } from './tls.ts';
@@ -39,7 +39,7 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
     const optionsWithoutKeys = Object.entries(options).filter(
       ([name]) => !/^(?:ca|cert|crl|dhparam|key|passphrase|pfx)$/.test(name),
     );
-    const ServerResponse = createDatedResponseClass(http.ServerResponse, context);
+    const ServerResponse = createResponseClass(http.ServerResponse, context);
     const responseOptions = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
     const server = http2.createSecureServer(
       { ...responseOptions, ...Object.fromEntries(optionsWithoutKeys) } as object,

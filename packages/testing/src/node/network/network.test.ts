@@ -2,7 +2,7 @@
 import { type FaultSource, network, partition, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
 import type { Host } from '../../runtime/host.ts';
-import { runProgram } from '../lines.test-support.ts';
+import { runProgram } from '../run-program.test-support.ts';
 import type { Connection } from './connection.ts';
 import { HostNames } from './host-names.ts';
 import { Network } from './network.ts';

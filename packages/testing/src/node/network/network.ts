@@ -1,11 +1,11 @@
 import { isIP } from 'node:net';
 import type { Host } from '../../runtime/host.ts';
-import { Connection, type ConnectionAddress, type Wire } from './connection.ts';
+import { Connection, type ConnectionAddress, type Transport } from './connection.ts';
 import { systemError } from './error.ts';
 import { type Endpoint, getMemberAddress, type HostNames, isLoopback, NO_PORT } from './host-names.ts';
 import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
 
-export const LOOPBACK_US = 10;
+export const LOOPBACK_LATENCY_US = 10;
 /** The first port for servers that listen on port 0. Ephemeral client ports are below it. */
 const FIRST_DYNAMIC_PORT = 49_152;
 const FIRST_EPHEMERAL_PORT = 32_768;
@@ -17,14 +17,14 @@ export interface Binding extends Endpoint {
   /** Whether other shared bindings may use the same port, as with `SO_REUSEPORT`. */
   readonly isShared?: boolean;
   /** Bindings to port 0 that have the same group get the same port, like `node:cluster` workers. */
-  readonly group?: string | undefined;
+  readonly portGroup?: string | undefined;
 }
 
 export interface Listener extends Binding {
   readonly accept: (connection: Connection) => void;
 }
 
-export interface Receiver extends Binding {
+export interface UdpBinding extends Binding {
   /** The multicast groups that the socket has joined. */
   readonly multicastGroups: ReadonlySet<string>;
   readonly receive: (bytes: Uint8Array, from: Endpoint) => void;
@@ -32,31 +32,31 @@ export interface Receiver extends Binding {
 
 /** The network stack of a member's kernel: connections and ports. All processes of the member share it. */
 export class Network {
-  readonly names: HostNames;
+  readonly hostNames: HostNames;
   /** This member's address, as seen by other members. */
   readonly address: string;
   /** Whether a process has loaded `node:http2`. */
   hasHttp2 = false;
   #host: Pick<Host, 'member' | 'members' | 'draw' | 'nowUs' | 'send' | 'setTimer'>;
-  readonly #wire: Wire;
+  readonly #transport: Transport;
   readonly #connections = new Map<number, Connection>();
   /** Passively opened connections, by peer and the peer's connection ID. Used to detect duplicate SYNs. */
-  readonly #incoming = new Map<string, { readonly connection: Connection; readonly target: Endpoint }>();
+  readonly #inboundConnections = new Map<string, { readonly connection: Connection; readonly target: Endpoint }>();
   readonly #listeners = new Set<Listener>();
-  readonly #receivers = new Set<Receiver>();
+  readonly #udpBindings = new Set<UdpBinding>();
 
   constructor(host: Host, names: HostNames) {
-    this.names = names;
+    this.hostNames = names;
     this.address = getMemberAddress(host.member);
     this.#host = host;
-    this.#wire = {
+    this.#transport = {
       send: (peer, segment) => this.#send(peer, segment),
       nowUs: () => this.#host.nowUs(),
       setTimer: (afterUs, callback) => this.#host.setTimer(afterUs, callback),
       onClosed: (connection) => {
         const key = toConnectionKey(connection.peer, connection.peerId);
         this.#connections.delete(connection.id);
-        if (this.#incoming.get(key)?.connection === connection) this.#incoming.delete(key);
+        if (this.#inboundConnections.get(key)?.connection === connection) this.#inboundConnections.delete(key);
       },
     };
   }
@@ -65,12 +65,12 @@ export class Network {
   lookup(host: string, family = 0): string[] {
     if (isIP(host) !== 0) return [host];
     if (/^localhost\.?$/i.test(host)) return [family === 6 ? '::1' : '127.0.0.1'];
-    return family === 6 ? [] : this.names.findMembers(host).map(getMemberAddress);
+    return family === 6 ? [] : this.hostNames.findMembers(host).map(getMemberAddress);
   }
 
   /** Whether a server of this member accepts connections to this address. */
   isListening(target: Endpoint): boolean {
-    return [...this.#listeners].some((listener) => reaches(target, listener));
+    return [...this.#listeners].some((listener) => matchesBinding(target, listener));
   }
 
   /** Returns the TCP ports on which servers of this member listen, in ascending order. */
@@ -88,13 +88,13 @@ export class Network {
   }
 
   /** Like `listen`, for datagrams. */
-  bind(receiver: Receiver): Receiver {
-    return this.#bind('bind', this.#receivers, receiver);
+  bind(receiver: UdpBinding): UdpBinding {
+    return this.#bind('bind', this.#udpBindings, receiver);
   }
 
-  unbind(binding: Listener | Receiver): void {
+  unbind(binding: Listener | UdpBinding): void {
     if ('accept' in binding) this.#listeners.delete(binding);
-    else this.#receivers.delete(binding);
+    else this.#udpBindings.delete(binding);
   }
 
   /** Opens a connection. Throws the same error as the `connect` system call if no member has the address. */
@@ -102,18 +102,18 @@ export class Network {
     const remote = { address: normalizeDestination(destination.address), port: destination.port };
     const isUnixSocket = remote.port === NO_PORT;
     if (isUnixSocket && !this.isListening(remote)) throw systemError('connect', 'ENOENT', remote);
-    const peer = isUnixSocket ? this.#host.member : this.#memberAt(remote.address);
+    const peer = isUnixSocket ? this.#host.member : this.#findMemberByAddress(remote.address);
     if (peer === undefined) throw systemError('connect', 'ENETUNREACH', remote);
     if (!isUnixSocket && [...this.#listeners].some((listener) => listener.port === localPort)) {
       throw systemError('connect', 'EADDRINUSE', remote);
     }
     const id = this.#newId();
-    const port = isUnixSocket ? NO_PORT : localPort || this.#ephemeralPort(id);
+    const port = isUnixSocket ? NO_PORT : localPort || this.#pickEphemeralPort(id);
     const local = { address: getSourceAddress(this.#host.member, remote.address), port };
     const synPayload = Buffer.from(`....${remote.address}`);
     synPayload.writeUInt16BE(Math.max(0, remote.port));
     synPayload.writeUInt16BE(Math.max(0, port), 2);
-    return this.#add({ id, peer, peerId: 0, local, remote }, synPayload);
+    return this.#addConnection({ id, peer, peerId: 0, local, remote }, synPayload);
   }
 
   /**
@@ -122,7 +122,7 @@ export class Network {
    */
   sendDatagram(fromPort: number, to: Endpoint, payload: Uint8Array): boolean {
     const address = normalizeDestination(to.address);
-    const member = this.#memberAt(address);
+    const member = this.#findMemberByAddress(address);
     const peers = isBroadcast(address) || isMulticast(address) ? this.#host.members : member ? [member] : [];
     const sequence = address === '::1' ? 0 : address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
     const segment = { ...SEGMENT_DEFAULTS, kind: 'datagram', from: fromPort, to: to.port, sequence, payload } as const;
@@ -134,10 +134,10 @@ export class Network {
    * Closes all ports and connections, as a kernel does when its processes are killed. From now on `onFrame` responds
    * through `send`. The member has no timers any more, so lost segments are not retransmitted.
    */
-  abandon(send: Host['send']): void {
+  closeAfterKill(send: Host['send']): void {
     this.#host = { ...this.#host, send, setTimer: () => () => {} };
     this.#listeners.clear();
-    this.#receivers.clear();
+    this.#udpBindings.clear();
     for (const connection of [...this.#connections.values()]) {
       if (connection.isOpen) connection.retransmit();
       connection.close();
@@ -149,11 +149,11 @@ export class Network {
     if (segment.kind === 'datagram') return this.#onDatagram(from, segment);
     if (segment.kind === 'open') return this.#onSyn(from, segment);
     const connection = this.#connections.get(segment.to);
-    const isKnown = connection?.peerId === 0 || connection?.peerId === segment.from;
-    if (connection === undefined || !isKnown) return this.#sendReset(from, segment);
-    const incoming = connection.isOpen ? undefined : this.#incoming.get(toConnectionKey(from, segment.from));
+    const isPeerIdValid = connection?.peerId === 0 || connection?.peerId === segment.from;
+    if (connection === undefined || !isPeerIdValid) return this.#sendReset(from, segment);
+    const incoming = connection.isOpen ? undefined : this.#inboundConnections.get(toConnectionKey(from, segment.from));
     if (incoming?.connection === connection && segment.kind !== 'reset') {
-      const listener = [...this.#listeners].find((each) => reaches(incoming.target, each));
+      const listener = [...this.#listeners].find((each) => matchesBinding(incoming.target, each));
       if (listener === undefined) return connection.reset();
       // Listeners that share a port are served round-robin.
       this.#listeners.delete(listener);
@@ -168,23 +168,23 @@ export class Network {
     const synPayload = Buffer.from(segment.payload);
     const [port, peerPort] = [synPayload.readUInt16BE(0), synPayload.readUInt16BE(2) || NO_PORT];
     const target = { address: synPayload.toString('utf8', 4), port: peerPort === NO_PORT ? NO_PORT : port };
-    const listener = [...this.#listeners].find((each) => reaches(target, each));
+    const listener = [...this.#listeners].find((each) => matchesBinding(target, each));
     if (listener === undefined) return this.#sendReset(from, segment);
     const key = toConnectionKey(from, segment.from);
     // An old duplicate SYN may open a connection that its sender has closed. The sender answers the SYN-ACK with an
     // RST.
-    if (this.#incoming.has(key)) return;
+    if (this.#inboundConnections.has(key)) return;
     const local = { address: mapAddressFor(listener, target.address), port: target.port };
     const remote = { address: mapAddressFor(listener, getSourceAddress(from, target.address)), port: peerPort };
-    const connection = this.#add({ id: this.#newId(), peer: from, peerId: segment.from, local, remote });
-    this.#incoming.set(key, { connection, target });
+    const connection = this.#addConnection({ id: this.#newId(), peer: from, peerId: segment.from, local, remote });
+    this.#inboundConnections.set(key, { connection, target });
   }
 
   #onDatagram(from: number, { from: fromPort, to: port, sequence, payload }: Segment): void {
     const address = sequence === 0 ? '::1' : [24, 16, 8, 0].map((shift) => (sequence >>> shift) & 255).join('.');
     const isBroadcastOrMulticast = isBroadcast(address) || isMulticast(address);
-    const receivers = [...this.#receivers].filter(
-      (each) => reaches({ address, port }, each) && (!isMulticast(address) || each.multicastGroups.has(address)),
+    const receivers = [...this.#udpBindings].filter(
+      (each) => matchesBinding({ address, port }, each) && (!isMulticast(address) || each.multicastGroups.has(address)),
     );
     for (const receiver of isBroadcastOrMulticast ? receivers : receivers.slice(-1)) {
       receiver.receive(payload, { address: mapAddressFor(receiver, getSourceAddress(from, address)), port: fromPort });
@@ -192,18 +192,18 @@ export class Network {
   }
 
   #bind<Bound extends Binding>(syscall: string, bindings: Set<Bound>, requested: Bound): Bound {
-    const { address, group } = requested;
+    const { address, portGroup } = requested;
     const isLocalAddress =
       isWildcard(address) || isLoopback(address) || address === this.address || isMulticast(address);
     if (!isLocalAddress && requested.port !== NO_PORT) throw systemError(syscall, 'EADDRNOTAVAIL', requested);
     let port = requested.port || FIRST_DYNAMIC_PORT;
-    const isTaken = (other: Bound): boolean => other.port === port;
-    while (requested.port === 0 && [...bindings].some(isTaken)) port++;
-    if (requested.port === 0 && group !== undefined)
-      port = [...bindings].find((other) => other.group === group)?.port ?? port;
+    const usesPort = (other: Bound): boolean => other.port === port;
+    while (requested.port === 0 && [...bindings].some(usesPort)) port++;
+    if (requested.port === 0 && portGroup !== undefined)
+      port = [...bindings].find((other) => other.portGroup === portGroup)?.port ?? port;
     const others = [...bindings].filter(({ isShared }) => isShared !== true || requested.isShared !== true);
     const bound = { ...requested, port };
-    if (others.some((other) => reaches(bound, other) || reaches(other, bound))) {
+    if (others.some((other) => matchesBinding(bound, other) || matchesBinding(other, bound))) {
       throw systemError(syscall, 'EADDRINUSE', requested);
     }
     bindings.add(bound);
@@ -218,7 +218,7 @@ export class Network {
     return 1 + this.#host.draw(2 ** 30);
   }
 
-  #ephemeralPort(id: number): number {
+  #pickEphemeralPort(id: number): number {
     const used = new Set([...this.#connections.values()].map(({ local }) => local.port));
     const count = FIRST_DYNAMIC_PORT - FIRST_EPHEMERAL_PORT;
     for (let attempt = 0; attempt < count; attempt++) {
@@ -228,8 +228,8 @@ export class Network {
     throw systemError('connect', 'EADDRNOTAVAIL');
   }
 
-  #add(address: ConnectionAddress, synPayload?: Uint8Array): Connection {
-    const connection = new Connection(this.#wire, address, synPayload);
+  #addConnection(address: ConnectionAddress, synPayload?: Uint8Array): Connection {
+    const connection = new Connection(this.#transport, address, synPayload);
     this.#connections.set(address.id, connection);
     return connection;
   }
@@ -237,11 +237,11 @@ export class Network {
   #send(peer: number, segment: Segment): void {
     const frame = encodeSegment(segment);
     const { member } = this.#host;
-    if (peer === member) this.#host.setTimer(LOOPBACK_US, () => this.onFrame(member, frame));
+    if (peer === member) this.#host.setTimer(LOOPBACK_LATENCY_US, () => this.onFrame(member, frame));
     else this.#host.send(peer, frame, segment.kind);
   }
 
-  #memberAt(address: string): number | undefined {
+  #findMemberByAddress(address: string): number | undefined {
     return isLoopback(address)
       ? this.#host.member
       : this.#host.members.find((each) => getMemberAddress(each) === address);
@@ -267,7 +267,7 @@ function normalizeDestination(address: string): string {
 }
 
 /** Whether this binding receives packets that are addressed to `target`. */
-function reaches(target: Endpoint, { address, port }: Endpoint): boolean {
+function matchesBinding(target: Endpoint, { address, port }: Endpoint): boolean {
   if (port !== target.port) return false;
   return address === target.address || address === '::' || (address === '0.0.0.0' && !target.address.includes(':'));
 }

@@ -19,7 +19,7 @@ export class SimulatedResponse extends Base {
   readonly #metadata: ResponseMetadata;
   /** The complete body, or a real `Response` that holds the body. */
   #content: Uint8Array | Response;
-  #isRead = false;
+  #isBodyUsed = false;
 
   constructor(body: Body | Response, metadata: ResponseMetadata) {
     super(null, metadata);
@@ -44,12 +44,12 @@ export class SimulatedResponse extends Base {
   }
 
   get bodyUsed(): boolean {
-    return this.#content instanceof Response ? this.#content.bodyUsed : this.#isRead;
+    return this.#content instanceof Response ? this.#content.bodyUsed : this.#isBodyUsed;
   }
 
   async text(): Promise<string> {
-    if (this.#content instanceof Response || this.#isRead) return this.#getRealResponse().text();
-    this.#isRead = true;
+    if (this.#content instanceof Response || this.#isBodyUsed) return this.#getRealResponse().text();
+    this.#isBodyUsed = true;
     return UTF8.decode(this.#content);
   }
 
@@ -82,7 +82,7 @@ export class SimulatedResponse extends Base {
   #getRealResponse(): Response {
     if (!(this.#content instanceof Response)) {
       this.#content = new Response(this.#content);
-      if (this.#isRead) void this.#content.arrayBuffer();
+      if (this.#isBodyUsed) void this.#content.arrayBuffer();
     }
     const type = this.headers.get('content-type');
     if (type !== null) this.#content.headers.set('content-type', type);

@@ -6,11 +6,11 @@ import * as net from 'node:net';
 import { nodeError } from '../errors.ts';
 import type { Connection } from './connection.ts';
 import { type Context, createDispatcher, findCallback, type Handle, makeCallable } from './context.ts';
-import { lookupError, rejectOptions, validatePort } from './error.ts';
+import { lookupError, rejectUnsupportedOptions, validatePort } from './error.ts';
 import { type Endpoint, NO_PORT, toAddressInfo } from './host-names.ts';
 import { type ConnectOptions, connectSocket, parseConnectArguments, Socket, type SocketOptions } from './socket.ts';
 
-const UNSUPPORTED = {
+const UNSUPPORTED_OPTIONS = {
   fd: 'simulated sockets have no file descriptors',
   handle: 'simulated sockets have no handles',
   _handle: 'simulated sockets have no handles',
@@ -43,8 +43,8 @@ export function createListen(context: Context): (this: net.Server, ...args: read
   return function listen(...args) {
     const server = this as Server;
     const options = parseConnectArguments<ListenOptions>(args);
-    rejectOptions('`listen`', options, UNSUPPORTED);
-    rejectOptions('a server', server, { blockList: 'the simulated network blocks no addresses' });
+    rejectUnsupportedOptions('`listen`', options, UNSUPPORTED_OPTIONS);
+    rejectUnsupportedOptions('a server', server, { blockList: 'the simulated network blocks no addresses' });
     if (server._handle) {
       throw nodeError('ERR_SERVER_ALREADY_LISTEN', 'Listen method has been called more than once without closing.');
     }
@@ -59,7 +59,7 @@ export function createListen(context: Context): (this: net.Server, ...args: read
       try {
         const [address] = options.path ? [options.path] : context.network.lookup(options.host || '::');
         if (address === undefined) throw lookupError(options.host ?? '');
-        open(server, context, { address, port }, options);
+        startListening(server, context, { address, port }, options);
         process.nextTick(() => server._handle && server.emit('listening'));
       } catch (error) {
         process.nextTick(() => server.emit('error', error));
@@ -72,17 +72,17 @@ export function createListen(context: Context): (this: net.Server, ...args: read
   };
 }
 
-function open(server: Server, context: Context, endpoint: Endpoint, options: ListenOptions): void {
+function startListening(server: Server, context: Context, endpoint: Endpoint, options: ListenOptions): void {
   const { network, handles, onListening } = context;
   const dispatch = createDispatcher(context);
   const isClusterShared = onListening !== undefined && options.exclusive !== true;
   const listener = network.listen({
     ...endpoint,
     isShared: isClusterShared || options.reusePort === true,
-    group: isClusterShared ? `${endpoint.address} ${endpoint.port}` : undefined,
+    portGroup: isClusterShared ? `${endpoint.address} ${endpoint.port}` : undefined,
     accept: (connection) => dispatch(() => accept(server, context, connection)),
   });
-  const handle: Handle = { keepsAlive: () => !server._unref, release: () => network.unbind(listener) };
+  const handle: Handle = { keepsAlive: () => !server._unref, closeResource: () => network.unbind(listener) };
   handles.add(handle);
   if (endpoint.port === NO_PORT) server._pipeName = endpoint.address;
   const getsockname = (out: object): number => {
@@ -92,7 +92,7 @@ function open(server: Server, context: Context, endpoint: Endpoint, options: Lis
   server._handle = {
     ...(endpoint.port !== NO_PORT && { getsockname }),
     close: () => {
-      handle.release();
+      handle.closeResource();
       handles.delete(handle);
     },
     ref: () => {},
@@ -102,7 +102,7 @@ function open(server: Server, context: Context, endpoint: Endpoint, options: Lis
 }
 
 function accept(server: Server, context: Context, connection: Connection): void {
-  const { allowHalfOpen, highWaterMark, keepAlive, keepAliveInitialDelay: seconds = 0 } = server;
+  const { allowHalfOpen, highWaterMark, keepAlive, keepAliveInitialDelay: delaySeconds = 0 } = server;
   if (server._connections >= server.maxConnections) {
     const [local, remote] = [toAddressInfo(connection.local), toAddressInfo(connection.remote)];
     connection.close();
@@ -111,7 +111,7 @@ function accept(server: Server, context: Context, connection: Connection): void 
       ...{ remoteAddress: remote.address, remotePort: remote.port, remoteFamily: remote.family },
     });
   }
-  const options = { allowHalfOpen, highWaterMark, keepAlive, keepAliveInitialDelay: seconds * 1_000 };
+  const options = { allowHalfOpen, highWaterMark, keepAlive, keepAliveInitialDelay: delaySeconds * 1_000 };
   const socket = Object.assign(new Socket(context, options), { server, _server: server });
   socket.attach(connection);
   if (server.pauseOnConnect) {
@@ -137,13 +137,13 @@ function accept(server: Server, context: Context, connection: Connection): void 
 export function createServerClass<ServerType extends net.Server>(
   RealServer: new () => ServerType,
   context: Context,
-  prepare = (server: ServerType, args: readonly unknown[]): void => void Reflect.apply(RealServer, server, args),
+  initialize = (server: ServerType, args: readonly unknown[]): void => void Reflect.apply(RealServer, server, args),
 ): ServerClass<ServerType> {
   function Server(this: ServerType | undefined, ...args: readonly unknown[]): ServerType {
     const server = Object.prototype.isPrototypeOf.call(Server.prototype, this as ServerType)
       ? (this as ServerType)
       : Object.create(Server.prototype);
-    prepare(server, args);
+    initialize(server, args);
     return server;
   }
   Object.setPrototypeOf(Server.prototype, RealServer.prototype);
@@ -167,17 +167,17 @@ export function matchInstancesOf<Class extends object>(
 
 /** Returns the simulated `node:net`. */
 export function createNetModule(context: Context): Record<string, unknown> {
-  const BoundSocket = class extends Socket {
+  const ProcessSocket = class extends Socket {
     constructor(options?: SocketOptions) {
       super(context, options);
     }
   };
   const CallableSocket = makeCallable(
-    matchInstancesOf(Object.defineProperty(BoundSocket, 'name', { value: 'Socket' }), Socket),
+    matchInstancesOf(Object.defineProperty(ProcessSocket, 'name', { value: 'Socket' }), Socket),
   );
   const Server = matchInstancesOf(createServerClass(net.Server, context), net.Server);
   const connect = (...args: readonly unknown[]): Socket =>
-    connectSocket(new BoundSocket(parseConnectArguments(args)), args);
+    connectSocket(new ProcessSocket(parseConnectArguments(args)), args);
   const { isIP, isIPv4, isIPv6, BlockList, SocketAddress } = net;
   return {
     ...{ isIP, isIPv4, isIPv6, BlockList, SocketAddress, Server, connect },

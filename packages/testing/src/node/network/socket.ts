@@ -4,16 +4,16 @@ import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import type { Connection } from './connection.ts';
 import { type Context, createDispatcher, type Dispatch, findCallback, type Handle } from './context.ts';
-import { lookupError, rejectOptions, systemError, validatePort } from './error.ts';
+import { lookupError, rejectUnsupportedOptions, systemError, validatePort } from './error.ts';
 import { type Endpoint, NO_PORT, toAddressInfo } from './host-names.ts';
-import { LOOPBACK_US } from './network.ts';
+import { LOOPBACK_LATENCY_US } from './network.ts';
 
 /** Linux's default idle time before the first keep-alive probe. */
 const KEEP_ALIVE_US = 7_200_000_000;
 /** How long Node tries each address of a host before it moves on to the next. */
 const ATTEMPT_TIMEOUT_MS = 250;
 
-const UNSUPPORTED = {
+const UNSUPPORTED_OPTIONS = {
   fd: 'simulated sockets have no file descriptors',
   handle: 'simulated sockets have no handles',
   blockList: 'the simulated network blocks no addresses',
@@ -73,22 +73,22 @@ export class Socket extends Duplex {
   #isReferenced = true;
   #hasReceivedEnd = false;
   /** Whether any traffic on this socket has been reported to the tracer. */
-  #isReported = false;
+  #hasReportedTraffic = false;
   #lastActivityUs = 0;
-  #cancelIdle: (() => void) | null = null;
-  #cancelAttempt: (() => void) | null = null;
+  #cancelIdleTimer: (() => void) | null = null;
+  #cancelConnectTimer: (() => void) | null = null;
   readonly #handle: Handle = {
     keepsAlive: () => {
       const isReading = this.#connection?.isReading === true && !this.#hasReceivedEnd;
       return this.#isReferenced && (this.connecting || isReading || this.#writeCallback !== null);
     },
-    release: () => this.#connection?.close(),
+    closeResource: () => this.#connection?.close(),
     // Node's HTTP adds a parser to its sockets.
-    free: () => (this as { readonly parser?: { close(): void } | null }).parser?.close(),
+    freeNativeResources: () => (this as { readonly parser?: { close(): void } | null }).parser?.close(),
   };
 
   constructor(context: Context, options: SocketOptions = {}) {
-    rejectOptions('a socket', options, UNSUPPORTED);
+    rejectUnsupportedOptions('a socket', options, UNSUPPORTED_OPTIONS);
     const { allowHalfOpen = false, keepAlive, keepAliveInitialDelay } = options;
     const names = ['highWaterMark', 'readableHighWaterMark', 'writableHighWaterMark'];
     const streamOptions = Object.fromEntries(names.map((name) => [name, Reflect.get(options, name)]));
@@ -97,7 +97,7 @@ export class Socket extends Duplex {
     this.#context = context;
     if (keepAlive === true) this.setKeepAlive(true, keepAliveInitialDelay);
     const onread: Partial<OnRead> | undefined = Reflect.get(options, 'onread');
-    if (onread?.buffer !== undefined && typeof onread.callback === 'function') this.#readInto(onread as OnRead);
+    if (onread?.buffer !== undefined && typeof onread.callback === 'function') this.#installOnRead(onread as OnRead);
     // Attach the signal only after `super`: an already aborted signal destroys the socket synchronously, and `_destroy`
     // needs the socket's fields to be initialized.
     const signal: AbortSignal | undefined = Reflect.get(options, 'signal');
@@ -126,19 +126,19 @@ export class Socket extends Duplex {
     const onConnect = findCallback(args);
     if (onConnect !== undefined) this.once('connect', onConnect);
     this.connecting = true;
-    this.#open();
+    this.#registerHandle();
     if (options.path) this.#tryAddresses([{ address: options.path, port }], options, []);
-    else this.#resolve(options, port);
+    else this.#resolveAndConnect(options, port);
     return this;
   }
 
-  #resolve(options: ConnectOptions, port: number): void {
+  #resolveAndConnect(options: ConnectOptions, port: number): void {
     const { network, isClient = false } = this.#context;
     const host = options.host || 'localhost';
     const onResolved = (error: Error | null, addresses: readonly string[]): void => {
       const [first] = addresses;
       if (isIP(host) === 0) process.nextTick(() => this.emit('lookup', error, first, first && isIP(first), host));
-      if (error !== null) return this.#schedule(LOOPBACK_US, () => this.destroy(error));
+      if (error !== null) return this.#setConnectTimer(LOOPBACK_LATENCY_US, () => this.destroy(error));
       const targets = addresses
         .slice(0, options.autoSelectFamily === false ? 1 : undefined)
         .map((address) => ({ address, port }));
@@ -168,29 +168,29 @@ export class Socket extends Duplex {
       );
     }
     const tryNext = (error: Error): void => {
-      this.#cancelAttempt?.();
+      this.#cancelConnectTimer?.();
       this.#connection?.close();
       this.#tryAddresses(others, options, [...errors, error]);
     };
     try {
-      this.#listenTo(this.#context.network.connect(target, options.localPort), tryNext);
+      this.#useConnection(this.#context.network.connect(target, options.localPort), tryNext);
       if (others.length > 0)
-        this.#schedule(1_000 * (options.autoSelectFamilyAttemptTimeout ?? ATTEMPT_TIMEOUT_MS), () =>
+        this.#setConnectTimer(1_000 * (options.autoSelectFamilyAttemptTimeout ?? ATTEMPT_TIMEOUT_MS), () =>
           tryNext(systemError('connect', 'ETIMEDOUT', target)),
         );
     } catch (error) {
-      this.#schedule(LOOPBACK_US, () => tryNext(error as Error));
+      this.#setConnectTimer(LOOPBACK_LATENCY_US, () => tryNext(error as Error));
     }
   }
 
-  #schedule(afterUs: number, action: () => void): void {
-    this.#cancelAttempt = this.#context.host.setTimer(afterUs, () => this.#dispatch(action));
+  #setConnectTimer(afterUs: number, action: () => void): void {
+    this.#cancelConnectTimer = this.#context.host.setTimer(afterUs, () => this.#dispatch(action));
   }
 
   /** Attaches this socket to an open connection, such as one that a server has accepted. */
   attach(connection: Connection): void {
-    this.#open();
-    this.#listenTo(connection, (error) => this.destroy(error));
+    this.#registerHandle();
+    this.#useConnection(connection, (error) => this.destroy(error));
   }
 
   /** Hands the open connection over to another socket, along with its unread data. */
@@ -201,35 +201,35 @@ export class Socket extends Duplex {
     return { connection, unread: this.removeAllListeners('data').read() };
   }
 
-  #open(): void {
+  #registerHandle(): void {
     this.#dispatch = createDispatcher(this.#context);
     this.#context.handles.add(this.#handle);
-    this.#touch();
+    this.#restartIdleTimer();
   }
 
-  #listenTo(connection: Connection, onRefused: (error: Error) => void): void {
+  #useConnection(connection: Connection, onConnectError: (error: Error) => void): void {
     this.#connection = connection;
     this.#applyKeepAlive();
     connection.events = {
       onOpen: () =>
         this.#dispatch(() => {
-          this.#cancelAttempt?.();
+          this.#cancelConnectTimer?.();
           this.connecting = false;
-          this.#touch();
+          this.#restartIdleTimer();
           this.emit('connect');
           this.flushDeferredWrite();
           this.emit('ready');
         }),
       onData: (bytes) =>
         this.#dispatch(() => {
-          this.#touch();
+          this.#restartIdleTimer();
           return this.receive(bytes);
         }),
       onEnd: () => {
         this.#hasReceivedEnd = true;
         this.#dispatch(() => this.receiveEnd());
       },
-      onError: (error) => this.#dispatch(() => (this.connecting ? onRefused(error) : void this.destroy(error))),
+      onError: (error) => this.#dispatch(() => (this.connecting ? onConnectError(error) : void this.destroy(error))),
     };
   }
 
@@ -265,7 +265,7 @@ export class Socket extends Duplex {
 
   // ── The stream ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #readInto({ buffer, callback }: OnRead): void {
+  #installOnRead({ buffer, callback }: OnRead): void {
     const emit = this.emit.bind(this);
     // As Node does, ask for each buffer before its data arrives.
     const nextBuffer = (): Uint8Array => (typeof buffer === 'function' ? buffer() : buffer);
@@ -308,12 +308,12 @@ export class Socket extends Duplex {
       this.#deferredWrite = () => this._write(chunk, encoding, done);
       return;
     }
-    this.#touch();
+    this.#restartIdleTimer();
     let isAsync = false;
     const finish = (): void => {
       this.#writeCallback = null;
       this.#sentBytes += chunk.length;
-      this.#touch();
+      this.#restartIdleTimer();
       done();
     };
     this.#connection?.write(chunk, () => (isAsync ? this.#dispatch(finish) : finish()));
@@ -335,14 +335,15 @@ export class Socket extends Duplex {
       'ERR_SOCKET_CLOSED_BEFORE_CONNECTION',
       'Socket closed before the connection was established',
     ] as const;
-    if (this.#isReported || error) this.#report('close', error ? { error: Object(error).code ?? error.name } : {});
+    if (this.#hasReportedTraffic || error)
+      this.#report('close', error ? { error: Object(error).code ?? error.name } : {});
     const [writeCallback, wasConnecting] = [this.#writeCallback, this.connecting];
     this.connecting = false;
     this.#writeCallback = null;
     this.#deferredWrite = null;
-    this.#cancelIdle?.();
-    this.#cancelIdle = null;
-    this.#cancelAttempt?.();
+    this.#cancelIdleTimer?.();
+    this.#cancelIdleTimer = null;
+    this.#cancelConnectTimer?.();
     this.#connection?.close();
     done(error);
     writeCallback?.(wasConnecting ? nodeError(...closedBeforeConnect) : (error ?? systemError('write', 'ECANCELED')));
@@ -366,7 +367,7 @@ export class Socket extends Duplex {
     if (this.#connection === null || Reflect.get(this, 'parser') || Reflect.get(this, '_httpMessage')) return;
     const reportAction = this.#context.host.here();
     if (reportAction === null) return;
-    this.#isReported = true;
+    this.#hasReportedTraffic = true;
     const { peer, local, remote } = this.#connection;
     const endpoints = [`${this.#context.host.member}:${local.port}`, `${peer}:${remote.port}`];
     const route = (action === 'receive' ? endpoints.reverse() : endpoints).join(' ');
@@ -397,24 +398,24 @@ export class Socket extends Duplex {
     this.timeout = ms;
     if (onTimeout !== undefined && ms === 0) this.off('timeout', onTimeout);
     else if (onTimeout !== undefined) this.once('timeout', onTimeout);
-    this.#cancelIdle?.();
-    this.#cancelIdle = null;
-    this.#touch();
+    this.#cancelIdleTimer?.();
+    this.#cancelIdleTimer = null;
+    this.#restartIdleTimer();
     return this;
   }
 
-  #touch(): void {
+  #restartIdleTimer(): void {
     this.#lastActivityUs = this.#context.host.nowUs();
-    if (this.#cancelIdle === null && this.timeout && !this.destroyed) this.#startIdleTimer();
+    if (this.#cancelIdleTimer === null && this.timeout && !this.destroyed) this.#startIdleTimer();
   }
 
   #startIdleTimer(): void {
     const { host } = this.#context;
     const remainingUs = (): number => this.#lastActivityUs + 1_000 * Math.ceil(this.timeout ?? 0) - host.nowUs();
-    this.#cancelIdle = host.setTimer(
+    this.#cancelIdleTimer = host.setTimer(
       remainingUs(),
       () => {
-        this.#cancelIdle = null;
+        this.#cancelIdleTimer = null;
         if (remainingUs() > 0) this.#startIdleTimer();
         else this.#dispatch(() => this.emit('timeout'));
       },

@@ -8,17 +8,17 @@ import * as net from 'node:net';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import { type Context, findCallback, findOptions } from './context.ts';
-import { rejectOptions } from './error.ts';
+import { rejectUnsupportedOptions } from './error.ts';
 import { createServerClass, matchInstancesOf } from './server.ts';
 import { type ConnectOptions, connectSocket, parseConnectArguments, Socket } from './socket.ts';
 
 /** The prefix of a handshake line. Real handshakes begin with the same byte, so protocol sniffing works. */
-const HELLO = '\x16TLS ';
+const HELLO_PREFIX = '\x16TLS ';
 
 const HANDSHAKE_TIMEOUT_MS = 120_000;
 
 const NO_CERTIFICATES = 'simulated TLS has no certificates or keys';
-const UNSUPPORTED = {
+const UNSUPPORTED_OPTIONS = {
   checkServerIdentity: NO_CERTIFICATES,
   SNICallback: NO_CERTIFICATES,
   pskCallback: NO_CERTIFICATES,
@@ -62,24 +62,24 @@ export class TLSSocket extends Socket {
   #handshakeBytes = Buffer.alloc(0);
 
   /** If `plainSocket` is given, the TLS socket takes over its connection. */
-  constructor(context: Context, inner: unknown, options: TlsOptions = {}) {
+  constructor(context: Context, plainSocket: unknown, options: TlsOptions = {}) {
     checkOptions(options);
-    if (inner && !(inner instanceof Socket))
+    if (plainSocket && !(plainSocket instanceof Socket))
       throw new NotSimulated('TLS over a stream', 'it needs a `node:net` socket');
-    super(context, inner instanceof Socket ? { ...options, allowHalfOpen: inner.allowHalfOpen } : options);
+    super(context, plainSocket instanceof Socket ? { ...options, allowHalfOpen: plainSocket.allowHalfOpen } : options);
     this.#options = options;
-    if (!(inner instanceof Socket)) {
+    if (!(plainSocket instanceof Socket)) {
       this.once('connect', () => this.#sendClientHello());
       return;
     }
-    this.once('close', () => inner.destroy());
-    inner.once('close', () => this.destroy()).on('error', (error) => this.destroy(error));
-    if (inner.pending) inner.once('connect', () => process.nextTick(() => this.#takeOver(inner)));
-    else this.#takeOver(inner);
+    this.once('close', () => plainSocket.destroy());
+    plainSocket.once('close', () => this.destroy()).on('error', (error) => this.destroy(error));
+    if (plainSocket.pending) plainSocket.once('connect', () => process.nextTick(() => this.#takeOver(plainSocket)));
+    else this.#takeOver(plainSocket);
   }
 
-  #takeOver(inner: Socket): void {
-    const { connection, unread } = inner.detach();
+  #takeOver(plainSocket: Socket): void {
+    const { connection, unread } = plainSocket.detach();
     if (connection === null || this.destroyed) return connection?.close();
     this.attach(connection);
     this.#sendClientHello();
@@ -98,7 +98,7 @@ export class TLSSocket extends Socket {
   }
 
   #sendHello(hello: Hello): void {
-    this.sendProtocolBytes(Buffer.from(`${HELLO}${JSON.stringify(hello)}\n`));
+    this.sendProtocolBytes(Buffer.from(`${HELLO_PREFIX}${JSON.stringify(hello)}\n`));
   }
 
   protected override isReady(): boolean {
@@ -108,14 +108,14 @@ export class TLSSocket extends Socket {
   protected override receive(bytes: Buffer): boolean {
     if (!this.secureConnecting) return super.receive(bytes);
     this.#handshakeBytes = Buffer.concat([this.#handshakeBytes, bytes]);
-    const start = this.#handshakeBytes.toString('latin1', 0, HELLO.length);
-    if (!HELLO.startsWith(start)) {
+    const start = this.#handshakeBytes.toString('latin1', 0, HELLO_PREFIX.length);
+    if (!HELLO_PREFIX.startsWith(start)) {
       const isHttp = /^(?:GET|POST|HEAD|PUT) /.test(start);
       return this.#fail(isHttp ? 'HTTP_REQUEST' : 'WRONG_VERSION_NUMBER', 'the peer does not speak TLS');
     }
     const end = this.#handshakeBytes.indexOf('\n');
     if (end < 0) return true;
-    const hello: Hello = JSON.parse(this.#handshakeBytes.toString('utf8', HELLO.length, end));
+    const hello: Hello = JSON.parse(this.#handshakeBytes.toString('utf8', HELLO_PREFIX.length, end));
     if (!(this.#options.isServer === true ? this.#onClientHello(hello) : this.#onServerHello(hello))) return false;
     this.secureConnecting = false;
     this.emit('secure');
@@ -197,7 +197,7 @@ for (const name of [...CERTIFICATE_METHODS, ...KEY_METHODS]) {
 
 function checkOptions(options: TlsOptions): void {
   const isDefault = options.checkServerIdentity === checkServerIdentity;
-  rejectOptions('TLS', isDefault ? { ...options, checkServerIdentity: null } : options, UNSUPPORTED);
+  rejectUnsupportedOptions('TLS', isDefault ? { ...options, checkServerIdentity: null } : options, UNSUPPORTED_OPTIONS);
 }
 
 function getAlpnProtocols({ ALPNProtocols = [] }: TlsOptions): string[] {
@@ -234,9 +234,9 @@ export function enableTls(server: EventEmitter, context: Context, options: TlsOp
 
 /** Returns the simulated `node:tls`. */
 export function createTlsModule(context: Context): Record<string, unknown> {
-  const BoundTlsSocket = class extends TLSSocket {
-    constructor(inner?: unknown, options?: TlsOptions) {
-      super(context, inner, options);
+  const ProcessTlsSocket = class extends TLSSocket {
+    constructor(plainSocket?: unknown, options?: TlsOptions) {
+      super(context, plainSocket, options);
     }
   };
   const Server = createServerClass(net.Server, context, (server, args) => {
@@ -248,7 +248,7 @@ export function createTlsModule(context: Context): Record<string, unknown> {
   });
   return {
     Server,
-    TLSSocket: matchInstancesOf(Object.defineProperty(BoundTlsSocket, 'name', { value: 'TLSSocket' }), TLSSocket),
+    TLSSocket: matchInstancesOf(Object.defineProperty(ProcessTlsSocket, 'name', { value: 'TLSSocket' }), TLSSocket),
     checkServerIdentity,
     connect: (...args: readonly unknown[]) => connectTls(context, ...args),
     createSecureContext: ({ cert, pfx }: TlsOptions = {}) => ({ cert, pfx, context: {} }),

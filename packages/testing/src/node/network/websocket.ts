@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import * as http from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Context } from './context.ts';
-import { rejectOptions } from './error.ts';
+import { rejectUnsupportedOptions } from './error.ts';
 import { createAgentClass } from './http.ts';
 
 const STATES = { CONNECTING: 0, OPEN: 1, CLOSING: 2, CLOSED: 3 };
@@ -36,7 +36,7 @@ class Client extends EventTarget {
     super();
     const options =
       typeof init === 'string' || Array.isArray(init) ? { protocols: init } : (init as Exclude<Init, Protocols>);
-    rejectOptions('`WebSocket`', options, { dispatcher: "it would use undici's connections" });
+    rejectUnsupportedOptions('`WebSocket`', options, { dispatcher: "it would use undici's connections" });
     const url = URL.parse(String(address).replace(/^http/, 'ws'));
     if (url === null || !/^wss?:$/.test(url.protocol))
       throw new DOMException('expected a ws: or wss: url', 'SyntaxError');
@@ -93,14 +93,14 @@ class Client extends EventTarget {
     this.#sendQueue = this.#sendQueue.then(async () => {
       const payload = await content;
       const { length } = payload;
-      const [lengthCode, bytes] = length < 126 ? [length, 0] : length < 65_536 ? [126, 2] : [127, 8];
-      const size = Buffer.alloc(8);
-      size.writeUIntBE(length, 2, 6);
+      const [lengthCode, lengthBytes] = length < 126 ? [length, 0] : length < 65_536 ? [126, 2] : [127, 8];
+      const extendedLength = Buffer.alloc(8);
+      extendedLength.writeUIntBE(length, 2, 6);
       // An all-zero mask keeps the payload readable in reports. Masking only exists to protect proxies.
       this.#socket?.write(
         Buffer.concat([
           Buffer.from([128 | opcode, 128 | lengthCode]),
-          size.subarray(8 - bytes),
+          extendedLength.subarray(8 - lengthBytes),
           Buffer.alloc(4),
           payload,
         ]),
@@ -112,7 +112,7 @@ class Client extends EventTarget {
     this.#buffered = Buffer.concat([this.#buffered, bytes]);
     while (this.#buffered.length >= 2 && this.#closeFrame === null) {
       const buffered = this.#buffered;
-      const [first = 0, lengthCode = 0] = buffered;
+      const [firstByte = 0, lengthCode = 0] = buffered;
       const start = lengthCode < 126 ? 2 : lengthCode === 126 ? 4 : 10;
       if (buffered.length < start) return;
       const end =
@@ -120,7 +120,7 @@ class Client extends EventTarget {
         (lengthCode < 126 ? lengthCode : lengthCode === 126 ? buffered.readUInt16BE(2) : buffered.readUIntBE(4, 6));
       if (buffered.length < end) return;
       this.#buffered = buffered.subarray(end);
-      this.#onFrame(first & 15, first >= 128, buffered.subarray(start, end));
+      this.#onFrame(firstByte & 15, firstByte >= 128, buffered.subarray(start, end));
     }
   }
 
@@ -140,8 +140,8 @@ class Client extends EventTarget {
     this.#fragments.push(payload);
     if (!isLast) return;
     const message = new Uint8Array(Buffer.concat(this.#fragments.splice(0)));
-    const binary = (): unknown => (this.binaryType === 'blob' ? new Blob([message]) : message.buffer);
-    const data = this.#isText ? Buffer.from(message).toString() : binary();
+    const toBinaryData = (): unknown => (this.binaryType === 'blob' ? new Blob([message]) : message.buffer);
+    const data = this.#isText ? Buffer.from(message).toString() : toBinaryData();
     if (this.readyState === STATES.OPEN)
       this.#fire(new MessageEvent('message', { data, origin: new URL(this.url).origin }));
   }

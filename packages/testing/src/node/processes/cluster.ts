@@ -84,7 +84,7 @@ class Primary extends EventEmitter {
     const { exec, args, ...options } = this.settings as Settings;
     const id = ++this.#lastId;
     // Emits the event on both the worker and the cluster.
-    const emitOnBoth = (event: string, ...rest: readonly unknown[]): void => {
+    const emitWorkerEvent = (event: string, ...rest: readonly unknown[]): void => {
       worker.emit(event, ...rest);
       this.emit(event, worker, ...rest);
     };
@@ -96,7 +96,7 @@ class Primary extends EventEmitter {
       { ...options, env: { ...createChildEnv(primaryProcess), ...env } },
       (workerProcess) => {
         const self = becomeWorker(workerProcess, id, (callback) =>
-          primaryProcess.schedule(() => callback(worker, emitOnBoth)),
+          primaryProcess.schedule(() => callback(worker, emitWorkerEvent)),
         );
         requestDisconnect = () => workerProcess.schedule(() => self.disconnect());
       },
@@ -106,12 +106,12 @@ class Primary extends EventEmitter {
     child.once('disconnect', () => {
       worker.exitedAfterDisconnect ??= false;
       worker.state = 'disconnected';
-      emitOnBoth('disconnect');
+      emitWorkerEvent('disconnect');
     });
     child.once('exit', (code, signal) => {
       worker.state = 'dead';
       delete this.workers[id];
-      emitOnBoth('exit', code, signal);
+      emitWorkerEvent('exit', code, signal);
     });
     this.workers[id] = worker;
     process.nextTick(() => this.emit('fork', worker));
@@ -127,7 +127,7 @@ class Primary extends EventEmitter {
 }
 
 /** A callback that a worker sends to its primary. The primary calls it with the `Worker` object for that worker. */
-type PrimaryCallback = (worker: Worker, emitOnBoth: (event: string, ...rest: readonly unknown[]) => void) => void;
+type PrimaryCallback = (worker: Worker, emitWorkerEvent: (event: string, ...rest: readonly unknown[]) => void) => void;
 
 /** Turns a new process into a worker, and returns its `cluster.worker`. */
 function becomeWorker(
@@ -158,21 +158,26 @@ function becomeWorker(
   workerProcess.context.onListening = (server, { address, port }) => {
     servers.add(server);
     const addressType = port === NO_PORT ? -1 : 4;
-    sendToPrimary((worker, emitOnBoth) => {
+    sendToPrimary((worker, emitWorkerEvent) => {
       worker.state = 'listening';
-      emitOnBoth('listening', { addressType, address: address === '::' ? null : address, port, fd: undefined });
+      emitWorkerEvent('listening', { addressType, address: address === '::' ? null : address, port, fd: undefined });
     });
   };
-  sendToPrimary((worker, emitOnBoth) => {
+  sendToPrimary((worker, emitWorkerEvent) => {
     worker.state = 'online';
-    emitOnBoth('online');
+    emitWorkerEvent('online');
   });
   return self;
 }
 
 /** Returns the simulated `node:cluster`. */
 export function createClusterModule(currentProcess: RunningProcess): object {
-  const { cluster: role } = currentProcess.workerExports;
-  if (role === undefined) return Object.assign(new Primary(currentProcess), POLICIES, { Worker });
-  return Object.assign(new EventEmitter(), role, { isPrimary: false, isMaster: false, isWorker: true, Worker });
+  const { cluster: clusterExports } = currentProcess.workerExports;
+  if (clusterExports === undefined) return Object.assign(new Primary(currentProcess), POLICIES, { Worker });
+  return Object.assign(new EventEmitter(), clusterExports, {
+    isPrimary: false,
+    isMaster: false,
+    isWorker: true,
+    Worker,
+  });
 }

@@ -5,14 +5,14 @@ import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../errors.ts';
 import { createDispatcher, findCallback, findOptions, type Handle } from '../network/context.ts';
-import { rejectOptions } from '../network/error.ts';
+import { rejectUnsupportedOptions } from '../network/error.ts';
 import { type Exports, NotSimulated, withStubs } from '../not-simulated.ts';
-import type { Code, Exit, RunningProcess } from './machine.ts';
+import type { Executable, Exit, RunningProcess } from './machine.ts';
 
 const STOP_SIGNALS = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'];
 const NO_PIPES = 'simulated processes have no pipes; they share the output of their parent';
 
-const UNSUPPORTED = {
+const UNSUPPORTED_OPTIONS = {
   detached: 'all processes of a member end when its main process does',
   execPath: 'only Node runs in the simulator',
   gid: 'simulated processes have no groups',
@@ -34,7 +34,7 @@ export interface ForkOptions {
 type SendCallback = (error: Error | null) => void;
 
 /** Returns the code of the file that a program starts. */
-export function resolveCode(parent: RunningProcess, file: string | URL): Code {
+export function resolveCode(parent: RunningProcess, file: string | URL): Executable {
   const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(parent.process.cwd(), file);
   return parent.machine.options.getCode(path);
 }
@@ -45,8 +45,8 @@ export function createChildEnv(parent: RunningProcess, env?: object): Record<str
   return Object.fromEntries(entries.flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])));
 }
 
-export function rejectFlags(apiName: string, { execArgv = [] }: Pick<ForkOptions, 'execArgv'>): void {
-  rejectOptions(
+export function rejectExecArgv(apiName: string, { execArgv = [] }: Pick<ForkOptions, 'execArgv'>): void {
+  rejectUnsupportedOptions(
     apiName,
     { execArgv: execArgv[0] },
     { execArgv: 'all simulated processes share one real Node process' },
@@ -148,22 +148,22 @@ export class ChildProcess extends EventEmitter {
     file: string | URL,
     args: readonly unknown[],
     options: ForkOptions,
-    prepare?: (child: RunningProcess) => void,
+    beforeRun?: (child: RunningProcess) => void,
   ) {
     super();
     const streams = [options.stdio ?? []].flat();
-    rejectOptions('`fork`', options, UNSUPPORTED);
-    rejectOptions(
+    rejectUnsupportedOptions('`fork`', options, UNSUPPORTED_OPTIONS);
+    rejectUnsupportedOptions(
       '`fork`',
       { stdio: streams.some((each) => !/^(?:inherit|ignore|ipc|[012])$/.test(`${each}`)) },
       { stdio: NO_PIPES },
     );
-    rejectFlags('`fork`', options);
+    rejectExecArgv('`fork`', options);
     const dispatch = createDispatcher(parent.context);
     // A channel with listeners keeps both processes alive.
     const handle: Handle = {
       keepsAlive: () => this.#isReferenced || parentEnd.hasListeners,
-      release: () => parentEnd.close(),
+      closeResource: () => parentEnd.close(),
     };
     const onExit = (exit: Exit): void => {
       parent.schedule(() => {
@@ -174,12 +174,12 @@ export class ChildProcess extends EventEmitter {
       parent.schedule(() => dispatch(() => this.emit('close', ...exit)));
     };
     const isSilent = (streams[1] ?? streams[0]) === 'ignore';
-    const launch = {
+    const launchOptions = {
       code: resolveCode(parent, file),
       args: args.map(String),
       env: createChildEnv(parent, options.env),
     };
-    const child = parent.machine.launch({ ...launch, parent, isSilent, onExit });
+    const child = parent.machine.launch({ ...launchOptions, parent, isSilent, onExit });
     this.#child = child;
     this.pid = child.pid;
     const parentEnd = new ChannelEnd(parent, this, options.serialization === 'advanced');
@@ -188,10 +188,10 @@ export class ChildProcess extends EventEmitter {
     parent.context.handles.add(handle);
     child.context.handles.add({
       keepsAlive: () => parentEnd.peer.hasListeners,
-      release: () => parentEnd.peer.close(),
+      closeResource: () => parentEnd.peer.close(),
     });
     child.process.chdir(posix.resolve(parent.process.cwd(), options.cwd ?? ''));
-    prepare?.(child);
+    beforeRun?.(child);
     child.schedule(() => child.run());
     process.nextTick(() => this.emit('spawn'));
     this.#applyTimeoutAndSignal(parent, options);

@@ -1,8 +1,8 @@
 /** Tests how the processes of a member end, and what their peers observe. */
 import { type Fault, type FaultSource, rollingRestart, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../lines.test-support.ts';
 import type { ProgramOptions } from '../program.ts';
+import { runProgram } from '../run-program.test-support.ts';
 
 /** Injects a single fault within the first half second. */
 function singleFault(fault: Fault): FaultSource {
@@ -49,14 +49,14 @@ describe('the peer of a member', () => {
 });
 
 describe('in a rolling restart', () => {
-  const service = (onSignal: string): string => `
+  const createService = (onSignal: string): string => `
     import { createServer } from 'node:http';
     const server = createServer((_, response) => setTimeout(() => response.setHeader('connection', 'close').end(), 30)).listen(80);
     console.log('starts');
     process.on('exit', (code) => console.log('exits with', code));
     ${onSignal}`;
   const runRollingRestart = async (onSignal: string) => {
-    const { lines, report } = await runProgram(service(onSignal), {
+    const { lines, report } = await runProgram(createService(onSignal), {
       members: 2,
       faults: [rollingRestart({ graceMs: 200 })],
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).text(),

@@ -29,7 +29,7 @@ const MAX_PROCESSES = 256;
 const IGNORED_SIGNALS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH'];
 
 /** A file that a process can run. `programFiles` holds the real files that the program can see. */
-export interface Code extends Pick<StartOptions, 'file' | 'programFiles'> {
+export interface Executable extends Pick<StartOptions, 'file' | 'programFiles'> {
   readonly run: (system: System, host: Host) => void | Promise<void>;
 }
 
@@ -37,11 +37,11 @@ export interface Code extends Pick<StartOptions, 'file' | 'programFiles'> {
 export type Exit = readonly [code: number | null, signal: string | null];
 
 export interface LaunchOptions {
-  readonly code: Code;
+  readonly code: Executable;
   readonly args: readonly string[];
   readonly env: StartOptions['env'];
   /** Set for a thread: the process or thread that started it. */
-  readonly owner?: RunningProcess;
+  readonly threadOwner?: RunningProcess;
   /** Set for a child process. */
   readonly parent?: RunningProcess;
   readonly isSilent?: boolean;
@@ -55,7 +55,7 @@ export interface MachineOptions extends Pick<StartOptions, 'polder' | 'print'> {
   readonly network: Network;
   readonly main: Pick<LaunchOptions, 'code' | 'args' | 'env'>;
   /** Returns the code of a file that the program starts, or throws. */
-  readonly getCode: (file: string) => Code;
+  readonly getCode: (file: string) => Executable;
 }
 
 export class Machine {
@@ -101,7 +101,7 @@ export class Machine {
     const newProcess = new RunningProcess(
       this,
       launch,
-      launch.owner?.pid ?? this.options.host.member + PID_STRIDE * launchIndex,
+      launch.threadOwner?.pid ?? this.options.host.member + PID_STRIDE * launchIndex,
       launchIndex,
     );
     this.processes.add(newProcess);
@@ -109,11 +109,11 @@ export class Machine {
   }
 
   /** Sends SIGTERM, and SIGKILL after `graceMs`. When the process has ended, a new one starts. */
-  terminate(graceMs: number): void {
+  restartGracefully(graceMs: number): void {
     if (this.#cancelKill !== null) return;
     const main = this.#main;
     this.#cancelKill = this.options.host.setTimer(1_000 * graceMs, () => main.signal('SIGKILL'));
-    main.endsWhenIdle = true;
+    main.exitsWhenIdle = true;
     main.signal('SIGTERM');
   }
 
@@ -123,19 +123,19 @@ export class Machine {
   }
 
   /** Frees all resources without running any exit handlers. Call it after the member's last event. */
-  end(): void {
-    this.releaseAll();
-    for (const handle of this.releasedHandles.splice(0)) handle.free?.();
+  dispose(): void {
+    this.endAllProcesses();
+    for (const handle of this.releasedHandles.splice(0)) handle.freeNativeResources?.();
   }
 
   /** May be called in the middle of an event. */
-  releaseAll(): void {
-    for (const runningProcess of [...this.processes]) runningProcess.release();
+  endAllProcesses(): void {
+    for (const runningProcess of [...this.processes]) runningProcess.releaseResources();
   }
 
   #startMain(): RunningProcess {
     const main = this.launch({ ...this.options.main, onExit: (exit) => this.#onMainExit(exit) });
-    main.endsWhenIdle = false;
+    main.exitsWhenIdle = false;
     this.#main = main;
     main.run();
     return main;
@@ -144,7 +144,7 @@ export class Machine {
   /** As in a container, all other processes end with the main one. */
   #onMainExit([code, signal]: Exit): void {
     const { host } = this.options;
-    this.releaseAll();
+    this.endAllProcesses();
     if (this.#cancelKill === null) {
       const reason = new Error(`The program ${signal === null ? `called process.exit(${code})` : `got ${signal}`}.`);
       return host.stop(Object.assign(reason, code === 0 && { name: 'Finished' }));
@@ -171,7 +171,7 @@ export class RunningProcess {
   /** The worker-specific exports of `node:cluster` and `node:worker_threads`. The creator sets them before `run`. */
   readonly workerExports: { cluster?: Exports; thread?: Exports } = {};
   /** Whether the process exits when its event loop is empty. A member's main process does so only after SIGTERM. */
-  endsWhenIdle = true;
+  exitsWhenIdle = true;
   hasEnded = false;
   readonly #timers = new Map<() => void, () => boolean>();
   #pendingDiskOperations = 0;
@@ -186,7 +186,7 @@ export class RunningProcess {
     this.pid = pid;
     this.launchIndex = launchIndex;
     const handles = new Set<Handle>();
-    this.context = { host: this.#createHost(), network, handles, enter: () => this.#enter() };
+    this.context = { host: this.#createHost(), network, handles, enterProcess: () => this.#enter() };
     const printLine = (line: string): void => void (this.hasEnded || isSilent || print(line));
     const channels = createChannelGlobals(this);
     this.system = createSystem(
@@ -210,7 +210,7 @@ export class RunningProcess {
     );
     Object.assign(this.process, {
       pid,
-      ppid: launch.owner?.launchOptions.parent?.pid ?? parent?.pid ?? 0,
+      ppid: launch.threadOwner?.launchOptions.parent?.pid ?? parent?.pid ?? 0,
       exit: (exitCode?: number | string): never => {
         this.exit(exitCode);
         // Throw to unwind the caller. If the caller catches this error, its further actions have no effect.
@@ -272,27 +272,28 @@ export class RunningProcess {
     if (this.hasEnded) return;
     const [code, signal] = exit;
     const child = this.launchOptions.parent === undefined ? null : this.pid;
-    if (this.launchOptions.owner === undefined) this.context.host.here()?.({ type: 'exit', child, code, signal });
-    this.release();
+    if (this.launchOptions.threadOwner === undefined) this.context.host.here()?.({ type: 'exit', child, code, signal });
+    this.releaseResources();
     this.launchOptions.onExit(exit);
   }
 
   /** Releases the process's timers and handles, as the kernel would. */
-  release(): void {
+  releaseResources(): void {
     this.hasEnded = true;
     this.machine.processes.delete(this);
     for (const cancel of this.#timers.keys()) cancel();
     this.#timers.clear();
     this.#cancelIdleCheck?.();
-    for (const other of [...this.machine.processes]) if (other.launchOptions.owner === this) other.release();
+    for (const other of [...this.machine.processes])
+      if (other.launchOptions.threadOwner === this) other.releaseResources();
     const { handles } = this.context;
-    for (const handle of handles) handle.release();
+    for (const handle of handles) handle.closeResource();
     this.machine.releasedHandles.push(...handles);
     handles.clear();
     // The process's pending promises may still settle and open new handles.
     handles.add = (handle) => {
       this.machine.releasedHandles.push(handle);
-      globalThis.process.nextTick(() => handle.release());
+      globalThis.process.nextTick(() => handle.closeResource());
       return handles;
     };
   }
@@ -308,7 +309,7 @@ export class RunningProcess {
 
   #enter(): void {
     this.machine.current = this;
-    if (!this.endsWhenIdle || this.hasEnded) return;
+    if (!this.exitsWhenIdle || this.hasEnded) return;
     // The timer fires after the current event's microtasks have run.
     this.#cancelIdleCheck ??= this.machine.options.host.setTimer(0, () => this.#endIfIdle(false));
   }
@@ -363,7 +364,7 @@ export class RunningProcess {
       },
       // Marks a point inside a synchronous call at which the member may crash.
       step: (onCrash) => {
-        if (!this.hasEnded) host.step(onCrash, () => this.machine.releaseAll());
+        if (!this.hasEnded) host.step(onCrash, () => this.machine.endAllProcesses());
       },
       here: () => (this.hasEnded ? null : host.here()),
     };

@@ -4,15 +4,15 @@
  */
 import { EventEmitter } from 'node:events';
 import { createDispatcher, type Handle } from '../network/context.ts';
-import { rejectOptions } from '../network/error.ts';
+import { rejectUnsupportedOptions } from '../network/error.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { createChildEnv, rejectFlags, resolveCode } from './fork.ts';
+import { createChildEnv, rejectExecArgv, resolveCode } from './fork.ts';
 import type { RunningProcess } from './machine.ts';
 
 const SHARE_ENV = Symbol.for('nodejs.worker_threads.SHARE_ENV');
 const NO_PIPES = 'simulated threads have no pipes; they share the output of their process';
 
-const UNSUPPORTED = {
+const UNSUPPORTED_OPTIONS = {
   eval: 'the simulator loads only files',
   resourceLimits: 'simulated threads share one real heap',
   stderr: NO_PIPES,
@@ -40,7 +40,7 @@ interface ChannelEnd {
   notify: () => void;
 }
 
-function createEnds(): [ChannelEnd, ChannelEnd] {
+function createChannelEnds(): [ChannelEnd, ChannelEnd] {
   const first = { queue: [], notify: () => {} } as unknown as ChannelEnd;
   first.peer = { queue: [], notify: () => {}, peer: first };
   return [first, first.peer];
@@ -83,11 +83,11 @@ class MessagePort extends EventEmitter {
   #isReferenced = true;
   #onmessage: Listener | null = null;
   /** The ports of the message that is being delivered. */
-  #ports: readonly MessagePort[] = [];
+  #transferredPorts: readonly MessagePort[] = [];
   readonly #adapters = new Map<Listener, (data: unknown) => void>();
   readonly #handle: Handle = {
     keepsAlive: () => this.hasRef(),
-    release: () => this.#end !== null && post(this.#end, null),
+    closeResource: () => this.#end !== null && post(this.#end, null),
   };
 
   constructor(owner: RunningProcess, end: ChannelEnd) {
@@ -124,7 +124,7 @@ class MessagePort extends EventEmitter {
     if (!packed) return;
     if (end.queue.length > 0) end.notify();
     const { data, ports } = packed(this.#owner);
-    this.#ports = ports;
+    this.#transferredPorts = ports;
     this.emit('message', data);
   }
 
@@ -155,7 +155,7 @@ class MessagePort extends EventEmitter {
     const adapter = (data: unknown): void =>
       listener.call(
         this,
-        Object.defineProperties(new Event(type), { data: { value: data }, ports: { value: this.#ports } }),
+        Object.defineProperties(new Event(type), { data: { value: data }, ports: { value: this.#transferredPorts } }),
       );
     this.#adapters.set(listener, adapter);
     this[options?.once === true ? 'once' : 'on'](type, adapter);
@@ -197,47 +197,47 @@ class Worker extends EventEmitter {
   threadId: number;
   readonly #thread: RunningProcess;
   readonly #port: MessagePort;
-  readonly #exited: Promise<number>;
+  readonly #exitPromise: Promise<number>;
   #isReferenced = true;
 
-  constructor(owner: RunningProcess, file: string | URL, options: WorkerOptions = {}) {
+  constructor(threadOwner: RunningProcess, file: string | URL, options: WorkerOptions = {}) {
     super();
-    rejectOptions('`Worker`', options, UNSUPPORTED);
-    rejectFlags('`Worker`', options);
-    const dispatch = createDispatcher(owner.context);
-    const handle: Handle = { keepsAlive: () => this.#isReferenced, release: () => {} };
-    const workerData = packMessage(options.workerData, options.transferList);
-    const [ownerEnd, threadEnd] = createEnds();
+    rejectUnsupportedOptions('`Worker`', options, UNSUPPORTED_OPTIONS);
+    rejectExecArgv('`Worker`', options);
+    const dispatch = createDispatcher(threadOwner.context);
+    const handle: Handle = { keepsAlive: () => this.#isReferenced, closeResource: () => {} };
+    const unpackWorkerData = packMessage(options.workerData, options.transferList);
+    const [ownerEnd, threadEnd] = createChannelEnds();
     /** Runs `action` in the owner, once all of the thread's messages have been delivered. */
     const notifyOwner = (action: () => void): void =>
-      owner.schedule(() => (ownerEnd.queue.some(Boolean) ? notifyOwner(action) : dispatch(action)));
+      threadOwner.schedule(() => (ownerEnd.queue.some(Boolean) ? notifyOwner(action) : dispatch(action)));
     const exited = Promise.withResolvers<number>();
-    const thread = owner.machine.launch({
-      code: resolveCode(owner, file),
+    const thread = threadOwner.machine.launch({
+      code: resolveCode(threadOwner, file),
       args: (options.argv ?? []).map(String),
-      env: createChildEnv(owner, typeof options.env === 'object' ? options.env : undefined),
-      owner,
+      env: createChildEnv(threadOwner, typeof options.env === 'object' ? options.env : undefined),
+      threadOwner,
       onError: (error) => notifyOwner(() => this.emit('error', error)),
       onExit: ([code]) =>
         notifyOwner(() => {
-          owner.context.handles.delete(handle);
+          threadOwner.context.handles.delete(handle);
           this.threadId = -1;
           exited.resolve(code ?? 1);
           this.emit('exit', code);
         }),
     });
     this.#thread = thread;
-    this.#exited = exited.promise;
+    this.#exitPromise = exited.promise;
     this.threadId = thread.launchIndex;
-    this.#port = new MessagePort(owner, ownerEnd).on('message', (message) => this.emit('message', message));
+    this.#port = new MessagePort(threadOwner, ownerEnd).on('message', (message) => this.emit('message', message));
     this.#port.unref();
-    owner.context.handles.add(handle);
-    if (options.env === SHARE_ENV) Reflect.set(thread.process, 'env', Reflect.get(owner.process, 'env'));
-    thread.process.chdir(owner.process.cwd());
-    const threadExports = { parentPort: new MessagePort(thread, threadEnd), workerData: workerData(thread).data };
+    threadOwner.context.handles.add(handle);
+    if (options.env === SHARE_ENV) Reflect.set(thread.process, 'env', Reflect.get(threadOwner.process, 'env'));
+    thread.process.chdir(threadOwner.process.cwd());
+    const threadExports = { parentPort: new MessagePort(thread, threadEnd), workerData: unpackWorkerData(thread).data };
     thread.workerExports.thread = { ...threadExports, isMainThread: false, threadId: thread.launchIndex };
     thread.schedule(() => thread.run());
-    owner.schedule(() => dispatch(() => this.emit('online')));
+    threadOwner.schedule(() => dispatch(() => this.emit('online')));
   }
 
   postMessage(value: unknown, transferList?: readonly unknown[]): void {
@@ -248,7 +248,7 @@ class Worker extends EventEmitter {
     if (this.threadId === -1) return Promise.resolve(undefined);
     this.ref();
     this.#thread.schedule(() => this.#thread.end([1, null]));
-    return this.#exited;
+    return this.#exitPromise;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -271,7 +271,7 @@ export function createChannelGlobals(owner: RunningProcess): Exports {
     readonly port2: MessagePort;
 
     constructor() {
-      const [first, second] = createEnds();
+      const [first, second] = createChannelEnds();
       this.port1 = new MessagePort(owner, first);
       this.port2 = new MessagePort(owner, second);
     }
@@ -281,7 +281,7 @@ export function createChannelGlobals(owner: RunningProcess): Exports {
 
 /** Returns the simulated `node:worker_threads`. */
 export function createWorkerThreadsModule(owner: RunningProcess, { MessageChannel }: Exports): Exports {
-  const BoundWorker = class extends Worker {
+  const ProcessWorker = class extends Worker {
     constructor(file: string | URL, options?: WorkerOptions) {
       super(owner, file, options);
     }
@@ -291,7 +291,7 @@ export function createWorkerThreadsModule(owner: RunningProcess, { MessageChanne
       MessageChannel,
       MessagePort,
       SHARE_ENV,
-      Worker: Object.defineProperty(BoundWorker, 'name', { value: 'Worker' }),
+      Worker: Object.defineProperty(ProcessWorker, 'name', { value: 'Worker' }),
     },
     ...{ isMainThread: true, parentPort: null, threadId: 0, workerData: null, resourceLimits: {} },
     markAsUncloneable: () => {},

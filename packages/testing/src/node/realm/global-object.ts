@@ -70,7 +70,9 @@ function createGlobalObject(
   globals: Exports,
   onChange: (key: PropertyKey) => void,
 ): Record<string, unknown> {
-  const hiddenNames = new Set(realm.inspect(() => Object.keys(globalThis)).filter((name) => !NODE_GLOBALS.has(name)));
+  const hiddenNames = new Set(
+    realm.runReadOnly(() => Object.keys(globalThis)).filter((name) => !NODE_GLOBALS.has(name)),
+  );
   const isHidden = (key: string | symbol): boolean =>
     typeof key === 'symbol' ? key !== Symbol.toStringTag : hiddenNames.has(key);
   const inherited = new Proxy(Object.create(Object.prototype), {

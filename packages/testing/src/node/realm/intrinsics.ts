@@ -10,7 +10,7 @@ const REFLECT_FUNCTIONS = [
   ...['has', 'isExtensible', 'ownKeys', 'preventExtensions', 'set', 'setPrototypeOf'],
 ];
 
-const MATH = Object.getOwnPropertyDescriptors(Math);
+const MATH_DESCRIPTORS = Object.getOwnPropertyDescriptors(Math);
 const TEMPORAL = Reflect.get(globalThis, 'Temporal');
 
 /** The global names that `createIntrinsics` provides. */
@@ -29,13 +29,13 @@ export const INTRINSICS = [
  */
 export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports): Exports {
   const { clock } = realm;
-  const compilers = FUNCTION_CONSTRUCTORS.map((real) => createFunctionConstructor(real, scope));
-  const date = createDate(clock);
-  for (const processClass of [date, ...compilers]) realm.setConstructor(processClass);
+  const functionConstructors = FUNCTION_CONSTRUCTORS.map((real) => createFunctionConstructor(real, scope));
+  const processDate = createDate(clock);
+  for (const processClass of [processDate, ...functionConstructors]) realm.setConstructor(processClass);
   return {
-    AbortSignal: withStatic(AbortSignal, 'timeout', (ms: number) => clock.abortAfter(ms)),
-    Date: date,
-    Function: compilers[0],
+    AbortSignal: overrideStatic(AbortSignal, 'timeout', (ms: number) => clock.createTimeoutSignal(ms)),
+    Date: processDate,
+    Function: functionConstructors[0],
     Intl: createOverlay(Intl, { DateTimeFormat: createDateTimeFormat(clock) }),
     Math: createMath(host),
     Reflect: createReflect(),
@@ -53,7 +53,9 @@ export function createOverlay(namespace: object, overrides: Exports): object {
 
 /** Copies `Math` instead of inheriting from it, because expression evaluators enumerate its own properties. */
 function createMath(host: Host): object {
-  return Object.assign(Object.create(Object.prototype, MATH), { random: () => host.draw(2 ** 32) / 2 ** 32 });
+  return Object.assign(Object.create(Object.prototype, MATH_DESCRIPTORS), {
+    random: () => host.draw(2 ** 32) / 2 ** 32,
+  });
 }
 
 /** Copies `Reflect` without what packages have added in the real process, such as the registry of reflect-metadata. */
@@ -66,7 +68,7 @@ function createReflect(): object {
 }
 
 /** Returns a proxy for a class with one per-process static function, which the program may replace. */
-function withStatic<T extends object>(real: T, name: string, initial: unknown, traps: ProxyHandler<T> = {}): T {
+function overrideStatic<T extends object>(real: T, name: string, initial: unknown, traps: ProxyHandler<T> = {}): T {
   const overrides = { [name]: initial };
   const getOwner = (key: PropertyKey): object => (key === name ? overrides : real);
   return new Proxy(real, {
@@ -78,7 +80,7 @@ function withStatic<T extends object>(real: T, name: string, initial: unknown, t
 }
 
 function createDate(clock: Clock): DateConstructor {
-  return withStatic(Date, 'now', () => clock.wallMs(), {
+  return overrideStatic(Date, 'now', () => clock.wallMs(), {
     apply: () => new Date(clock.wallMs()).toString(),
     construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [clock.wallMs()] : args, target),
   });
@@ -187,7 +189,7 @@ export function interceptBuiltins(): void {
   const processStartMs = Math.floor(performance.timeOrigin);
   replace(File.prototype, 'lastModified', (real, self) => {
     const [time, realm] = [Reflect.apply(real, self, []), currentRealm()];
-    const isReal = time >= processStartMs && time <= Reflect.apply(real, new File([], ''), []);
-    return realm === null || !isReal ? time : getOrSetTimestamp(self, realm.clock.wallMs());
+    const isFromRealClock = time >= processStartMs && time <= Reflect.apply(real, new File([], ''), []);
+    return realm === null || !isFromRealClock ? time : getOrSetTimestamp(self, realm.clock.wallMs());
   });
 }

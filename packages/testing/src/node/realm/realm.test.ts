@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../lines.test-support.ts';
+import { runProgram } from '../run-program.test-support.ts';
 
 /** All built-in modules, except those that print a deprecation warning when loaded. */
 const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name));
@@ -63,9 +63,9 @@ async function observeChange(change: string, probe: string, { prelude = '', isLa
     expect(report.violation).toBeNull();
     return Object.fromEntries(lines.map((line) => JSON.parse(line.slice(3))));
   };
-  const views: Record<string, unknown> = await run('1', seconds(20));
-  views['nextRun'] = (await run('none', seconds(1))).next;
-  return views;
+  const observations: Record<string, unknown> = await run('1', seconds(20));
+  observations['nextRun'] = (await run('none', seconds(1))).next;
+  return observations;
 }
 
 it.each([
@@ -129,10 +129,10 @@ it.each([
 });
 
 it('keeps a late assignment to a prototype for its process, and removes it after the run', async () => {
-  const views = await observeChange('BigInt.prototype.toJSON = () => 77', "'toJSON' in BigInt.prototype", {
+  const observations = await observeChange('BigInt.prototype.toJSON = () => 77', "'toJSON' in BigInt.prototype", {
     isLate: true,
   });
-  expect(views).toMatchObject({ own: true, next: false, nextRun: false });
+  expect(observations).toMatchObject({ own: true, next: false, nextRun: false });
   expect(BigInt.prototype).not.toHaveProperty('toJSON');
 });
 

@@ -14,7 +14,7 @@ import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream';
 import { inspect } from 'node:util';
 import type { Clock } from '../clock.ts';
 import type { Handle } from '../network/context.ts';
-import { findDifferences, isWatched, takeSnapshot, watch, watchMembers } from './snapshots.ts';
+import { findDifferences, isWatched, takeSnapshot, watchMembers, watchObject } from './snapshots.ts';
 
 /** A piece of shared state of which each realm has its own value. */
 interface Slot {
@@ -39,7 +39,7 @@ const realmsRunSinceScan = new Set<Realm>();
 let current: Realm | null = null;
 let liveRealmCount = 0;
 /** Whether the current realm has loaded a module since it became current. */
-let hasLoaded = false;
+let hasLoadedModule = false;
 
 export function currentRealm(): Realm | null {
   return current;
@@ -53,8 +53,8 @@ export class Realm implements Handle {
   readonly #cleanups = new Set<() => void>();
   #state: 'unused' | 'living' | 'ended' = 'unused';
 
-  constructor(clock: Clock, onRejected: Realm['onUnsupportedCall']) {
-    this.onUnsupportedCall = onRejected;
+  constructor(clock: Clock, onUnsupportedCall: Realm['onUnsupportedCall']) {
+    this.onUnsupportedCall = onUnsupportedCall;
     this.clock = clock;
   }
 
@@ -69,17 +69,17 @@ export class Realm implements Handle {
   }
 
   /** Must be called before the top level of a module runs. */
-  onLoad(): void {
+  beforeModuleLoad(): void {
     if (this.#state === 'ended') return;
-    if (liveRealmCount === 0 || [...realmsRunSinceScan].some((realm) => realm !== this)) Realm.#scan();
+    if (liveRealmCount === 0 || [...realmsRunSinceScan].some((realm) => realm !== this)) Realm.#scanForChanges();
     if (this.#state === 'unused') liveRealmCount++;
     this.#state = 'living';
     Realm.enter(this);
-    hasLoaded = true;
+    hasLoadedModule = true;
   }
 
   /** Runs a read-only function of the program inside this realm, between the process's events. */
-  inspect<T>(read: () => T): T {
+  runReadOnly<T>(read: () => T): T {
     const previous = current;
     Realm.#switchTo(this.#state === 'living' ? this : null);
     try {
@@ -98,8 +98,8 @@ export class Realm implements Handle {
    * Makes a new property of the process's `globalThis` visible as a bare name. `shadowsRealGlobal` means that the real
    * process has added a global of the same name.
    */
-  declareGlobal(processGlobals: Record<string, unknown>, name: string, isForeign: boolean): void {
-    const isBuiltIn = !isForeign && name in globalThis && !propertySlots.get(globalThis)?.has(name);
+  declareGlobal(processGlobals: Record<string, unknown>, name: string, shadowsRealGlobal: boolean): void {
+    const isBuiltIn = !shadowsRealGlobal && name in globalThis && !propertySlots.get(globalThis)?.has(name);
     if (current !== this || isBuiltIn) return;
     const slot = getOrCreateSlot(globalThis, name, getOwnPropertyDescriptor(globalThis, name));
     const accessor = {
@@ -119,14 +119,14 @@ export class Realm implements Handle {
     return false;
   }
 
-  release(): void {}
+  closeResource(): void {}
 
-  free(): void {
+  freeNativeResources(): void {
     for (const cleanup of this.#cleanups) cleanup();
     this.#cleanups.clear();
     if (this.#state !== 'living') return;
     if (current === this) Realm.#switchTo(null);
-    if (realmsRunSinceScan.has(this)) Realm.#scan();
+    if (realmsRunSinceScan.has(this)) Realm.#scanForChanges();
     this.#state = 'ended';
     if (--liveRealmCount > 0) return;
     // A snapshot must not keep a function of an ended process alive.
@@ -142,8 +142,8 @@ export class Realm implements Handle {
 
   static #switchTo(next: Realm | null): void {
     if (next === current) return;
-    if (hasLoaded) Realm.#scan();
-    hasLoaded = false;
+    if (hasLoadedModule) Realm.#scanForChanges();
+    hasLoadedModule = false;
     const [outgoingValues, incomingValues] = [
       current === null ? realValues : current.#values,
       next === null ? realValues : next.#values,
@@ -157,12 +157,12 @@ export class Realm implements Handle {
     current = next;
   }
 
-  static #scan(): void {
+  static #scanForChanges(): void {
     findDifferences((object, key, originalDescriptor) => {
       // Programs have their own `globalThis`, and can modify the real one only by assigning to undeclared variables.
       // Any other change to it was made by the real process.
-      const isForeign = object === globalThis && (originalDescriptor !== undefined || typeof key === 'symbol');
-      if (realmsRunSinceScan.size === 0 || isForeign || propertySlots.get(object)?.has(key)) return;
+      const isExternalChange = object === globalThis && (originalDescriptor !== undefined || typeof key === 'symbol');
+      if (realmsRunSinceScan.size === 0 || isExternalChange || propertySlots.get(object)?.has(key)) return;
       const slot = getOrCreateSlot(object, key, originalDescriptor);
       for (const realm of realmsRunSinceScan) realm.#values.set(slot, slot.read());
       if (current === null || !realmsRunSinceScan.has(current)) slot.write(originalDescriptor);
@@ -173,7 +173,7 @@ export class Realm implements Handle {
   }
 }
 
-function register(object: object, key: PropertyKey, slot: Slot): Slot {
+function registerSlot(object: object, key: PropertyKey, slot: Slot): Slot {
   propertySlots.set(object, (propertySlots.get(object) ?? new Map()).set(key, slot));
   slots.add(slot);
   return slot;
@@ -183,7 +183,7 @@ function register(object: object, key: PropertyKey, slot: Slot): Slot {
 function getOrCreateSlot(object: object, key: PropertyKey, originalDescriptor: PropertyDescriptor | undefined): Slot {
   const existing = propertySlots.get(object)?.get(key);
   if (existing !== undefined) return existing;
-  const slot = register(object, key, {
+  const slot = registerSlot(object, key, {
     read: () => getOwnPropertyDescriptor(object, key),
     write: (descriptor) =>
       descriptor === undefined
@@ -226,7 +226,7 @@ export function watchBuiltins(): void {
   for (const [object, ...keys] of settings) {
     const values = object as Record<string, unknown>;
     for (const key of keys)
-      register(object, key, { read: () => values[key], write: (value) => Reflect.set(object, key, value) });
+      registerSlot(object, key, { read: () => values[key], write: (value) => Reflect.set(object, key, value) });
   }
   for (const objectMode of [false, true]) {
     slots.add({
@@ -235,7 +235,7 @@ export function watchBuiltins(): void {
     });
   }
   for (const { prototype } of [Date, ...FUNCTION_CONSTRUCTORS]) {
-    register(prototype, 'constructor', {
+    registerSlot(prototype, 'constructor', {
       read: () => prototype.constructor,
       write: (value) => defineProperty(prototype, 'constructor', { value }),
     });
@@ -243,6 +243,6 @@ export function watchBuiltins(): void {
   // Only capitalized globals: the others are mostly per-process already, and reading `localStorage` prints a warning.
   const names = Object.getOwnPropertyNames(globalThis).filter((name) => /^[A-Z]/.test(name));
   const values = names.map((name) => Reflect.get(globalThis, name));
-  for (const value of [...values, ...FUNCTION_CONSTRUCTORS, globalThis]) watch(value);
+  for (const value of [...values, ...FUNCTION_CONSTRUCTORS, globalThis]) watchObject(value);
   for (const value of values) if (typeof value === 'object' && value !== null) watchMembers(value);
 }

@@ -10,7 +10,7 @@ interface Snapshot {
    * The keys of accessors. The scan never invokes an accessor: only `defineProperty` can replace one, and the realm
    * intercepts that call.
    */
-  readonly accessors: readonly PropertyKey[];
+  readonly accessorKeys: readonly PropertyKey[];
   readonly keyCount: number;
 }
 
@@ -32,12 +32,12 @@ export function isWatched(object: unknown): boolean {
 }
 
 /** Watches an object and its prototype chain. For a class, it also watches the prototype chain of its instances. */
-export function watch(object: unknown): void {
+export function watchObject(object: unknown): void {
   if (Object(object) !== object || snapshots.has(object as object) || isFrozen(object)) return;
   watchedObjects.add(new WeakRef(object as object));
   takeSnapshot(object as object);
-  watch(getPrototypeOf(object as object));
-  if (typeof object === 'function') watch(object.prototype);
+  watchObject(getPrototypeOf(object as object));
+  if (typeof object === 'function') watchObject(object.prototype);
 }
 
 /** Watches the classes among the members of a namespace, and the objects that it shares with `realNamespace`. */
@@ -50,7 +50,7 @@ export function watchMembers(namespace: object, realNamespace: object = namespac
     if (
       typeof value === 'function' ? isClassName : typeof value === 'object' && value === Reflect.get(realNamespace, key)
     )
-      watch(value);
+      watchObject(value);
   }
 }
 
@@ -66,12 +66,12 @@ export function findDifferences(onDifference: OnDifference): void {
 /** A quick check for changes. It is a hot path that dominates a process's startup time. */
 function mayDiffer(
   object: Record<PropertyKey, unknown>,
-  { writableKeys, values, accessors, keyCount }: Snapshot,
+  { writableKeys, values, accessorKeys, keyCount }: Snapshot,
 ): boolean {
   if (countKeys(object) !== keyCount) return true;
   for (let index = 0; index < writableKeys.length; index++)
     if (!is(object[writableKeys[index] as PropertyKey], values[index])) return true;
-  for (const key of accessors) if (!hasOwn(object, key)) return true;
+  for (const key of accessorKeys) if (!hasOwn(object, key)) return true;
   return false;
 }
 
@@ -99,6 +99,6 @@ export function takeSnapshot(object: object): void {
   const descriptors = new Map(keys.map((key) => [key, getOwnPropertyDescriptor(object, key) as PropertyDescriptor]));
   const writableKeys = keys.filter((key) => descriptors.get(key)?.writable);
   const values = writableKeys.map((key) => descriptors.get(key)?.value);
-  const accessors = keys.filter((key) => 'get' in Object(descriptors.get(key)));
-  snapshots.set(object, { descriptors, writableKeys, values, accessors, keyCount: countKeys(object) });
+  const accessorKeys = keys.filter((key) => 'get' in Object(descriptors.get(key)));
+  snapshots.set(object, { descriptors, writableKeys, values, accessorKeys, keyCount: countKeys(object) });
 }

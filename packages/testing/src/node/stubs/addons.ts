@@ -10,9 +10,9 @@ import { createArgon2Addon, createArgon2Crypto, createBcryptAddon } from './pass
 const ADDONS: Readonly<Record<string, (system: System, file: string) => object>> = {
   argon2: ({ pool }) => createArgon2Addon(pool),
   bcrypt: ({ pool }, file) => createBcryptAddon(pool, file),
-  'better-sqlite3': ({ sqlite }) => createBetterSqliteAddon(sqlite),
-  libsql: ({ sqlite, pool }) => createLibsqlAddon(sqlite, pool),
-  sqlite3: ({ sqlite, pool, host }) => createSqlite3Addon(sqlite, pool, host),
+  'better-sqlite3': ({ sqliteOpener }) => createBetterSqliteAddon(sqliteOpener),
+  libsql: ({ sqliteOpener, pool }) => createLibsqlAddon(sqliteOpener, pool),
+  sqlite3: ({ sqliteOpener, pool, host }) => createSqlite3Addon(sqliteOpener, pool, host),
 };
 
 const PACKAGE_FILE = /[\\/]node_modules[\\/]([\w-]+)[\\/](?:lib[\\/])?[\w-]+\.c?js$/;

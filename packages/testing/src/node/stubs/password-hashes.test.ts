@@ -1,13 +1,13 @@
 import { createRequire } from 'node:module';
 import { expect, it } from 'vitest';
-import { compare } from '../comparison/compare.test-support.ts';
-import { runProgram } from '../lines.test-support.ts';
+import { compareWithNode } from '../comparison/compare.test-support.ts';
+import { runProgram } from '../run-program.test-support.ts';
 
 const { resolve } = createRequire(import.meta.url);
 const prelude = `import bcrypt from ${JSON.stringify(resolve('bcrypt'))}; import argon2 from ${JSON.stringify(resolve('argon2'))};
   const show = async (...acts) => { for (const act of acts) console.log(await (async () => act())().catch(({ message }) => message)); };`;
 
-compare(
+compareWithNode(
   {
     'bcrypt accepts only the right password, and ignores bytes beyond the 72nd': `
       const [hash, long] = [await bcrypt.hash('secret', 4), bcrypt.hashSync('a'.repeat(72) + 'b', 4)];

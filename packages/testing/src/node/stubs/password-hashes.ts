@@ -12,7 +12,7 @@ import type { ThreadPool } from '../thread-pool.ts';
 type Data = string | Buffer;
 type Callback<T> = (error: unknown, result?: T) => void;
 
-const MARKER = 'Polder';
+const SALT_MARKER = 'Polder';
 const MAX_CACHED_HASHES = 1_000;
 /** The prefix of a bcrypt hash: version, cost and salt. */
 const BCRYPT_SALT = /^\$2[ab]?\$(0[4-9]|[12]\d|3[01])\$[./A-Za-z\d]{22}/;
@@ -32,7 +32,7 @@ export function createBcryptAddon(pool: ThreadPool, file: string): object {
       [salt.slice(salt.indexOf('$', 1)), Buffer.from(data).subarray(0, BCRYPT_MAX_PASSWORD_BYTES)],
       24,
     );
-    if (salt.includes(`$${MARKER}`)) return salt + bcryptBase64(digest).slice(0, 31);
+    if (salt.includes(`$${SALT_MARKER}`)) return salt + bcryptBase64(digest).slice(0, 31);
     return memoize(Buffer.concat([digest, Buffer.from(salt)]), () => loadRealBcrypt(file).hashSync(data, salt));
   };
   const compare = (data: Data, hash: string): boolean => BCRYPT_SALT.test(hash) && encrypt(data, hash) === hash;
@@ -58,7 +58,7 @@ export function createBcryptAddon(pool: ThreadPool, file: string): object {
 
 function bcryptSalt(minor: string, rounds: number, random: Buffer): string {
   const cost = String(Math.min(31, Math.max(4, Math.trunc(rounds)))).padStart(2, '0');
-  return `$2${minor}$${cost}$${MARKER}${bcryptBase64(random).slice(MARKER.length, 22)}`;
+  return `$2${minor}$${cost}$${SALT_MARKER}${bcryptBase64(random).slice(SALT_MARKER.length, 22)}`;
 }
 
 function bcryptBase64(bytes: Buffer): string {
@@ -98,11 +98,11 @@ interface Argon2Options extends Pick<Argon2Input, 'hashLength' | 'type' | 'versi
 
 export function createArgon2Addon(pool: ThreadPool): object {
   const hashAsync = (input: Argon2Input): Promise<Buffer> => pool.run(() => argon2(input), 'passwordHash');
-  const hash = (first: Argon2Input | Buffer, salt: Buffer, options: Argon2Options, done: Callback<Buffer>): unknown => {
-    if (!Buffer.isBuffer(first)) return hashAsync(first);
+  const hash = (input: Argon2Input | Buffer, salt: Buffer, options: Argon2Options, done: Callback<Buffer>): unknown => {
+    if (!Buffer.isBuffer(input)) return hashAsync(input);
     const { memoryCost: m, timeCost: t, parallelism: p, secret = Buffer.of(), associatedData = Buffer.of() } = options;
     return settleCallback(
-      hashAsync({ ...options, password: first, salt, secret, data: associatedData, m, t, p }),
+      hashAsync({ ...options, password: input, salt, secret, data: associatedData, m, t, p }),
       done,
     );
   };
@@ -114,7 +114,7 @@ export function createArgon2Crypto(system: System): object {
   const simulatedCrypto = system.load('crypto') as typeof crypto;
   const randomBytes = (size: number, done: Callback<Buffer>): void =>
     simulatedCrypto.randomBytes(size, (error, bytes) =>
-      done(error, bytes.fill(MARKER, 0, Math.min(size, MARKER.length))),
+      done(error, bytes.fill(SALT_MARKER, 0, Math.min(size, SALT_MARKER.length))),
     );
   return Object.create(simulatedCrypto, { randomBytes: { value: randomBytes } });
 }
@@ -126,7 +126,7 @@ function argon2({ password, salt, secret, data, hashLength, m, t, p, type, versi
   if (t < 1) throw new Error('Time cost is too small');
   if (p < 1) throw new Error('Too few lanes');
   const digest = digestParts([password, salt, secret, data, [hashLength, m, t, p, type, version].join()], hashLength);
-  if (salt.toString('latin1').startsWith(MARKER)) return digest;
+  if (salt.toString('latin1').startsWith(SALT_MARKER)) return digest;
   const algorithm = ARGON2_TYPES[type];
   if (algorithm === undefined || version !== ARGON2_VERSION || !('argon2Sync' in crypto)) {
     const reason = 'computing it requires Argon2 version 19 and Node 24.7 or later';

@@ -4,7 +4,14 @@
  */
 import { pathToFileURL } from 'node:url';
 import { PolderError } from '@polder/core/base';
-import { counted, type ProtocolTypes, type Scenario, scenario, seconds, TEST_BODY_RULE } from '@polder/core/simulator';
+import {
+  hasOccurred,
+  type ProtocolTypes,
+  type Scenario,
+  scenario,
+  seconds,
+  TEST_BODY_RULE,
+} from '@polder/core/simulator';
 import type { Harness, LoadOptions } from '../../node/modules/application.ts';
 import type { Loader } from '../../node/modules/loader.ts';
 import { loadToolchain } from '../../node/modules/toolchain.ts';
@@ -54,7 +61,7 @@ export async function createBodyScenario(test: TestLocation, options: BodyOption
     operation: () => null,
   });
   // The harness's own timeout fires before this limit.
-  const endCondition = { withinUs: timeoutUs + 2 * GRACE_US, holds: counted(TEST_ENDED) };
+  const endCondition = { withinUs: timeoutUs + 2 * GRACE_US, holds: hasOccurred(TEST_ENDED) };
   const bodyScenario = scenario({ replicas, faultPhaseUs: delayUs }).eventually('the test ends', endCondition);
   await harness.verify(() => play(bodyScenario, 1));
   return bodyScenario as never;
@@ -134,22 +141,22 @@ class BodyHarness implements Harness {
 /** Runs a test and checks `expect.assertions` for this run alone. Vitest would accumulate the count across runs. */
 async function runWithAssertionCount(vitest: Exports | null, run: TestBody): Promise<void> {
   const expect = Object(vitest?.['expect']);
-  const unconstrained = { expectedAssertionsNumber: null, isExpectingAssertions: false };
-  expect.setState?.({ ...unconstrained, assertionCalls: 0 });
+  const noAssertionCount = { expectedAssertionsNumber: null, isExpectingAssertions: false };
+  expect.setState?.({ ...noAssertionCount, assertionCalls: 0 });
   try {
     await run();
     const { assertionCalls, expectedAssertionsNumber: expected = null, ...state } = expect.getState?.() ?? {};
     if (expected !== null && expected !== assertionCalls) throw state.expectedAssertionsNumberErrorGen();
     if (state.isExpectingAssertions && assertionCalls === 0) throw state.isExpectingAssertionsError;
   } finally {
-    expect.setState?.(unconstrained);
+    expect.setState?.(noAssertionCount);
   }
 }
 
 /** Shadows the real functions that Vitest's `globals` option has put on the global object. */
 function declareGlobals({ system }: Loader, exports: object): void {
   // After this call, properties defined on the real global object are visible only to this simulated process.
-  system.realm.onLoad();
+  system.realm.beforeModuleLoad();
   for (const [name, value] of Object.entries(exports)) {
     if (name in globalThis) Object.defineProperty(globalThis, name, { value, configurable: true, writable: true });
   }

@@ -14,7 +14,7 @@ interface Suite {
   readonly before: Hook[];
   readonly after: Hook[];
   /** Nested suites whose callbacks have not run yet. */
-  readonly pending: (readonly [title: string, declare: TestBody])[];
+  readonly pendingSuites: (readonly [title: string, declare: TestBody])[];
 }
 
 export interface CollectedTest {
@@ -34,13 +34,13 @@ export class TestCollector {
   /** The callbacks that the body has passed to `onTestFinished`. */
   readonly #onFinishedCallbacks: TestBody[] = [];
   #isVitest = false;
-  #suite: Suite = { parent: null, title: '', before: [], after: [], pending: [] };
+  #suite: Suite = { parent: null, title: '', before: [], after: [], pendingSuites: [] };
 
   /** Runs the callbacks, which may be asynchronous, of the suites that the file has declared. */
   async collect(): Promise<void> {
     const parent = this.#suite;
-    for (const [title, declare] of parent.pending) {
-      this.#suite = { parent, title, before: [], after: [], pending: [] };
+    for (const [title, declare] of parent.pendingSuites) {
+      this.#suite = { parent, title, before: [], after: [], pendingSuites: [] };
       await declare();
       await this.collect();
     }
@@ -56,14 +56,18 @@ export class TestCollector {
       if (typeof body === 'function') this.#bodies.add(body);
       return body;
     };
-    const stubs = { milliseconds, postgres: INERT, redis: INERT, seconds, simulate };
-    return new Proxy(stubs, { get: (_, name) => Reflect.get(stubs, name) ?? Reflect.get(INERT, name) });
+    const stubs = { milliseconds, postgres: NOOP_PROXY, redis: NOOP_PROXY, seconds, simulate };
+    return new Proxy(stubs, { get: (_, name) => Reflect.get(stubs, name) ?? Reflect.get(NOOP_PROXY, name) });
   }
 
   nodeTestExports(): object {
-    const test = createDeclarer((title, body) => this.#addTest(title, body));
+    const test = createTestFunction((title, body) => this.#addTest(title, body));
     const [before, after] = [this.#createHookRegistrar('before'), this.#createHookRegistrar('after')];
-    return Object.assign(test, this.#declarations(), { before, after, mock: createAllowlistProxy('mock', {}, []) });
+    return Object.assign(test, this.#createCommonExports(), {
+      before,
+      after,
+      mock: createAllowlistProxy('mock', {}, []),
+    });
   }
 
   /** Returns stubs for Vitest's exports. `real` is the running Vitest module. */
@@ -74,7 +78,7 @@ export class TestCollector {
     const vi = createAllowlistProxy('vi', Object(real['vi']), MOCK_FUNCTIONS);
     return {
       ...real,
-      ...this.#declarations(),
+      ...this.#createCommonExports(),
       beforeAll,
       afterAll,
       onTestFinished,
@@ -84,9 +88,9 @@ export class TestCollector {
     };
   }
 
-  #declarations(): object {
-    const test = createDeclarer((title, body) => this.#addTest(title, body));
-    const describe = createDeclarer((title, body) => void this.#suite.pending.push([title, body]));
+  #createCommonExports(): object {
+    const test = createTestFunction((title, body) => this.#addTest(title, body));
+    const describe = createTestFunction((title, body) => void this.#suite.pendingSuites.push([title, body]));
     return {
       test,
       it: test,
@@ -132,13 +136,13 @@ function callHook(hook: Hook, context: object): unknown {
 }
 
 /** A no-op proxy: every call and every property returns the proxy itself. It is not thenable. */
-const INERT: object = new Proxy(() => {}, {
-  apply: () => INERT,
-  get: (_, name) => (name === 'then' || typeof name === 'symbol' ? undefined : INERT),
+const NOOP_PROXY: object = new Proxy(() => {}, {
+  apply: () => NOOP_PROXY,
+  get: (_, name) => (name === 'then' || typeof name === 'symbol' ? undefined : NOOP_PROXY),
 });
 
 /** Returns a function such as `test`, with modifiers such as `test.only` and `test.skipIf(…)`. */
-function createDeclarer(add: (title: string, body: TestBody) => void): object {
+function createTestFunction(add: (title: string, body: TestBody) => void): object {
   const declare = (title: unknown, ...rest: unknown[]): object => {
     const body = rest.find((each) => typeof each === 'function');
     if (body !== undefined) add(typeof title === 'function' ? title.name : String(title), body as TestBody);
@@ -148,7 +152,7 @@ function createDeclarer(add: (title: string, body: TestBody) => void): object {
     get: (target, name) => {
       if (name in target || name === 'then' || typeof name === 'symbol') return Reflect.get(target, name);
       // Table tests are ignored, because only the real runner knows how their titles are formatted.
-      return name === 'each' || name === 'for' ? INERT : self;
+      return name === 'each' || name === 'for' ? NOOP_PROXY : self;
     },
   });
   return self;

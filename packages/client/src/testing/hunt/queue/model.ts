@@ -2,7 +2,7 @@
  * A model of what the clients can know about their jobs. If an outcome is unknown, the model allows both results. Q1,
  * Q2 and so on are the invariants of `queue/SPEC.md`.
  */
-import type { Job, JobEnd, Lease, Priority } from '../../../store/types.ts';
+import type { AttemptResult, Job, Lease, Priority } from '../../../store/types.ts';
 import type { Group } from './settings.ts';
 import { type ClientProcess, type Simulation, Violation } from './simulation.ts';
 
@@ -39,7 +39,7 @@ export interface Attempt {
   /** `aborted` means that the handler accessed its signal, and returned after that signal was aborted. */
   result: 'returned' | 'postponed' | 'aborted' | 'threw' | 'timedOut' | 'killed' | null;
   /** What `onEnd` reported. */
-  outcome: JobEnd<unknown>['outcome'] | null;
+  outcome: AttemptResult<unknown>['outcome'] | null;
   hasUsedSignal: boolean;
   /** The window in which the next attempt is due, by the worker's wall clock, or null if there is no delay. */
   nextDue: { readonly minMs: number; readonly maxMs: number } | null;

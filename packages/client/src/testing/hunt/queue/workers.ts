@@ -1,6 +1,6 @@
 /** Starts, stops and kills the workers of a run, and implements their job handler. */
 import { put } from '../../../store/operations.ts';
-import type { Job, JobEnd } from '../../../store/types.ts';
+import type { AttemptResult, Job } from '../../../store/types.ts';
 import { describeError } from '../environment.ts';
 import type { Attempt, Model, ModelJob, ModelWorker } from './model.ts';
 import { Producer } from './producer.ts';
@@ -270,7 +270,7 @@ export class WorkerPool {
     return ms;
   }
 
-  #onEnd(worker: ModelWorker, end: JobEnd<unknown>): void {
+  #onEnd(worker: ModelWorker, end: AttemptResult<unknown>): void {
     const simulation = this.#simulation;
     const { attempt: attemptNumber, outcome } = end;
     const job = this.#model.identifyJob(end);

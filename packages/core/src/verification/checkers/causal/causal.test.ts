@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { draw, scaled } from '../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import {
   type OperationTuple,
   propertyOptions,
@@ -176,7 +176,7 @@ function allHistories(processIds: readonly number[]): RecordedOperation[][] {
  */
 function runReplicas(seed: number, isLastWriterWins: boolean, operationCount: number): RecordedOperation[] {
   let draws = 0;
-  const randomBelow = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
+  const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 0, 0, draws++), bound);
   const replicaCount = 3;
   type Write = {
     key: string;

@@ -1,7 +1,7 @@
 import {
+  BOOLEAN,
   checkArgument,
   createValidator,
-  FLAG,
   fields,
   ITERABLE,
   listOf,
@@ -42,7 +42,7 @@ export interface ConvergenceVerdict extends ConsistencyVerdict<ConvergenceViolat
 const USAGE = 'checkConvergence(operations, { settled: true })';
 const OPTIONS = /* @__PURE__ */ fields<ConvergenceOptions>({
   quietFrom: createValidator((value) => typeof value === 'number', 'a number'),
-  settled: FLAG,
+  settled: BOOLEAN,
 });
 
 /**

@@ -1,4 +1,10 @@
-import { canonicalJson, type HistoryEvent, malformedHistoryError, pairOperations, type Where } from '../history.ts';
+import {
+  canonicalJson,
+  type HistoryEvent,
+  malformedHistoryError,
+  type PositionFormatter,
+  pairOperations,
+} from '../history.ts';
 import { toMapKey } from '../recorded.ts';
 import { hasSteps } from '../transactions/parse.ts';
 import { getSetElements } from './edn-values.ts';
@@ -140,7 +146,7 @@ export class EventCollector {
    */
   finish(translate?: (event: HistoryEvent) => HistoryEvent): RecordedHistory {
     const lines = this.#lines;
-    const where: Where = (position) => `line ${lines[position] ?? '?'}`;
+    const where: PositionFormatter = (position) => `line ${lines[position] ?? '?'}`;
     for (const [f, line] of this.#nemesisLineByFunction) {
       if (!this.events.some((event) => event.f === f)) continue;
       this.markUncertain(

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import {
   checkLinearizable,
   checkTransactions,
-  formatOf,
+  detectHistoryFormat,
   type HistoryEvent,
   pairOperations,
   readHistory,
@@ -58,7 +58,7 @@ describe('a history means the same in each format (F1)', () => {
     ['edn', `[${EDN_LINES}]`],
     ['edn', `#jepsen.history.History [${EDN_LINES.replaceAll('{:process', '#jepsen.history.Op{:process')}]`],
   ])('%s is detected from the content, and parsed', (format, text) => {
-    expect(formatOf(text)).toBe(format);
+    expect(detectHistoryFormat(text)).toBe(format);
     const { events } = readHistory(text);
     expect(toTuples(events)).toEqual(expected);
     expect(events.map((event) => event.index)).toEqual([0, 1, 2, 3, 4, 5]);

@@ -1,4 +1,4 @@
-import { type HistoryEvent, malformedHistoryError, type Where } from '../history.ts';
+import { type HistoryEvent, malformedHistoryError, type PositionFormatter } from '../history.ts';
 
 /**
  * Extracts the keys from a history of Jepsen's `independent` workloads, which write each value as `[key value]`. Such a
@@ -7,7 +7,7 @@ import { type HistoryEvent, malformedHistoryError, type Where } from '../history
  */
 export function separateKeys(
   events: HistoryEvent[],
-  describePosition: Where,
+  describePosition: PositionFormatter,
   formatKey: (key: unknown) => string,
 ): HistoryEvent[] {
   const invocations = events.filter(({ type }) => type === 'invoke');

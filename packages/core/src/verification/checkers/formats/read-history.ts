@@ -54,8 +54,8 @@ const LOG_COLUMNS = /(?:^|\s)"?(?!:type\s)[^\s"{}]+"?\s+"?:(?:invoke|ok|fail|inf
 const FIRST_EVENT_LINE = /^[ \t]*(?:#[\w./]+\s*)?[[({]/m;
 
 /** Detects the format from the first event. Unknown content is treated as JSON lines. */
-export function formatOf(text: string): HistoryFormat {
-  checkArgument(STRING, text, 'text', "formatOf(readFileSync(path, 'utf8'))");
+export function detectHistoryFormat(text: string): HistoryFormat {
+  checkArgument(STRING, text, 'text', "detectHistoryFormat(readFileSync(path, 'utf8'))");
   return detectFormat(text) ?? 'jsonl';
 }
 

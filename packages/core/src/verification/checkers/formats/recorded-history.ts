@@ -1,4 +1,4 @@
-import type { HistoryEvent, Where } from '../history.ts';
+import type { HistoryEvent, PositionFormatter } from '../history.ts';
 
 /** A category of lines or events that the parser skipped. */
 export interface SkippedLines {
@@ -12,7 +12,7 @@ export interface SkippedLines {
 export interface RecordedHistory {
   readonly events: HistoryEvent[];
   /** Maps an event's position to its source line, as in "line 7". Pass it to the checkers as the `where` option. */
-  readonly where: Where;
+  readonly where: PositionFormatter;
   /** The lines that the parser skipped, by category. */
   readonly leftOut: readonly SkippedLines[];
   /**

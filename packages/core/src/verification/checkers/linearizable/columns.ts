@@ -1,5 +1,5 @@
 import { defined } from '../../../base/assert.ts';
-import { EventPairer, type HistoryEvent, malformedHistoryError, type Where } from '../history.ts';
+import { EventPairer, type HistoryEvent, malformedHistoryError, type PositionFormatter } from '../history.ts';
 import type { Call, Model } from '../models/model.ts';
 
 export const OK = 0;
@@ -24,7 +24,11 @@ export interface ColumnarHistory {
 }
 
 /** Converts a history to columns. Throws `MalformedHistory`. */
-export function toColumns(history: readonly HistoryEvent[], model: Model, describePosition: Where): ColumnarHistory {
+export function toColumns(
+  history: readonly HistoryEvent[],
+  model: Model,
+  describePosition: PositionFormatter,
+): ColumnarHistory {
   const pairs = new EventPairer(describePosition);
   const eventByPosition = new Int32Array(history.length);
   const invokedAt = new Int32Array(history.length);
@@ -94,7 +98,7 @@ export function validateCall(
   invoke: HistoryEvent,
   okEvent: HistoryEvent | null,
   position: number,
-  describePosition: Where,
+  describePosition: PositionFormatter,
 ): void {
   const kind = Object.hasOwn(model.functions, invoke.f) ? model.functions[invoke.f] : undefined;
   if (kind === undefined) {

@@ -6,7 +6,7 @@ import { IMPOSSIBLE, type Model } from './model.ts';
 import { isRegister, registerWithInitialValue } from './registers.ts';
 
 /** The initial values of objects before the first event of a history, as a read would return them. */
-export interface FirstValues {
+export interface InitialValues {
   /** The initial value of all objects. Default: they are empty, so a register holds null and a counter 0. */
   readonly firstValue?: unknown;
   /** Initial values for individual keys. */
@@ -14,14 +14,14 @@ export interface FirstValues {
 }
 
 /** Returns a function that maps each key to a model with that key's initial value. Throws `InvalidFirstValue`. */
-export function createModelLookup(model: Model, { firstValue, firstValues }: FirstValues): (key: string) => Model {
+export function createModelLookup(model: Model, { firstValue, firstValues }: InitialValues): (key: string) => Model {
   const defaultModel = firstValue === undefined ? model : withInitialValue(model, firstValue);
   const modelsByKey = new Map([...(firstValues ?? [])].map(([key, value]) => [key, withInitialValue(model, value)]));
   return (key) => modelsByKey.get(key) ?? defaultModel;
 }
 
 /** Returns a key's initial value, or null if the object started empty. */
-export function getInitialValue(key: string, { firstValue, firstValues }: FirstValues): unknown {
+export function getInitialValue(key: string, { firstValue, firstValues }: InitialValues): unknown {
   return (firstValues?.has(key) === true ? firstValues.get(key) : firstValue) ?? null;
 }
 
@@ -30,8 +30,8 @@ export function getInitialValue(key: string, { firstValue, firstValues }: FirstV
  * before any write had returned, and no write can have produced it by then. Use this only for recordings of stores that
  * already held data, because a read of a value that was never written looks the same. Throws `MalformedHistory`.
  */
-export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<string, unknown> {
-  checkEvents(history, 'firstValuesSeen(events)');
+export function inferInitialValues(history: readonly HistoryEvent[]): ReadonlyMap<string, unknown> {
+  checkEvents(history, 'inferInitialValues(events)');
   const initialValues = new Map<string, unknown>();
   const byKey = new Map<string, Operation[]>();
   for (const operation of pairOperations(history)) {
@@ -103,7 +103,7 @@ export function describeAssumption(
   model: Model,
   { key, invokedAt }: Operation,
   keyOperations: readonly Operation[],
-  { firstValue, firstValues }: FirstValues,
+  { firstValue, firstValues }: InitialValues,
 ): string | null {
   const emptyDescription = EMPTY_DESCRIPTIONS.get(model.name);
   if (emptyDescription === undefined || firstValue !== undefined || firstValues?.has(key) === true) return null;

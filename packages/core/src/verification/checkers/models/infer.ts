@@ -1,7 +1,7 @@
 import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import { checkEvents } from '../arguments.ts';
-import { type HistoryEvent, malformedHistoryError, type Where } from '../history.ts';
+import { type HistoryEvent, malformedHistoryError, type PositionFormatter } from '../history.ts';
 import { APPEND_LOG } from './append-log.ts';
 import { COUNTER } from './counter.ts';
 import { LOCK } from './lock.ts';
@@ -21,15 +21,15 @@ const FUNCTION_ALIASES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns the model with this name. Throws `UnknownModel`. */
-export function modelNamed(name: string): Model {
+export function getModelByName(name: string): Model {
   const match = MODELS.find((model) => model.name === name);
   if (match !== undefined) return match;
   throw new PolderError('UnknownModel', `there is no model "${name}": use one of ${MODELS.map(getName).join(', ')}`);
 }
 
 /** Returns a history with `get` and `put` translated to `read` and `write`, for display. */
-export function inModelWords(history: readonly HistoryEvent[]): readonly HistoryEvent[] {
-  checkEvents(history, 'inModelWords(events)');
+export function normalizeFunctionNames(history: readonly HistoryEvent[]): readonly HistoryEvent[] {
+  checkEvents(history, 'normalizeFunctionNames(events)');
   if (!history.some(({ f }) => FUNCTION_ALIASES.has(f))) return history;
   return history.map((event) => ({ ...event, f: FUNCTION_ALIASES.get(event.f) ?? event.f }));
 }
@@ -56,8 +56,8 @@ export function resolveAlias(model: Model, event: HistoryEvent): HistoryEvent {
  * Returns the other models that fit a history's operations and might give a different verdict than the inferred model.
  * If the verdicts differ, only the user can tell which model is right.
  */
-export function otherModels(history: readonly HistoryEvent[], inferred: string): readonly Model[] {
-  const usage = 'otherModels(events, verdict.model)';
+export function findAlternativeModels(history: readonly HistoryEvent[], inferred: string): readonly Model[] {
+  const usage = 'findAlternativeModels(events, verdict.model)';
   checkEvents(history, usage);
   checkArgument(STRING, inferred, 'inferred', usage);
   const functions = [...new Set(history.map(({ f }) => FUNCTION_ALIASES.get(f) ?? f))];
@@ -80,7 +80,7 @@ export class ModelInference {
   #writesNonStrings = false;
 
   /** Adds an event. Throws `MalformedHistory` if no model supports all the functions seen so far. */
-  add(event: HistoryEvent, position: number, where: Where): void {
+  add(event: HistoryEvent, position: number, where: PositionFormatter): void {
     const { type, value } = event;
     const f = FUNCTION_ALIASES.get(event.f) ?? event.f;
     if (type === 'invoke' && typeof (value ?? '') !== 'string') this.#writesNonStrings = true;
@@ -95,7 +95,7 @@ export class ModelInference {
     if (typeof value === 'number') this.#readsIntegers = true;
   }
 
-  #narrow(f: string, recordedName: string, position: number, where: Where): void {
+  #narrow(f: string, recordedName: string, position: number, where: PositionFormatter): void {
     const possibleModels = this.#candidates.filter((model) => model !== TEXT || !this.#writesNonStrings);
     const remaining = possibleModels.filter((model) => Object.hasOwn(model.functions, f));
     if (remaining.length === 0) {

@@ -9,8 +9,8 @@ import {
   malformedHistoryError,
   type Operation,
   type Outcome,
+  type PositionFormatter,
   pairOperations,
-  type Where,
 } from '../history.ts';
 import { type Call, toCalls } from './calls.ts';
 import { KV_FUNCTIONS, validateRequest, validateResponse } from './kv-operation.ts';
@@ -25,7 +25,7 @@ export interface KvOptions {
   /** Minimum number of successful operations for a `valid` result, as in `checkLinearizable`. */
   readonly minimumOk?: number;
   /** Formats an event's position for error messages, for example as a line number. */
-  readonly where?: Where;
+  readonly where?: PositionFormatter;
 }
 
 /** The result of `checkKv`. */
@@ -139,7 +139,11 @@ function findShortestViolation(
   };
 }
 
-function checkValues(history: readonly HistoryEvent[], operations: readonly Operation[], where: Where): void {
+function checkValues(
+  history: readonly HistoryEvent[],
+  operations: readonly Operation[],
+  where: PositionFormatter,
+): void {
   for (const { f, outcome, invokedAt, completedAt } of operations) {
     const request = history[invokedAt]?.value;
     if (!KV_FUNCTIONS.includes(f)) {

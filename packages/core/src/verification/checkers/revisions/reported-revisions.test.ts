@@ -1,12 +1,12 @@
 import { beforeEach, expect, test } from 'vitest';
-import { type MemberReport, type ReportedChange, ToldRevisions } from '../index.ts';
+import { type MemberReport, type ReportedChange, RevisionChecker } from '../index.ts';
 
 let violations: string[];
-let checker: ToldRevisions;
+let checker: RevisionChecker;
 
 beforeEach(() => {
   violations = [];
-  checker = new ToldRevisions((_, message) => violations.push(message));
+  checker = new RevisionChecker((_, message) => violations.push(message));
 });
 
 const put = (revision: number, key: string, value = `v${revision}`): ReportedChange => ({ revision, key, value });
@@ -46,7 +46,7 @@ test('V5: accepts watches that receive every change once and in order, wherever 
   notify('m2', put(2, 'a'));
   watch('m2', checker.next('m2'), 5);
   notify('m2', put(3, 'c'), put(3, 'b'), deletion(4, 'a'), put(5, 'b'));
-  expect([checker.next('m1'), checker.next('m2'), checker.known]).toEqual([6, 6, 5]);
+  expect([checker.next('m1'), checker.next('m2'), checker.watchedRevision]).toEqual([6, 6, 5]);
   expect(violations).toEqual([]);
 });
 
@@ -148,8 +148,8 @@ test('the checker resumes from its saved state', () => {
   watch('m2 new', null, 7);
   notify('m2 new', put(8, 'd'));
   read({ key: 'd' }, 8, []);
-  checker = new ToldRevisions((_, message) => violations.push(message), JSON.parse(JSON.stringify(checker.state)));
-  expect([checker.known, checker.next('m2 new'), checker.newest('m3')]).toEqual([5, 9, 8]);
+  checker = new RevisionChecker((_, message) => violations.push(message), JSON.parse(JSON.stringify(checker.state)));
+  expect([checker.watchedRevision, checker.next('m2 new'), checker.newest('m3')]).toEqual([5, 9, 8]);
   notify('m1', put(6, 'a'), put(7, 'a'), put(8, 'd'));
   expect(violations).toEqual([
     'm3 answers that at revision 8 there was nothing, but watches reported d=v8 of revision 8',

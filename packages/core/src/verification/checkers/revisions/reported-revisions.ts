@@ -75,7 +75,7 @@ function usageError(usage: string): PolderError {
 
 type ReportedRead = Extract<MemberReport, { type: 'read' }>;
 
-/** The complete state of a `ToldRevisions` checker, as plain JSON. */
+/** The complete state of a `RevisionChecker` checker, as plain JSON. */
 export interface RevisionCheckerState {
   readonly revisions: readonly (readonly [revision: number, member: string, changes: readonly ReportedChange[]])[];
   readonly watches: readonly (readonly [watch: string, member: string, through: number])[];
@@ -102,7 +102,7 @@ const FIRST_REVISION = 1;
  * Checks the revisions that members report to clients, starting at the store's first revision. The store's keys must
  * sort in the same order as their string forms.
  */
-export class ToldRevisions {
+export class RevisionChecker {
   readonly #onViolation: (rule: RevisionGuarantee, sentence: string) => void;
   /** The first report of each revision, and its source. */
   readonly #firstReports = new Map<number, RevisionReport>();
@@ -118,7 +118,7 @@ export class ToldRevisions {
   /** `onViolation` is called for each violation. With `state`, the checker resumes where another one stopped. */
   constructor(onViolation: (rule: RevisionGuarantee, sentence: string) => void, state?: RevisionCheckerState) {
     if (typeof onViolation !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
-      throw usageError('new ToldRevisions((rule, sentence) => { … }, savedState)');
+      throw usageError('new RevisionChecker((rule, sentence) => { … }, savedState)');
     }
     this.#onViolation = onViolation;
     if (state === undefined) return;
@@ -140,7 +140,7 @@ export class ToldRevisions {
   }
 
   /** The revision up to which watches have reported every change. */
-  get known(): number {
+  get watchedRevision(): number {
     return this.#knownThrough;
   }
 
@@ -314,6 +314,11 @@ export class ToldRevisions {
         pairs.push({ key: each, value: last.value, modRevision: last.revision });
     }
     return pairs;
+  }
+
+  /** @deprecated Use `watchedRevision`. */
+  get known(): number {
+    return this.watchedRevision;
   }
 }
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { draw, scaled } from '../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import { checkCausal } from '../causal/index.ts';
 import {
   type OperationTuple,
@@ -196,7 +196,7 @@ describe('sequential consistency', () => {
 
   test('ten thousand operations with stale reads are ordered within the default limit', () => {
     let draws = 0;
-    const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
+    const pick = (bound: number): number => scaleRandom(randomAt(1, 0, 0, draws++), bound);
     const log: (readonly [string, number])[] = [];
     const seenUpTo = [0, 0, 0, 0, 0];
     const operations = Array.from({ length: 10_000 }, (_, index): OperationTuple => {

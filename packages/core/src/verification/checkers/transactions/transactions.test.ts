@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { draw, scaled } from '../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import { runCount, sequentialHistory } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkTransactions, type TransactionModel } from './index.ts';
@@ -29,7 +29,7 @@ function collectVerdicts(
   const anomalies = new Set<string>();
   for (let seed = 0; seed < runCount(800) / 4; seed++) {
     let draws = 0;
-    const pick = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
+    const pick = (bound: number): number => scaleRandom(randomAt(seed, 0, 0, draws++), bound);
     const verdict = checkTransactions(runTinyDatabase({ ...RUN, isolation, type }, pick), { model });
     results[verdict.result]++;
     for (const anomaly of Object.keys(verdict.anomalies)) anomalies.add(anomaly);

@@ -1,5 +1,5 @@
 /** Compares protocols under the same workload and the same faults. */
-import type { Contestant, Theory } from './contestant.ts';
+import type { ComparedProtocol, TheoreticalCosts } from './contestant.ts';
 import {
   type CommitCost,
   type Latencies,
@@ -26,12 +26,12 @@ export interface ProtocolMeasurements {
   readonly growth: readonly { readonly members: number; readonly messages: number }[];
   /** The theoretical values from the papers, or null. */
   readonly theory:
-    | (Pick<Theory, 'delays' | 'tolerates'> & { readonly formula: string; readonly messages: number })
+    | (Pick<TheoreticalCosts, 'delays' | 'tolerates'> & { readonly formula: string; readonly messages: number })
     | null;
 }
 
 /** Measures one protocol, and yields a label before each measurement so that the caller can show progress or stop. */
-export function* measureProtocol(contestant: Contestant): Generator<string, ProtocolMeasurements> {
+export function* measureProtocol(contestant: ComparedProtocol): Generator<string, ProtocolMeasurements> {
   const { name, sizes, theory } = contestant;
   const [members = 3] = sizes;
   yield 'a write';

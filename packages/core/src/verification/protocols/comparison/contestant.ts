@@ -1,4 +1,4 @@
-/** A protocol to compare. `CONTESTANTS` has the built-in ones; any other simulated protocol can be added. */
+/** A protocol to compare. `COMPARED_PROTOCOLS` has the built-in ones; any other simulated protocol can be added. */
 import { utf8 } from '../../../base/bytes.ts';
 import { DEFAULT_TIMING } from '../../../consensus/timing.ts';
 import { pbftShape } from '../../../driver/pbft/driver.ts';
@@ -10,7 +10,7 @@ import { registers } from '../registers/protocol.ts';
 import type { RegistersTypes } from '../registers/types.ts';
 import type { StoreRequest } from '../store/types.ts';
 
-export interface Contestant<Types extends ProtocolTypes = ProtocolTypes> {
+export interface ComparedProtocol<Types extends ProtocolTypes = ProtocolTypes> {
   readonly name: string;
   readonly protocol: (members: number) => Protocol<Types>;
   /** Returns the request that writes value `n`. */
@@ -18,10 +18,10 @@ export interface Contestant<Types extends ProtocolTypes = ProtocolTypes> {
   /** Cluster sizes to measure. The first is the default size. */
   readonly sizes: readonly number[];
   /** The theoretical cost of one write, without other traffic. */
-  readonly theory?: Theory;
+  readonly theory?: TheoreticalCosts;
 }
 
-export interface Theory {
+export interface TheoreticalCosts {
   /** Number of messages until the write is committed and every member has learned of the commit, as a function of the cluster size. */
   readonly messages: { readonly formula: string; readonly of: (members: number) => number };
   /** Number of message delays from the request to the response, measured at the member that the client contacts. */
@@ -38,19 +38,19 @@ function put(n: number): StoreRequest {
 }
 
 /** One entry and one acknowledgement per follower. The commit index is piggybacked on the next entry. */
-const RAFT_THEORY: Theory = {
+const RAFT_THEORY: TheoreticalCosts = {
   messages: { formula: '2(n − 1)', of: (members) => 2 * (members - 1) },
   delays: 2,
   tolerates: 'f of 2f + 1 stop',
 };
 
-const PAXOS_THEORY: Theory = {
+const PAXOS_THEORY: TheoreticalCosts = {
   messages: { formula: '3(n − 1)', of: (members) => 3 * (members - 1) },
   delays: 2,
   tolerates: 'f of 2f + 1 stop',
 };
 
-const RAFT: Contestant<{ request: StoreRequest; outcome: unknown; status: object }> = {
+const RAFT: ComparedProtocol<{ request: StoreRequest; outcome: unknown; status: object }> = {
   name: 'Raft',
   protocol: (members) => raft(members, { timing: DEFAULT_TIMING }) as never,
   write: put,
@@ -79,7 +79,7 @@ const PBFT: typeof RAFT = {
   },
 };
 
-const REGISTERS: Contestant<RegistersTypes> = {
+const REGISTERS: ComparedProtocol<RegistersTypes> = {
   name: 'Registers, strong',
   protocol: (members) => registers(members),
   write: (n) => ({
@@ -103,4 +103,4 @@ const REGISTERS: Contestant<RegistersTypes> = {
   },
 };
 
-export const CONTESTANTS = [RAFT, PAXOS, PBFT, REGISTERS] as readonly Contestant[];
+export const COMPARED_PROTOCOLS = [RAFT, PAXOS, PBFT, REGISTERS] as readonly ComparedProtocol[];

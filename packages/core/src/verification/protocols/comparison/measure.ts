@@ -5,7 +5,7 @@ import { Simulation } from '../../simulation/simulation.ts';
 import type { Latency, Region } from '../../simulation/world/latency.ts';
 import { LOCAL_LATENCY, NORMAL_NETWORK } from '../../simulation/world/network.ts';
 import { sortedQuantile } from '../plan/quantile.ts';
-import type { Contestant } from './contestant.ts';
+import type { ComparedProtocol } from './contestant.ts';
 import { Meter, type Traffic } from './meter.ts';
 import { type CompletedWrite, Writers } from './writers.ts';
 
@@ -28,21 +28,21 @@ const WRITE_COUNT = 100;
 const SETTLE_US = 15_000_000;
 const MESSAGE_DELAY_US = 1_000;
 /** How long clients keep writing after a fault is injected. */
-export const OBSERVED_US = 10_000_000;
+export const OBSERVATION_WINDOW_US = 10_000_000;
 const SLOW_LINK_DELAY_US = 200_000;
 const MAX_SEEDS = 200;
 /** The interval between the writes that probe for outages. */
 const PROBE_INTERVAL_US = 50_000;
 const REGIONS: readonly Region[] = ['virginia', 'ireland', 'frankfurt', 'oregon', 'singapore'];
 
-export function measureCommit(contestant: Contestant, members: number): CommitCost {
+export function measureCommit(contestant: ComparedProtocol, members: number): CommitCost {
   const meter = new Meter();
   const latency: Latency = { type: 'uniform', minUs: MESSAGE_DELAY_US, maxUs: MESSAGE_DELAY_US };
   const { simulation, writers, leader } = startCluster(contestant, members, { latency, meter, diskLatencyUs: 1 });
   const initialTraffic = meter.traffic;
   const startUs = simulation.nowUs;
   writers.start([leader]);
-  simulation.runUntil(() => writers.completedWrites.length >= WRITE_COUNT, OBSERVED_US);
+  simulation.runUntil(() => writers.completedWrites.length >= WRITE_COUNT, OBSERVATION_WINDOW_US);
   writers.stop();
   const busyUs = simulation.nowUs - startUs;
   const count = writers.completedWrites.length;
@@ -56,7 +56,7 @@ export function measureCommit(contestant: Contestant, members: number): CommitCo
   return { messages: perWrite('messages'), bytes: perWrite('bytes'), syncs: perWrite('syncs'), delays };
 }
 
-export function measureLatency(contestant: Contestant, members: number, topology: 'LAN' | 'regions'): Latencies {
+export function measureLatency(contestant: ComparedProtocol, members: number, topology: 'LAN' | 'regions'): Latencies {
   const regions = Array.from({ length: members }, (_, i) => REGIONS[i % REGIONS.length] as Region);
   const latency: Latency = topology === 'LAN' ? LOCAL_LATENCY : { type: 'regions', regions, jitterPercent: 10 };
   const { simulation, writers, leader } = startCluster(contestant, members, {
@@ -64,13 +64,13 @@ export function measureLatency(contestant: Contestant, members: number, topology
     firstMemberMustLead: topology === 'regions',
   });
   writers.start([leader]);
-  simulation.runUntil(() => writers.completedWrites.length >= 10 * WRITE_COUNT, 100 * OBSERVED_US);
+  simulation.runUntil(() => writers.completedWrites.length >= 10 * WRITE_COUNT, 100 * OBSERVATION_WINDOW_US);
   const latenciesUs = writers.completedWrites.map(latencyUs);
   return { p50Us: quantile(latenciesUs, 0.5), p99Us: quantile(latenciesUs, 0.99) };
 }
 
 /** Returns the longest time without any response, while clients at all running members write continuously. */
-export function measureOutage(contestant: Contestant, members: number, fault: OutageFault): number {
+export function measureOutage(contestant: ComparedProtocol, members: number, fault: OutageFault): number {
   const { simulation, writers, leader } = startCluster(contestant, members, {
     latency: LOCAL_LATENCY,
     thinkTimeUs: PROBE_INTERVAL_US,
@@ -83,7 +83,7 @@ export function measureOutage(contestant: Contestant, members: number, fault: Ou
   if (fault === 'the leader stops') simulation.crash(leader);
   else if (fault === 'one member is slow') slowDown(simulation, victim);
   else simulation.blockOneWay(leader, victim);
-  simulation.run(OBSERVED_US);
+  simulation.run(OBSERVATION_WINDOW_US);
   const times = [faultAtUs, ...writers.completedWrites.map(({ completedAtUs }) => completedAtUs), simulation.nowUs];
   const timesAfterFault = times.filter((atUs) => atUs >= faultAtUs).toSorted((a, b) => a - b);
   return timesAfterFault.reduce((longest, atUs, i) => Math.max(longest, atUs - (timesAfterFault[i - 1] ?? atUs)), 0);
@@ -97,7 +97,7 @@ function slowDown(simulation: Simulation<ProtocolTypes>, victim: number): void {
     [LOCAL_LATENCY, slowLatency],
     [slowLatency, slowLatency],
   ];
-  simulation.setWeather({ ...NORMAL_NETWORK, latency: { type: 'links', placeOf: zoneOf, between } });
+  simulation.setNetworkConditions({ ...NORMAL_NETWORK, latency: { type: 'links', placeOf: zoneOf, between } });
 }
 
 function latencyUs({ requestedAtUs, completedAtUs }: CompletedWrite): number {
@@ -115,7 +115,7 @@ interface ClusterOptions {
 }
 
 /** Starts a cluster and waits until it serves clients. For leaderless protocols, the client uses member 1. */
-function startCluster(contestant: Contestant, members: number, options: ClusterOptions) {
+function startCluster(contestant: ComparedProtocol, members: number, options: ClusterOptions) {
   const { latency, thinkTimeUs = 0, meter = new Meter(), diskLatencyUs, firstMemberMustLead = false } = options;
   const diskSpeed =
     diskLatencyUs === undefined ? {} : { diskSpeed: { minLatencyUs: diskLatencyUs, maxLatencyUs: diskLatencyUs } };

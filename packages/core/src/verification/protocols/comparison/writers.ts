@@ -1,7 +1,7 @@
 /** The closed-loop clients of a comparison: one at each member, or a single one. */
 import type { ProtocolTypes } from '../../simulation/protocol.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
-import type { Contestant } from './contestant.ts';
+import type { ComparedProtocol } from './contestant.ts';
 
 /** The timeout after which a client retries. */
 const RETRY_TIMEOUT_US = 1_000_000;
@@ -16,7 +16,7 @@ export class Writers {
   /** The successful writes, in the order of their responses. */
   readonly completedWrites: CompletedWrite[] = [];
   readonly #simulation: Simulation<ProtocolTypes>;
-  readonly #contestant: Contestant;
+  readonly #contestant: ComparedProtocol;
   readonly #thinkTimeUs: number;
   readonly #participantId: number;
   readonly #pendingWrites = new Map<number, { readonly member: number; readonly sentAtUs: number }>();
@@ -24,7 +24,7 @@ export class Writers {
   #isStopped = false;
 
   /** `thinkTimeUs` is the time between a response and the next write. */
-  constructor(simulation: Simulation<ProtocolTypes>, contestant: Contestant, thinkTimeUs = 0) {
+  constructor(simulation: Simulation<ProtocolTypes>, contestant: ComparedProtocol, thinkTimeUs = 0) {
     this.#simulation = simulation;
     this.#contestant = contestant;
     this.#thinkTimeUs = thinkTimeUs;
@@ -53,7 +53,7 @@ export class Writers {
       if (nowUs < request.sentAtUs + RETRY_TIMEOUT_US) return;
       this.#pendingWrites.delete(id);
     }
-    const id = this.#simulation.ask(member, this.#contestant.write(++this.#writeCount));
+    const id = this.#simulation.sendRequest(member, this.#contestant.write(++this.#writeCount));
     if (id !== 0) this.#pendingWrites.set(id, { member, sentAtUs: nowUs });
     this.#simulation.timer(this.#participantId, nowUs + RETRY_TIMEOUT_US, member);
   }

@@ -7,7 +7,14 @@ import { defined } from '../../../base/assert.ts';
 import { type Archive, varint } from '../../../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration, votingSets } from '../../../consensus/configuration.ts';
 import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
-import type { Accepted, Configuration, Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
+import type {
+  AcceptedProposal,
+  Configuration,
+  Effect,
+  Entry,
+  RecoveredState,
+  ReplicaStatus,
+} from '../../../consensus/replica.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { hashEntry, StoreInvariants } from '../store/invariants.ts';
@@ -109,7 +116,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   // ── Incarnations ──────────────────────────────────────────────────────────────────────────────────────────
 
   /** Checks that a restarted member still has everything that it promised, accepted or applied (zoo rule M3). */
-  onStart(member: number, { term, accepted = [], snapshotIndex }: Recovered): void {
+  onStart(member: number, { term, accepted = [], snapshotIndex }: RecoveredState): void {
     const observed = this.#getMember(member);
     if (term < observed.saidBallot) {
       this.violated('Memory', `member ${member} promised ballot ${observed.saidBallot}, and starts again with ${term}`);
@@ -210,7 +217,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    * Checks P1a: a member accepts no ballot below the one that it promised. Checks P2b: once a value is chosen, every
    * higher ballot proposes the same value.
    */
-  #onAccepted(member: number, { ballot, entry }: Accepted): void {
+  #onAccepted(member: number, { ballot, entry }: AcceptedProposal): void {
     const { saidBallot } = this.#getMember(member);
     const { index } = entry;
     if (ballot < saidBallot) {

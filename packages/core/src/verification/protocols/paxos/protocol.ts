@@ -4,7 +4,7 @@ import { PAXOS } from '../../../consensus/paxos/protocol.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
 import { CheckedCluster, type ClusterOptions } from '../store/cluster.ts';
 import { type StoreProtocolDefinition, storeProtocol } from '../store/protocol.ts';
-import type { Sabotage } from '../store/sabotage.ts';
+import type { BugHooks } from '../store/sabotage.ts';
 import type { StoreOptions, StoreTypes } from '../store/types.ts';
 import { PaxosInvariants } from './invariants.ts';
 
@@ -12,7 +12,7 @@ import { PaxosInvariants } from './invariants.ts';
 export type PaxosSimulationOptions = StoreOptions<PaxosMessage, PaxosRules>;
 
 /** How an injected bug changes members that run Paxos. */
-export type PaxosSabotage = Sabotage<PaxosMessage, PaxosRules>;
+export type PaxosSabotage = BugHooks<PaxosMessage, PaxosRules>;
 
 export const PAXOS_DEFINITION: StoreProtocolDefinition<PaxosMessage, PaxosRules, PaxosInvariants> = {
   name: 'paxos',

@@ -11,7 +11,7 @@ import {
 } from '../../simulation/faults/index.ts';
 import { consistent } from '../../simulation/search/check.ts';
 import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
-import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisksScenario,
   generalSearch,
@@ -77,7 +77,7 @@ export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<Store
       pause(),
       leadershipTransfer(),
     )
-    .sometimes('what was chosen came too late', counted('late'))
+    .sometimes('what was chosen came too late', hasOccurred('late'))
     .eventually('all members come to rest and agree', { withinUs: seconds(10) })
     .check(consistent());
 }

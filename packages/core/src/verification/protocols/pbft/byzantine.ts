@@ -3,7 +3,7 @@
  * can sign only with its own key. All Byzantine members of a run collude and switch their behaviour together.
  */
 import { utf8 } from '../../../base/bytes.ts';
-import { draw, scaled } from '../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import { Archivable, type Archive, bytes, list, map, record, string, varint } from '../../../consensus/codecs.ts';
 import { batchCodec, encodeBatch } from '../../../consensus/pbft/codec.ts';
 import type { PbftMessage, Reply, Request, Statement, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
@@ -95,7 +95,7 @@ export class ByzantineMember extends Archivable {
   get behaviour(): Behaviour {
     const { collusionSeed, nowUs } = this.#options;
     const epoch = Math.floor(nowUs() / BEHAVIOUR_PERIOD_US);
-    return BEHAVIOURS[scaled(draw(collusionSeed, STREAM.behaviour, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
+    return BEHAVIOURS[scaleRandom(randomAt(collusionSeed, STREAM.behaviour, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
   }
 
   onFrame(frame: Uint8Array): void {
@@ -303,7 +303,7 @@ export class ByzantineMember extends Archivable {
 
   #randomBelow(bound: number): number {
     const { collusionSeed, member } = this.#options;
-    return scaled(draw(collusionSeed, STREAM.random, member, this.#drawCount++), bound);
+    return scaleRandom(randomAt(collusionSeed, STREAM.random, member, this.#drawCount++), bound);
   }
 
   archive(field: Archive): void {

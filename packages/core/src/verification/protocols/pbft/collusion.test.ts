@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { draw, scaled } from '../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { PbftRules } from '../../../consensus/pbft/index.ts';
 import { Colluders, type RandomBelow } from './collusion.test-support.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
@@ -47,7 +47,7 @@ function performRandomAction(
 /** Runs one random schedule. Returns a description of a disagreement or a liveness failure, or null. */
 function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {}): string | null {
   let drawCount = 0;
-  const randomBelow: RandomBelow = (bound) => scaled(draw(seed, 1, 0, drawCount++), bound);
+  const randomBelow: RandomBelow = (bound) => scaleRandom(randomAt(seed, 1, 0, drawCount++), bound);
   const byzantineOffset = randomBelow(size);
   const byzantine = Array.from(
     { length: Math.floor((size - 1) / 3) },

@@ -20,7 +20,7 @@ describe('members that receive the command `equivocate`', () => {
 
   /** Writes these values concurrently, from clients on the member's machine. Returns the request IDs. */
   const write = (member: number, ...values: number[]): number[] =>
-    values.map((value) => cluster.ask(member, { f: 'write', key: 'x', value }));
+    values.map((value) => cluster.sendRequest(member, { f: 'write', key: 'x', value }));
   const getExecutedCounts = (): number[] => cluster.status().map((status) => status?.executed ?? 0);
 
   it('an equivocating primary gets nothing executed, and is replaced (B1, PB2)', () => {

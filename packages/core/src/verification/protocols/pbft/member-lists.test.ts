@@ -44,7 +44,7 @@ function createHosts() {
     },
     write: (member: number, key: string): boolean => {
       const request = { type: 'put', key: utf8(key), value: utf8('') } as const;
-      const id = simulation.ask(member, { kind: 'propose', request });
+      const id = simulation.sendRequest(member, { kind: 'propose', request });
       simulation.runUntil(() => outcomes.has(id), 3 * SECOND_US);
       return outcomes.get(id) === 'applied';
     },

@@ -11,8 +11,8 @@ import {
 import { PBFT_MESSAGE_TYPES, PBFT_RULES, PbftClient, type PbftRules } from '../../../consensus/pbft/index.ts';
 import { PbftHost } from '../../../driver/pbft/host.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
-import type { Answer, Control, Environment, Process } from '../../simulation/protocol.ts';
-import type { Intent } from '../../simulation/workloads/workload.ts';
+import type { ClientResponse, Control, Environment, Process } from '../../simulation/protocol.ts';
+import type { ClientOperation } from '../../simulation/workloads/workload.ts';
 import type { DiskInterceptor } from '../store/sabotage.ts';
 import { ByzantineMember, Equivocator } from './byzantine.ts';
 import { createSigner, encodeFrame, tryDecodeReply } from './frames.ts';
@@ -40,7 +40,7 @@ interface ClientSlot {
  * are correct even if the member is Byzantine.
  */
 export class PbftProcess extends Archivable implements Process<PbftMemberStatus> {
-  readonly #environment: Environment<Answer>;
+  readonly #environment: Environment<ClientResponse>;
   readonly #options: PbftSimulationOptions;
   readonly #rules: PbftRules;
   readonly #invariants: PbftInvariants;
@@ -52,7 +52,7 @@ export class PbftProcess extends Archivable implements Process<PbftMemberStatus>
   #equivocator: Equivocator | null = null;
   #clients: ClientSlot[] = [];
 
-  constructor(environment: Environment<Answer>, options: PbftSimulationOptions, invariants: PbftInvariants) {
+  constructor(environment: Environment<ClientResponse>, options: PbftSimulationOptions, invariants: PbftInvariants) {
     super();
     const { member, members, world, stop } = environment;
     // `shape` configures the log window and the checkpoint interval.
@@ -201,7 +201,7 @@ export class PbftProcess extends Archivable implements Process<PbftMemberStatus>
     return slot;
   }
 
-  #readLocally(id: number, intent: Intent): void {
+  #readLocally(id: number, intent: ClientOperation): void {
     this.#environment.answer(id, decodeResult(this.#store.execute(encodeOperation(intent))));
   }
 

@@ -11,9 +11,9 @@ import type {
   Json,
   Process,
   Protocol,
+  ProtocolFormatter,
   ProtocolRun,
   ProtocolTypes,
-  Readable,
   RunContext,
 } from '../../simulation/protocol.ts';
 import { decodeFrame, PBFT_FRAMES } from './frames.ts';
@@ -156,7 +156,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftMember
 
 const SUMMARY_FIELDS = ['view', 'sequence', 'stable', 'executed', 'prepared', 'missing'];
 
-export const pbftFormatter: Readable<PbftMemberStatus> = {
+export const pbftFormatter: ProtocolFormatter<PbftMemberStatus> = {
   message: (frame) => describeMessage(decodeFrame(frame)),
   state: ({ view, active, executed, stable, correct }) => ({ view, active, executed, stable, correct }),
 };

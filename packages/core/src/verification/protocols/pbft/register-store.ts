@@ -1,8 +1,8 @@
 /** The result of a failed operation. */
 import { ByteReader, encodeToBytes, text, utf8 } from '../../../base/bytes.ts';
 import type { Service } from '../../../consensus/pbft/index.ts';
-import type { Answer, Json } from '../../simulation/protocol.ts';
-import type { Intent } from '../../simulation/workloads/workload.ts';
+import type { ClientResponse, Json } from '../../simulation/protocol.ts';
+import type { ClientOperation } from '../../simulation/workloads/workload.ts';
 
 const FAILED = 'fail';
 
@@ -34,7 +34,7 @@ export class RegisterStore implements Service {
       this.#values.set(reader.string(), reader.string());
   }
 
-  #perform({ f, key, value }: Intent): string {
+  #perform({ f, key, value }: ClientOperation): string {
     const oldValue = this.#values.get(key) ?? 'null';
     if (f === 'read') return oldValue;
     const [expected, next] = f === 'cas' && Array.isArray(value) ? value : [null, value];
@@ -44,23 +44,23 @@ export class RegisterStore implements Service {
   }
 }
 
-export function encodeOperation(intent: Intent): Uint8Array {
+export function encodeOperation(intent: ClientOperation): Uint8Array {
   return utf8(JSON.stringify(intent));
 }
 
 /** Decodes the members' result into a client's response. */
-export function decodeResult(result: Uint8Array): Answer {
+export function decodeResult(result: Uint8Array): ClientResponse {
   const resultText = text(result);
   return resultText === FAILED
     ? { completion: 'fail', value: null }
     : { completion: 'ok', value: JSON.parse(resultText) as Json };
 }
 
-export function decodeOperation(operation: Uint8Array): Intent | null {
+export function decodeOperation(operation: Uint8Array): ClientOperation | null {
   try {
-    const intent = JSON.parse(text(operation)) as Partial<Intent> | null;
+    const intent = JSON.parse(text(operation)) as Partial<ClientOperation> | null;
     const isValidIntent = typeof intent?.f === 'string' && typeof intent.key === 'string' && intent.value !== undefined;
-    return isValidIntent ? (intent as Intent) : null;
+    return isValidIntent ? (intent as ClientOperation) : null;
   } catch {
     return null;
   }

@@ -9,8 +9,8 @@ import { createFaultSource, type FaultSource, type PlannedStep, pickRandom } fro
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { consistent, linearizable } from '../../simulation/search/check.ts';
 import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';
-import { counted, milliseconds, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
-import { direct, type Intent, type Workload } from '../../simulation/workloads/workload.ts';
+import { hasOccurred, milliseconds, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import { type ClientOperation, directWorkload, type Workload } from '../../simulation/workloads/workload.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { withLeases } from '../store/workloads/leases.ts';
 import { pbft } from './protocol.ts';
@@ -43,10 +43,10 @@ export function generalPbft(
   })
     .workload(registers())
     .faults(allFaults())
-    .sometimes('a view changes', counted('views'))
-    .sometimes('a checkpoint is stable', counted('checkpoints'))
-    .sometimes('a state is transferred', counted('transfers'))
-    .sometimes('a member lies', counted('lies'))
+    .sometimes('a view changes', hasOccurred('views'))
+    .sometimes('a checkpoint is stable', hasOccurred('checkpoints'))
+    .sometimes('a state is transferred', hasOccurred('transfers'))
+    .sometimes('a member lies', hasOccurred('lies'))
     .eventually('all correct members come to rest and are equal', { withinUs: seconds(10) })
     .check(linearizable());
 }
@@ -127,9 +127,9 @@ export function closedConnections({ mayFail }: { readonly mayFail: boolean }): F
 /**
  * Returns the register workload. Its operations need no translation, because `RegisterStore` executes them directly.
  */
-function registers(): Workload<Intent> {
+function registers(): Workload<ClientOperation> {
   const workload = kv.registers();
-  return direct(workload.name, workload.model, (choice) => workload.begin(choice));
+  return directWorkload(workload.name, workload.model, (choice) => workload.begin(choice));
 }
 
 /**
@@ -153,12 +153,12 @@ export function generalPbftStore(options: PbftSimulationOptions = {}): Scenario<
   })
     .workload(withLeases(kv.registers({ keys: 3 })))
     .faults(allFaults(closedConnections({ mayFail: true })))
-    .sometimes('a view changes', counted('views'))
-    .sometimes('a checkpoint is stable', counted('checkpoints'))
-    .sometimes('a state is transferred', counted('transfers'))
-    .sometimes('a member lies', counted('lies'))
-    .sometimes('a lease is kept alive', counted('leasesKeptAlive'))
-    .sometimes('a lease runs out', counted('leasesRanOut'))
+    .sometimes('a view changes', hasOccurred('views'))
+    .sometimes('a checkpoint is stable', hasOccurred('checkpoints'))
+    .sometimes('a state is transferred', hasOccurred('transfers'))
+    .sometimes('a member lies', hasOccurred('lies'))
+    .sometimes('a lease is kept alive', hasOccurred('leasesKeptAlive'))
+    .sometimes('a lease runs out', hasOccurred('leasesRanOut'))
     .eventually('all correct members come to rest and are equal', { withinUs: seconds(10) })
     .check(consistent());
 }

@@ -34,7 +34,7 @@ describe('a primary that is the only member to start a view change', () => {
     expect(leader()).toBe(1);
     // The backups execute the request, but the primary receives none of their votes.
     for (const backup of [2, 3, 4]) cluster.blockOneWay(backup, 1);
-    cluster.ask(1, { kind: 'propose', request: { type: 'put', key: utf8('key') } });
+    cluster.sendRequest(1, { kind: 'propose', request: { type: 'put', key: utf8('key') } });
     expect(cluster.runUntil(() => leader() === undefined, seconds(5))).toBe(true);
     cluster.heal();
     expect(cluster.runUntil(() => leader() === 2, seconds(10))).toBe(true);

@@ -1,15 +1,15 @@
-import type { PbftRules, PbftShape, PbftTiming } from '../../../consensus/pbft/index.ts';
+import type { PbftRules, PbftSizes, PbftTiming } from '../../../consensus/pbft/index.ts';
 import type { Timing } from '../../../consensus/timing.ts';
 import type { PbftHostStatus } from '../../../driver/pbft/host.ts';
-import type { Answer } from '../../simulation/protocol.ts';
-import type { Intent } from '../../simulation/workloads/workload.ts';
+import type { ClientResponse } from '../../simulation/protocol.ts';
+import type { ClientOperation } from '../../simulation/workloads/workload.ts';
 import type { RaftSabotage } from '../raft/protocol.ts';
 
 /** Options of `pbft`. */
 export interface PbftSimulationOptions {
   readonly timing?: PbftTiming;
   /** The checkpoint interval, the size of the log window and the size of snapshot chunks. */
-  readonly shape?: PbftShape;
+  readonly shape?: PbftSizes;
   /** Timing for members with the key-value store. Default: short timeouts. */
   readonly storeTiming?: Timing;
   readonly rules?: Partial<PbftRules>;
@@ -37,12 +37,12 @@ export type PbftMemberStatus = PbftHostStatus & {
 
 /** The types of requests, outcomes and status in simulated PBFT. */
 export interface PbftTypes {
-  readonly request: Intent;
-  readonly outcome: Answer;
+  readonly request: ClientOperation;
+  readonly outcome: ClientResponse;
   readonly status: PbftMemberStatus;
 }
 
 /** Short timeouts, so that everything happens within a second or two of virtual time. */
 export const FAST_PBFT_TIMING: PbftTiming = { viewTimeoutUs: 100_000, longestTimeoutUs: 800_000, statusUs: 30_000 };
 /** A small log window that fills quickly, and small snapshot chunks, so that a state transfer needs several of them. */
-export const SMALL_PBFT_LOG: PbftShape = { checkpointEvery: 8, window: 24, partBytes: 48 };
+export const SMALL_PBFT_LOG: PbftSizes = { checkpointEvery: 8, window: 24, partBytes: 48 };

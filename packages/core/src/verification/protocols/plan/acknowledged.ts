@@ -1,5 +1,5 @@
 import { compareTags, type Tag } from '../../../registers/index.ts';
-import { BEHIND_MAX } from './measurements.ts';
+import { MAX_VERSIONS_BEHIND } from './measurements.ts';
 
 interface Write {
   readonly tag: Tag;
@@ -17,9 +17,9 @@ export class AcknowledgedWrites {
     let position = writes.length;
     while (position > 0 && compareTags((writes[position - 1] as Write).tag, tag) > 0) position--;
     writes.splice(position, 0, { tag, ackedAtUs });
-    // Staleness is capped at `BEHIND_MAX` versions, so older writes do not matter. Keep twice that many, because some
+    // Staleness is capped at `MAX_VERSIONS_BEHIND` versions, so older writes do not matter. Keep twice that many, because some
     // of them may have been acknowledged after a read began.
-    if (writes.length > 2 * BEHIND_MAX) writes.shift();
+    if (writes.length > 2 * MAX_VERSIONS_BEHIND) writes.shift();
   }
 
   /** Returns how many writes were acknowledged by `atUs` and are newer than `tag`, the version that a read returned. */

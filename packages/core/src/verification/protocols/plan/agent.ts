@@ -1,5 +1,6 @@
 import { assert, defined } from '../../../base/assert.ts';
-import type { Actor, Simulation } from '../../simulation/simulation.ts';
+import type { Simulation } from '../../simulation/simulation.ts';
+import type { Actor } from '../../simulation/simulation-types.ts';
 import type { PlanTypes } from './member.ts';
 
 type Outcome = PlanTypes['outcome'];

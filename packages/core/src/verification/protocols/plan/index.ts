@@ -1,4 +1,4 @@
-export { BEHIND_MAX, type PlannedLatency, type PlannedRequests } from './measurements.ts';
+export { MAX_VERSIONS_BEHIND, type PlannedLatency, type PlannedRequests } from './measurements.ts';
 export {
   missProbability,
   type QuorumSizes,
@@ -16,4 +16,4 @@ export {
   type PlanRegion,
   type PlanSpec,
 } from './spec.ts';
-export { type PlannedVisibility, PROBED_US, STRONG_PROBE_DELAYS_US } from './visibility.ts';
+export { type PlannedVisibility, PROBE_DELAYS_US, STRONG_PROBE_DELAYS_US } from './visibility.ts';

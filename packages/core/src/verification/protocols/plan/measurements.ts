@@ -10,14 +10,14 @@ export const REQUEST_KINDS = ['read', 'write'] as const;
 export type Kind = (typeof REQUEST_KINDS)[number];
 
 /** Reads that are at least this many versions behind are counted together. */
-export const BEHIND_MAX = 16;
+export const MAX_VERSIONS_BEHIND = 16;
 
 export class RequestStats {
   requestCount = 0;
   readonly latenciesUs: number[] = [];
   readonly failures = new Map<string, number>();
   /** A histogram of staleness: index k counts the reads that missed k writes acknowledged before they started. */
-  readonly stalenessHistogram: number[] = Array.from({ length: BEHIND_MAX + 1 }, () => 0);
+  readonly stalenessHistogram: number[] = Array.from({ length: MAX_VERSIONS_BEHIND + 1 }, () => 0);
 
   recordFailure(code: string): void {
     this.failures.set(code, (this.failures.get(code) ?? 0) + 1);
@@ -105,11 +105,11 @@ function computePercentiles(sortedUs: readonly number[]): PlannedLatency | null 
 }
 
 function stalenessCdf(regionStats: readonly RequestStats[]): number[] | null {
-  const counts = Array.from({ length: BEHIND_MAX + 1 }, (_, k) =>
+  const counts = Array.from({ length: MAX_VERSIONS_BEHIND + 1 }, (_, k) =>
     regionStats.reduce((sum, { stalenessHistogram }) => sum + (stalenessHistogram[k] ?? 0), 0),
   );
   const total = counts.reduce((sum, count) => sum + count, 0);
   if (total === 0) return null;
   let cumulativeCount = 0;
-  return counts.slice(0, BEHIND_MAX).map((count) => (cumulativeCount += count) / total);
+  return counts.slice(0, MAX_VERSIONS_BEHIND).map((count) => (cumulativeCount += count) / total);
 }

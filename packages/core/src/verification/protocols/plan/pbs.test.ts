@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { draw } from '../../../base/random.ts';
+import { randomAt } from '../../../base/random.ts';
 import type { Latency } from '../../simulation/world/latency.ts';
 import { missProbability, type QuorumSizes, type WarsReplica, WarsTrials, withinVersions } from './pbs.ts';
 
@@ -10,7 +10,7 @@ const sizes = fc
 
 /** Returns `count` random members out of `n`, determined by the stream and the trial. */
 function randomQuorum(n: number, count: number, stream: number, trial: number): Set<number> {
-  const members = Array.from({ length: n }, (_, i) => ({ i, sortKey: draw(7, stream, i, trial) }));
+  const members = Array.from({ length: n }, (_, i) => ({ i, sortKey: randomAt(7, stream, i, trial) }));
   return new Set(
     members
       .sort((a, b) => a.sortKey - b.sortKey)

@@ -4,7 +4,7 @@
  * simulation in `Plan`. It reproduces the paper's table (`npm run bench -- pbs`).
  */
 import { assert, defined } from '../../../base/assert.ts';
-import { draw } from '../../../base/random.ts';
+import { randomAt } from '../../../base/random.ts';
 import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
 import { sortedQuantile } from './quantile.ts';
 
@@ -141,7 +141,8 @@ function drawDelays(replica: WarsReplica, seed: number, index: number, trial: nu
   let leg = 0;
   const sum = (latencies: readonly Latency[]): number => {
     let us = 0;
-    for (const latency of latencies) us += sampleUs(latency, 1, 2, draw(seed, WARS_STREAM, index * 64 + leg++, trial));
+    for (const latency of latencies)
+      us += sampleUs(latency, 1, 2, randomAt(seed, WARS_STREAM, index * 64 + leg++, trial));
     return us;
   };
   return { w: sum(replica.w), a: sum(replica.a), r: sum(replica.r), s: sum(replica.s) };

@@ -12,7 +12,7 @@ import { Outages } from './outages.ts';
 import { PlanRandom } from './random.ts';
 import { getMemberRegions, memberCount, type PlanSpec } from './spec.ts';
 import { Traffic } from './traffic.ts';
-import { type PlannedVisibility, PROBED_US, VisibilityProber } from './visibility.ts';
+import { type PlannedVisibility, PROBE_DELAYS_US, VisibilityProber } from './visibility.ts';
 
 /**
  * Time limit for startup, in microseconds. A new store must hear from every member before it serves strong requests.
@@ -96,7 +96,7 @@ export class Plan {
       memberOutages: this.#outages.outageCount,
       regionCuts: this.#outages.partitionCount,
       requests: this.#traffic.measurements.report(),
-      probedUs: PROBED_US,
+      probedUs: PROBE_DELAYS_US,
       visibility: this.#visibility.report(),
     };
   }
@@ -106,7 +106,7 @@ export class Plan {
     assert(this.#simulation.runUntil(areAllReady, START_LIMIT_US), 'all members become ready when there are no faults');
     this.#startedAtUs = this.#simulation.nowUs;
     const { lossPerMillion, stallPerMillion, stallUs } = this.#spec.faults;
-    this.#simulation.setWeather({
+    this.#simulation.setNetworkConditions({
       ...NORMAL_NETWORK,
       lossPerMillion,
       spikePerMillion: stallPerMillion,

@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import type { Latency } from '../../simulation/world/latency.ts';
 import { exponential, negativeLog, sampleUs } from '../../simulation/world/latency.ts';
-import { CONCERN, type RandomStreams } from '../../simulation/world/random-streams.ts';
+import { type RandomStreams, STREAM_IDS } from '../../simulation/world/random-streams.ts';
 
 const UINT32_RANGE = 0x100000000;
 const LN_2_TO_32 = 22.18070977791825;
@@ -17,7 +17,7 @@ export class PlanRandom {
   }
 
   below(bound: number): number {
-    return this.#streams.below(CONCERN.client, this.#streamId, bound);
+    return this.#streams.nextInt(STREAM_IDS.client, this.#streamId, bound);
   }
 
   isTrueWithProbability(perMillion: number): boolean {

@@ -9,7 +9,7 @@ import type { Simulation } from '../../simulation/simulation.ts';
 import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
 import { AcknowledgedWrites } from './acknowledged.ts';
 import { Agent } from './agent.ts';
-import { BEHIND_MAX, type Kind, Measurements } from './measurements.ts';
+import { type Kind, MAX_VERSIONS_BEHIND, Measurements } from './measurements.ts';
 import type { PlanTypes } from './member.ts';
 import { PlanRandom, WeightedChoice, zipfWeights } from './random.ts';
 import { getMemberRegions, type PlanSpec } from './spec.ts';
@@ -164,7 +164,7 @@ export class Traffic extends Agent<Action> {
 
   #submit(operation: Operation): void {
     const member = this.#currentMember(operation);
-    const id = this.simulation.ask(member, this.#buildRequest(operation));
+    const id = this.simulation.sendRequest(member, this.#buildRequest(operation));
     if (id !== 0) this.#pendingOperations.set(id, operation);
     // The member is down. The client notices after a round trip.
     else this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'refused', operation });
@@ -186,7 +186,10 @@ export class Traffic extends Agent<Action> {
     if (outcome.type === 'written') this.#acknowledgedWrites.add(key, outcome.tag, nowUs);
     else {
       assert(outcome.type === 'read', 'a plan reads and writes single keys');
-      const missedWrites = Math.min(this.#acknowledgedWrites.countNewerThan(key, outcome.tag, startedUs), BEHIND_MAX);
+      const missedWrites = Math.min(
+        this.#acknowledgedWrites.countNewerThan(key, outcome.tag, startedUs),
+        MAX_VERSIONS_BEHIND,
+      );
       stats.stalenessHistogram[missedWrites] = (stats.stalenessHistogram[missedWrites] ?? 0) + 1;
     }
     stats.latenciesUs.push(nowUs - startedUs);

@@ -11,7 +11,7 @@ import { getMemberRegions, type PlanSpec } from './spec.ts';
  * The delays between a write's acknowledgement and the reads that probe for it, in microseconds: zero, then from half a
  * millisecond to ten seconds.
  */
-export const PROBED_US: readonly number[] = computeProbeDelays();
+export const PROBE_DELAYS_US: readonly number[] = computeProbeDelays();
 
 function computeProbeDelays(): number[] {
   const times = [0, 500, 700];
@@ -22,7 +22,7 @@ function computeProbeDelays(): number[] {
 }
 
 /**
- * The delays at which strong reads probe. This subset of `PROBED_US` is small, so that each delay gets enough samples.
+ * The delays at which strong reads probe. This subset of `PROBE_DELAYS_US` is small, so that each delay gets enough samples.
  */
 export const STRONG_PROBE_DELAYS_US: readonly number[] = [
   0, 1_000, 10_000, 50_000, 100_000, 200_000, 500_000, 1_000_000,
@@ -59,7 +59,7 @@ export interface PlannedVisibility {
   /** The name of the reader's region, or null for all regions. */
   readonly reader: string | null;
   readonly probes: number;
-  /** For each delay in `PROBED_US`, the fraction of reads that saw the write, or null if there were no reads. */
+  /** For each delay in `PROBE_DELAYS_US`, the fraction of reads that saw the write, or null if there were no reads. */
   readonly seen: readonly (number | null)[];
 }
 
@@ -84,7 +84,7 @@ export class VisibilityProber extends Agent<Probe> {
     this.#readerRegionChoice = new WeightedChoice(regions.map(({ load }) => load));
     const memberRegions = getMemberRegions(spec);
     this.#membersByRegion = regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
-    const size = regions.length * regions.length * PROBED_US.length;
+    const size = regions.length * regions.length * PROBE_DELAYS_US.length;
     this.#pairs = LEVELS.filter((level) => writeLevels[level] > 0).flatMap((writeLevel) =>
       LEVELS.filter((level) => readLevels[level] > 0).map((readLevel) => ({
         writeLevel,
@@ -114,7 +114,7 @@ export class VisibilityProber extends Agent<Probe> {
     pair.probesStarted++;
     const delayCount = pair.readLevel === 'strong' ? STRONG_PROBE_DELAYS_US.length : 1;
     const delayUs = defined(STRONG_PROBE_DELAYS_US[this.#random.below(delayCount)], 'the delay index is in range');
-    const delayIndex = PROBED_US.indexOf(delayUs);
+    const delayIndex = PROBE_DELAYS_US.indexOf(delayUs);
     this.schedule(delayUs, { key, tag, member, pair, writerRegion, readerRegion, delayIndex });
   }
 
@@ -127,13 +127,14 @@ export class VisibilityProber extends Agent<Probe> {
     const sawWrite = compareTags(outcome.tag, probe.tag) >= 0;
     if (probe.pair.readLevel === 'strong') return this.#recordProbe(probe, probe.delayIndex, sawWrite);
     if (sawWrite) {
-      for (let step = probe.delayIndex; step < PROBED_US.length; step++) this.#recordProbe(probe, step, true);
+      for (let step = probe.delayIndex; step < PROBE_DELAYS_US.length; step++) this.#recordProbe(probe, step, true);
       return;
     }
     this.#recordProbe(probe, probe.delayIndex, false);
     const delayIndex = probe.delayIndex + 1;
-    const nextUs = PROBED_US[delayIndex];
-    if (nextUs !== undefined) this.schedule(nextUs - (PROBED_US[probe.delayIndex] ?? 0), { ...probe, delayIndex });
+    const nextUs = PROBE_DELAYS_US[delayIndex];
+    if (nextUs !== undefined)
+      this.schedule(nextUs - (PROBE_DELAYS_US[probe.delayIndex] ?? 0), { ...probe, delayIndex });
   }
 
   report(): PlannedVisibility[] {
@@ -149,7 +150,7 @@ export class VisibilityProber extends Agent<Probe> {
   protected onDue(probe: Probe): void {
     const { pair, key, member } = probe;
     const { timeoutUs } = this.#spec;
-    const id = this.simulation.ask(member, {
+    const id = this.simulation.sendRequest(member, {
       type: 'read',
       key,
       level: pair.readLevel,
@@ -174,7 +175,7 @@ export class VisibilityProber extends Agent<Probe> {
   ): PlannedVisibility {
     const sum = (counts: Uint32Array, step: number): number =>
       writers.reduce((a, w) => a + readers.reduce((b, r) => b + (counts[this.#counterIndex(w, r, step)] ?? 0), 0), 0);
-    const readCounts = PROBED_US.map((_, step) => sum(attempts, step));
+    const readCounts = PROBE_DELAYS_US.map((_, step) => sum(attempts, step));
     return {
       written: writeLevel,
       read: readLevel,
@@ -192,6 +193,6 @@ export class VisibilityProber extends Agent<Probe> {
   }
 
   #counterIndex(writer: number, reader: number, delayIndex: number): number {
-    return (writer * this.#spec.regions.length + reader) * PROBED_US.length + delayIndex;
+    return (writer * this.#spec.regions.length + reader) * PROBE_DELAYS_US.length + delayIndex;
   }
 }

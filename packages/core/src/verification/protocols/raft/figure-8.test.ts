@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { noSabotage } from '../store/sabotage.ts';
+import { createEmptyBugHooks } from '../store/sabotage.ts';
 import { duplicatedVotes, figure8, lateVotes, oldLeaderReturns, type Schedule } from './bugs/schedules.ts';
 import type { RaftSabotage } from './protocol.ts';
 
 const SEEDS = [1, 2, 3, 4, 5];
 /** An injected bug causes a violation only with some seeds, so more seeds are tried. */
 const MORE_SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
-const runWithoutBug = (schedule: Schedule): void => SEEDS.forEach((seed) => schedule(noSabotage(), seed));
+const runWithoutBug = (schedule: Schedule): void => SEEDS.forEach((seed) => schedule(createEmptyBugHooks(), seed));
 const runWithBug = (schedule: Schedule, rules: RaftSabotage['rules']): void =>
-  MORE_SEEDS.forEach((seed) => schedule({ ...noSabotage(), rules }, seed));
+  MORE_SEEDS.forEach((seed) => schedule({ ...createEmptyBugHooks(), rules }, seed));
 
 describe('Figure 8 of the Raft paper', () => {
   it('a leader does not commit an earlier term’s entry just because a majority has it (R1)', () => {

@@ -7,7 +7,7 @@ import { defined } from '../../../base/assert.ts';
 import { type Archive, varint } from '../../../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration, votingSets } from '../../../consensus/configuration.ts';
 import type { RaftMessage } from '../../../consensus/raft/message.ts';
-import type { Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
+import type { Effect, Entry, RecoveredState, ReplicaStatus } from '../../../consensus/replica.ts';
 import { json, jsonMap } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { hashEntry, StoreInvariants } from '../store/invariants.ts';
@@ -78,7 +78,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     this.#commitments = Array.from({ length: members + 1 }, newCommitments);
   }
 
-  onStart(member: number, recovered: Recovered): void {
+  onStart(member: number, recovered: RecoveredState): void {
     const observed = newObservedMember();
     const first = recovered.entries[0];
     const hasTrailingEntries = first !== undefined && first.index <= recovered.snapshotIndex;
@@ -286,7 +286,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
    * Checks that a restarted member still has every term, vote and entry that it has acted on (Raft, Figure 2; R2, R20,
    * R28).
    */
-  #checkRecoveredState(member: number, recovered: Recovered): void {
+  #checkRecoveredState(member: number, recovered: RecoveredState): void {
     const { term, votedFor, acknowledgedTerm, acknowledgedIndex, appliedIndex } = this.#getCommitments(member);
     const lastIndex = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
     if (recovered.term < term) {

@@ -1,7 +1,7 @@
 import { it } from 'vitest';
-import { noSabotage } from '../store/sabotage.ts';
+import { createEmptyBugHooks } from '../store/sabotage.ts';
 import { replaceVotersDuringPartition } from './bugs/schedules.ts';
 
 it('replacing most voters during a partition violates no invariant (R14)', () => {
-  for (let seed = 1; seed <= 5; seed++) replaceVotersDuringPartition(noSabotage(), seed);
+  for (let seed = 1; seed <= 5; seed++) replaceVotersDuringPartition(createEmptyBugHooks(), seed);
 });

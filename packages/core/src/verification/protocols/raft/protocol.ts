@@ -7,7 +7,7 @@ import { SystemModel } from '../../explore/system-model.ts';
 import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
 import { type ClusterOptions as AnyClusterOptions, CheckedCluster } from '../store/cluster.ts';
-import type { Sabotage } from '../store/sabotage.ts';
+import type { BugHooks } from '../store/sabotage.ts';
 import type { StoreOptions, StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
 import { RAFT_DEFINITION, raftWithoutExplorer } from './definition.ts';
 import { raftSystem } from './explorable-system.ts';
@@ -23,7 +23,7 @@ export type RaftOutcome = StoreOutcome;
 export type RaftSimulationOptions = StoreOptions<RaftMessage, RaftRules>;
 
 /** How an injected bug changes members that run Raft. */
-export type RaftSabotage = Sabotage<RaftMessage, RaftRules>;
+export type RaftSabotage = BugHooks<RaftMessage, RaftRules>;
 
 /** Model-checks the replicas alone, without log, driver and state machine; see explore/SPEC.md. */
 function explore(members: number, options: RaftSimulationOptions, bounds: ExplorationBounds): ExplorationReport {

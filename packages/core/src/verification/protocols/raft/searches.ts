@@ -4,7 +4,7 @@
  */
 import { clock, crash, leaderChurn, leaderReturns, partition, pause } from '../../simulation/faults/index.ts';
 import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
-import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisksScenario,
   generalSearch,
@@ -53,8 +53,8 @@ export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTy
     .faults(partition(), crash(), pause(), leaderChurn(), leaderReturns(), clock.drift(500), clock.jump(60_000))
     .always(raft.leases)
     .sometimes('the leader changes', raft.leaderChanged)
-    .sometimes('a lease is kept alive', counted('leasesKeptAlive'))
-    .sometimes('a lease runs out', counted('leasesRanOut'))
+    .sometimes('a lease is kept alive', hasOccurred('leasesKeptAlive'))
+    .sometimes('a lease runs out', hasOccurred('leasesRanOut'))
     .eventually('all leases have run out', { withinUs: seconds(10) });
 }
 

@@ -3,7 +3,7 @@ import { equalBytes, text, utf8 } from '../../../base/bytes.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
 import { NORMAL_NETWORK } from '../../simulation/world/network.ts';
 import type { DiskInterceptor } from '../store/sabotage.ts';
-import { noSabotage } from '../store/sabotage.ts';
+import { createEmptyBugHooks } from '../store/sabotage.ts';
 import type { RaftSabotage } from './protocol.ts';
 import { type ClusterOptions, SimulatedCluster } from './protocol.ts';
 
@@ -23,7 +23,7 @@ const SMALL = {
 /** Returns hooks that call `observe` for each disk operation of each member. */
 function observeDisk(observe: (world: World, operation: DiskOperation) => void): RaftSabotage {
   return {
-    ...noSabotage(),
+    ...createEmptyBugHooks(),
     disk: ({ world, onResult }: DiskInterceptor): DiskInterceptor => {
       const { clock, network, random } = world;
       const submit: World['disk']['submit'] = (token, operation) => {
@@ -184,7 +184,7 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
 
   it('needs only one snapshot on a slow link, while new writes compact the log (R18, DS4)', () => {
     const cluster = createLaggingCluster({ seed: 1, durable });
-    cluster.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 100_000 });
+    cluster.setNetworkConditions({ ...NORMAL_NETWORK, bytesPerSecond: 100_000 });
     cluster.restart(3);
     write(cluster, 45, 200, 20);
     expectEqualStates(cluster, 'after the writes');

@@ -87,7 +87,7 @@ describe('a snapshot of several chunks', () => {
         cluster.propose(leader, put(`${i}`, 60_000));
         cluster.run(20_000);
       }
-      cluster.setWeather({
+      cluster.setNetworkConditions({
         ...NORMAL_NETWORK,
         lossPerMillion: 100_000,
         duplicatePerMillion: 100_000,

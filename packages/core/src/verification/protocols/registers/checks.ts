@@ -9,7 +9,7 @@ import {
   type Operation,
   pairOperations,
 } from '../../checkers/index.ts';
-import { type Check, type CheckResult, checkAtEnd } from '../../simulation/search/check.ts';
+import { type Check, type CheckResult, createEndOfRunCheck } from '../../simulation/search/check.ts';
 import { DELETED_PREFIX, type InvocationValue, SIBLINGS_PREFIX } from './workload.ts';
 
 const VALID: CheckResult = { result: 'valid', sentence: '' };
@@ -70,7 +70,7 @@ function expandRange(prefix: string, keys: readonly string[], { v, more }: Range
  * a lower level, are treated as having an unknown outcome, so a strong read may or may not see them.
  */
 export function strongLinearizable(initialValues: InitialValues = new Map()): Check {
-  return checkAtEnd('Linearizability of strong operations', (history) => {
+  return createEndOfRunCheck('Linearizability of strong operations', (history) => {
     const operations = extractOperations(history);
     const stronglyReadValues = new Set(
       operations
@@ -116,7 +116,7 @@ export function strongLinearizable(initialValues: InitialValues = new Map()): Ch
  * take effect in program order. All other writes may take effect at any time after they begin.
  */
 export function causalSessions(initialValues: InitialValues = new Map()): Check {
-  return checkAtEnd('Causal consistency', (history) => {
+  return createEndOfRunCheck('Causal consistency', (history) => {
     const recorded = extractOperations(history)
       .filter(({ operation }) => !operation.key.startsWith(DELETED_PREFIX))
       .flatMap(({ operation, request, level, v }, i) => {
@@ -162,7 +162,7 @@ export function causalSessions(initialValues: InitialValues = new Map()): Check 
 
 /** Checks that every read, at any level, finds a value for the initial keys that are never deleted. */
 export function keepsInitialData(initialValues: InitialValues): Check {
-  return checkAtEnd('Initial data', (history) => {
+  return createEndOfRunCheck('Initial data', (history) => {
     const isPermanent = (key: string) => initialValues.has(key) && !key.startsWith(DELETED_PREFIX);
     const emptyRead = extractOperations(history).find(
       ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && isPermanent(key) && v === null,
@@ -176,7 +176,7 @@ export function keepsInitialData(initialValues: InitialValues): Check {
  * Checks that every response has at least the level that its client accepts, and that reads return only written values.
  */
 export function validResponses(initialValues: InitialValues = new Map()): Check {
-  return checkAtEnd('Honest answers', (history) => {
+  return createEndOfRunCheck('Honest answers', (history) => {
     const operations = extractOperations(history);
     const writeStartTimes = new Map(
       [...initialValues].map(([key, value]) => [keyValueId(key, value), Number.NEGATIVE_INFINITY]),

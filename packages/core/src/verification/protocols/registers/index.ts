@@ -3,7 +3,7 @@ export { causalSessions, strongLinearizable } from './checks.ts';
 export { registerOutcomeAfterCrash, registers } from './protocol.ts';
 export { generalRegisters, registersRaces } from './searches.ts';
 export {
-  QUICK_REGISTERS,
+  FAST_REGISTER_TIMING,
   type RegistersClientRequest,
   type RegistersSimulationOptions,
   type RegistersTypes,

@@ -16,7 +16,7 @@ import type { AgreedMembers } from './agreed-members.ts';
 import { HostedProcess } from './hosted.ts';
 import type { RegistersInvariants } from './invariants.ts';
 import {
-  QUICK_REGISTERS,
+  FAST_REGISTER_TIMING,
   type RegistersClientRequest,
   type RegistersMemberStatus,
   type RegistersSimulationOptions,
@@ -60,7 +60,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   ) {
     super();
     const { member, directory, world, stop } = environment;
-    const { timing = QUICK_REGISTERS, rules, limits, buckets, initial, checkpoint = SMALL_CHECKPOINTS } = options;
+    const { timing = FAST_REGISTER_TIMING, rules, limits, buckets, initial, checkpoint = SMALL_CHECKPOINTS } = options;
     this.#environment = environment;
     this.#invariants = invariants;
     this.#agreedMembers = agreedMembers;

@@ -12,13 +12,13 @@ import { type RegisterMessage, readRegisterMessage } from '../../../registers/me
 import type { Version } from '../../../registers/version.ts';
 import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
 import type {
-  Answer,
+  ClientResponse,
   Environment,
   Json,
   Process,
   Protocol,
+  ProtocolFormatter,
   ProtocolRun,
-  Readable,
   RunContext,
 } from '../../simulation/protocol.ts';
 import { AgreedMembers } from './agreed-members.ts';
@@ -189,7 +189,7 @@ function areEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
 }
 
 /** Converts an outcome for simulated clients: the value as a number, and the session token in hex. */
-function answerOf(outcome: RegisterOutcome): Answer {
+function answerOf(outcome: RegisterOutcome): ClientResponse {
   switch (outcome.type) {
     case 'Unknown':
       return { completion: 'info', value: outcome.code };
@@ -222,7 +222,7 @@ function encodeToken(token: Uint8Array | null): string | null {
   return token === null ? null : toHex(token);
 }
 
-export const registersFormatter: Readable<RegistersMemberStatus> = {
+export const registersFormatter: ProtocolFormatter<RegistersMemberStatus> = {
   message: (frame) => summarizeContent(readRegisterMessage(skipFrameHeader(frame))),
   state: summarizeState,
 };

@@ -4,10 +4,10 @@ import { utf8 } from '../../../base/bytes.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { type Scenario, scenario, swarm } from '../../simulation/search/scenario.ts';
-import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import { causalSessions, keepsInitialData, strongLinearizable, validResponses } from './checks.ts';
 import { registers } from './protocol.ts';
-import { QUICK_REGISTERS, type RegistersSimulationOptions, type RegistersTypes } from './types.ts';
+import { FAST_REGISTER_TIMING, type RegistersSimulationOptions, type RegistersTypes } from './types.ts';
 import { INITIAL_DATA, levels, SIBLINGS_PREFIX } from './workload.ts';
 
 /** Small pages and few attempts for each read, so that limits are reached within seconds. */
@@ -59,23 +59,23 @@ export function generalRegisters(
         ),
       )
       // A request is degraded to a weaker consistency level.
-      .sometimes('an answer is served at less than strong', counted('degraded'))
-      .sometimes('a read is contended', counted('contended'))
-      .sometimes('an outcome is unknown', counted('unknown'))
-      .sometimes('a hint is delivered', counted('hintsDelivered'))
-      .sometimes('a tombstone is collected', counted('collected'))
+      .sometimes('an answer is served at less than strong', hasOccurred('degraded'))
+      .sometimes('a read is contended', hasOccurred('contended'))
+      .sometimes('an outcome is unknown', hasOccurred('unknown'))
+      .sometimes('a hint is delivered', hasOccurred('hintsDelivered'))
+      .sometimes('a tombstone is collected', hasOccurred('collected'))
       // A timestamp is rejected because of clock drift.
-      .sometimes('a clock is refused', counted('driftRefusals'))
-      .sometimes('a strong range is read', counted('ranges'))
-      .sometimes('a read finds siblings', counted('siblings'))
+      .sometimes('a clock is refused', hasOccurred('driftRefusals'))
+      .sometimes('a strong range is read', hasOccurred('ranges'))
+      .sometimes('a read finds siblings', hasOccurred('siblings'))
       // A key reaches its sibling limit.
-      .sometimes('a key takes no more siblings', counted('full'))
-      .sometimes('a session waits', counted('waits'))
-      .sometimes('an audit repairs', counted('auditRepairs'))
-      .sometimes('a strong read repairs', counted('readRepairs'))
+      .sometimes('a key takes no more siblings', hasOccurred('full'))
+      .sometimes('a session waits', hasOccurred('waits'))
+      .sometimes('an audit repairs', hasOccurred('auditRepairs'))
+      .sometimes('a strong read repairs', hasOccurred('readRepairs'))
       // A checkpoint rewrites the log.
-      .sometimes('a log is written anew', counted('checkpoints'))
-      .sometimes('the members change', counted('moves'))
+      .sometimes('a log is written anew', hasOccurred('checkpoints'))
+      .sometimes('the members change', hasOccurred('moves'))
       .afterwards(disk.truncated())
       // All replicas quiesce and converge.
       .eventually('all members come to rest and are equal', { withinUs: seconds(10) })
@@ -97,7 +97,7 @@ export function registersRaces(
   options: RegistersSimulationOptions = {},
   settings: Partial<ScenarioOptions<RegistersTypes>> = {},
 ): Scenario<RegistersTypes> {
-  const timing = { ...QUICK_REGISTERS, exchangeUs: 1_000_000, auditUs: 3_000_000, retryUs: 150_000 };
+  const timing = { ...FAST_REGISTER_TIMING, exchangeUs: 1_000_000, auditUs: 3_000_000, retryUs: 150_000 };
   return (
     scenario<RegistersTypes>({
       name: 'registers-races',

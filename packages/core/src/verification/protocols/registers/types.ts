@@ -43,7 +43,7 @@ export interface RegistersTypes {
 export const SMALL_CHECKPOINTS: CheckpointOptions = { growthBytesMin: 8_000, pieceBytes: 250 };
 
 /** Short intervals, so that everything happens within a second or two of virtual time. */
-export const QUICK_REGISTERS: RegisterTiming = {
+export const FAST_REGISTER_TIMING: RegisterTiming = {
   exchangeUs: 60_000,
   retryUs: 40_000,
   auditUs: 250_000,

@@ -4,7 +4,12 @@
 import { utf8 } from '../../../base/bytes.ts';
 import type { Level, RegisterRequest } from '../../../registers/index.ts';
 import type { Json } from '../../simulation/protocol.ts';
-import { type Choice, done, type Intent, type Workload } from '../../simulation/workloads/workload.ts';
+import {
+  type ClientOperation,
+  done,
+  type Workload,
+  type WorkloadContext,
+} from '../../simulation/workloads/workload.ts';
 import { fromHex } from './hexadecimal.ts';
 import type { RegistersClientRequest } from './types.ts';
 
@@ -79,10 +84,10 @@ export function levels({
 }
 
 function chooseRegisterOperation(
-  { draw, fresh, last }: Choice,
+  { draw, fresh, last }: WorkloadContext,
   weights: Readonly<Record<Level, number>>,
   keys: number,
-): Intent {
+): ClientOperation {
   const keyIndex = draw(keys + 1);
   const key = keyIndex < keys ? `k${keyIndex}` : draw(4) === 0 ? DELETE_ONLY_KEY : `${DELETED_PREFIX}x`;
   const level = pickLevel(draw(weights.strong + weights.causal + weights.eventual + weights.weak), weights);
@@ -96,7 +101,7 @@ function chooseRegisterOperation(
   return { f: isWrite ? 'write' : 'read', key, value: invocation };
 }
 
-function chooseRangeOperation({ draw, last }: Choice): Intent {
+function chooseRangeOperation({ draw, last }: WorkloadContext): ClientOperation {
   const key = draw(2) === 0 ? 'k' : DELETED_PREFIX;
   const level = draw(4) === 0 ? 'eventual' : 'strong';
   const degradeTo = level === 'strong' && draw(8) === 0 ? 'eventual' : null;
@@ -108,7 +113,7 @@ function chooseRangeOperation({ draw, last }: Choice): Intent {
  * Chooses an operation on a key with siblings (concurrent values). A client that has read the key usually replaces the
  * values that it saw, but sometimes writes blindly.
  */
-function chooseSiblingOperation({ draw, fresh, last, known }: Choice): Intent {
+function chooseSiblingOperation({ draw, fresh, last, known }: WorkloadContext): ClientOperation {
   const key = `${SIBLINGS_PREFIX}${draw(2)}`;
   const isWrite = draw(5) < 3;
   const v = isWrite && draw(4) > 0 ? fresh() : null;
@@ -133,13 +138,13 @@ function getToken(response: Json): string {
   return token ?? '';
 }
 
-function withSessionToken({ value }: Intent, answer: Json): Json {
+function withSessionToken({ value }: ClientOperation, answer: Json): Json {
   const { token } = value as unknown as InvocationValue;
   const response = answer as { readonly token: string | null };
   return { ...response, token: response.token ?? token };
 }
 
-function buildRequest({ f, key, value }: Intent, timeoutUs: number): RegistersClientRequest {
+function buildRequest({ f, key, value }: ClientOperation, timeoutUs: number): RegistersClientRequest {
   const { level, v, token, session, degradeTo, context, limit = 1 } = value as unknown as InvocationValue;
   const common = {
     level,

@@ -7,7 +7,7 @@ import { BUGS } from '../catalog.ts';
 import { paxosBadDisks } from '../paxos/searches.ts';
 import { generalRaft, raftBadDisks } from '../raft/searches.ts';
 import { detect } from '../zoo/bug.ts';
-import { noSabotage } from './sabotage.ts';
+import { createEmptyBugHooks } from './sabotage.ts';
 
 describe.each([
   ['Raft', raftBadDisks],
@@ -50,7 +50,7 @@ describe('the invariants for bad disks', () => {
   });
 
   it('a store that serves damaged data is caught', () => {
-    const search = raftBadDisks({ sabotage: { ...noSabotage(), integrityRules: { isIntact: () => true } } });
+    const search = raftBadDisks({ sabotage: { ...createEmptyBugHooks(), integrityRules: { isIntact: () => true } } });
     // Most corruption stops a member or is caught by the state comparison before a client reads it.
     const { spec } = search.faults(disk.storeRot());
     const seeds = Array.from({ length: 100 }, (_, i) => i + 1);

@@ -1,15 +1,15 @@
 import {
+  BOOLEAN,
   BYTES,
   COUNT,
   checkArgument,
-  FLAG,
   FUNCTION,
   fields,
   INTEGER,
   listOf,
+  looseFields,
   NON_NEGATIVE,
   OBJECT,
-  openFields,
   POSITIVE,
   STRING,
 } from '../../../base/argument-checks.ts';
@@ -18,7 +18,8 @@ import { decodeFrame } from '../../../driver/index.ts';
 import type { KvRequest } from '../../../kv/index.ts';
 import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
 import { omitUndefined } from '../../simulation/optional-fields.ts';
-import { Simulation, type SimulationOptions } from '../../simulation/simulation.ts';
+import { Simulation } from '../../simulation/simulation.ts';
+import type { SimulationOptions } from '../../simulation/simulation-types.ts';
 import type { DiskSpeed } from '../../simulation/world/member-world.ts';
 import type { FrameVerdict } from '../../simulation/world/network.ts';
 import type { StoreInvariants } from './invariants.ts';
@@ -26,15 +27,15 @@ import { exactChanges, getVoterIds } from './membership.ts';
 import { type StoreProtocolDefinition, type StoreRun, storeProtocol } from './protocol.ts';
 import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
 
-const REQUEST = openFields({ type: STRING, key: BYTES, value: BYTES, rangeEnd: BYTES }, 'type');
+const REQUEST = looseFields({ type: STRING, key: BYTES, value: BYTES, rangeEnd: BYTES }, 'type');
 const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
   {
     members: MEMBER_COUNT,
     seed: INTEGER,
     diskSpeed: OBJECT,
-    mayStop: FLAG,
+    mayStop: BOOLEAN,
     initial: COUNT,
-    leaseReads: FLAG,
+    leaseReads: BOOLEAN,
     rules: OBJECT,
     startedWith: FUNCTION,
     timing: OBJECT,
@@ -44,14 +45,14 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
     trailingBytes: NON_NEGATIVE,
     snapshotChunkBytes: NON_NEGATIVE,
     segmentBytes: NON_NEGATIVE,
-    durable: FLAG,
-    repairs: FLAG,
+    durable: BOOLEAN,
+    repairs: BOOLEAN,
     checkpoints: OBJECT,
     maxOverlayBytes: NON_NEGATIVE,
     supportedRules: FUNCTION,
-    largeValues: FLAG,
-    holdsLease: FLAG,
-    autoReplace: FLAG,
+    largeValues: BOOLEAN,
+    holdsLease: BOOLEAN,
+    autoReplace: BOOLEAN,
     observer: FUNCTION,
     sabotage: OBJECT,
   },
@@ -147,7 +148,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
 
   #submit(member: number, kind: 'propose' | 'read', request: KvRequest): number {
     checkArgument(REQUEST, request, 'request', "cluster.propose(1, { type: 'put', key: utf8('x'), value: utf8('1') })");
-    const id = this.ask(member, { kind, request });
+    const id = this.sendRequest(member, { kind, request });
     if (id !== 0) return id;
     this.#outcomes.set(--this.#lastRejectedId, { type: 'rejected', reason: 'NoLeader' });
     return this.#lastRejectedId;

@@ -1,6 +1,6 @@
 import { Archivable, type Archive, orNull, varint } from '../../../consensus/codecs.ts';
 import { configurationCodec, wasRemoved } from '../../../consensus/configuration.ts';
-import type { Configuration, Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
+import type { Configuration, Effect, Entry, RecoveredState, ReplicaStatus } from '../../../consensus/replica.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { RollingHash } from '../../simulation/world/rolling-hash.ts';
@@ -31,7 +31,7 @@ export abstract class StoreInvariants<Message> extends Archivable implements Obs
     this.watches = new WatchHistory(violated);
   }
 
-  abstract onStart(member: number, recovered: Recovered): void;
+  abstract onStart(member: number, recovered: RecoveredState): void;
   abstract onEffect(member: number, effect: Effect<Message>): void;
   abstract onPersisted(member: number, durableWriteSeq: number): void;
   abstract onStatus(member: number, status: ReplicaStatus): void;

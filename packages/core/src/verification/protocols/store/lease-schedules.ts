@@ -10,7 +10,7 @@ import type { Recording } from '../zoo/recording.ts';
 import { withRecording } from '../zoo/store-recording.ts';
 import type { StoreCluster } from './cluster.ts';
 
-/** The minimum election timeout; see QUICK. */
+/** The minimum election timeout; see FAST_TIMING. */
 const ELECTION_TIMEOUT_US = 100_000;
 const KEY = utf8('k');
 

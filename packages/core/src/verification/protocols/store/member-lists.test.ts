@@ -118,7 +118,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
   it.each(firstIds(SEEDS))('members keep their data under random lists and crashes (seed %i)', (seed) => {
     const hosts = new Hosts(name, { seed, snapshotEntries: seed % 2 === 0 ? 5 : 1_000 });
     const random = new RandomStreams(seed);
-    const randomBelow = (bound: number): number => random.below(0, 0, bound);
+    const randomBelow = (bound: number): number => random.nextInt(0, 0, bound);
     const acknowledged: { readonly key: string; readonly cluster: number | undefined }[] = [];
     for (let step = 0; step < 40; step++) {
       const member = 1 + randomBelow(5);

@@ -4,7 +4,7 @@
  */
 
 import { AssertionError, assert, unreachable } from '../../../base/assert.ts';
-import { isUnclaimed, memberOf, RESERVED_FOR_VOTER } from '../../../consensus/configuration.ts';
+import { findConfiguredMember, isUnclaimed, RESERVED_FOR_VOTER } from '../../../consensus/configuration.ts';
 import type { Configuration, MembershipChange } from '../../../consensus/replica.ts';
 import type { FaultSource } from '../../simulation/faults/source.ts';
 import { createFaultSource, planImmediately } from '../../simulation/faults/source.ts';
@@ -114,7 +114,7 @@ function parseChange(change: string, { directoryOf }: Spares): MembershipChange 
  * reserved.
  */
 export function hasClaimedSlot(configuration: Configuration, id: number): boolean {
-  const member = memberOf(configuration, id);
+  const member = findConfiguredMember(configuration, id);
   return member !== undefined && !isUnclaimed(member);
 }
 

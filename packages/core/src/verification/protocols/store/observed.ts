@@ -1,6 +1,13 @@
 /** Wrappers around the components of a member. They report to the invariants, or let a subclass change behaviour. */
 import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import type { Effect, Entry, Recovered, Replica, ReplicaEvent, ReplicaStatus } from '../../../consensus/replica.ts';
+import type {
+  Effect,
+  Entry,
+  RecoveredState,
+  Replica,
+  ReplicaEvent,
+  ReplicaStatus,
+} from '../../../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage, StateMachine } from '../../../consensus/state-machine.ts';
 import { type DurableKvOptions, DurableKvStateMachine } from '../../../kv/index.ts';
 import type { WatchHistory } from './watch-clients.ts';
@@ -69,7 +76,7 @@ export class WrappedStateMachine<Result, Query, Answer> implements StateMachine<
 /** Receives the events of every member, to check invariants. */
 export interface Observer<Message> {
   readonly watches: WatchHistory;
-  onStart(member: number, recovered: Recovered): void;
+  onStart(member: number, recovered: RecoveredState): void;
   onEffect(member: number, effect: Effect<Message>): void;
   /** Called when records are durable, even if an injected bug hides this from the replica. */
   onPersisted(member: number, durableWriteSeq: number): void;

@@ -29,8 +29,8 @@ import type { LeaseSafety } from './lease-invariants.ts';
 import { planChanges } from './membership.ts';
 import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observeReplica } from './observed.ts';
 import { StoreRequests } from './requests.ts';
-import { type DiskInterceptor, noSabotage, type Sabotage } from './sabotage.ts';
-import { QUICK, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
+import { type BugHooks, createEmptyBugHooks, type DiskInterceptor } from './sabotage.ts';
+import { FAST_TIMING, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
 import { WatchReaders } from './watch-clients.ts';
 
 const MAINTENANCE_INTERVAL_US = 50_000;
@@ -52,7 +52,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
   readonly #protocol: LogProtocol<Message, Rules>;
   readonly #directoryOf: (member: number) => number;
   /** Hooks for injected bugs. By default they change nothing. */
-  readonly #sabotage: Sabotage<Message, Rules>;
+  readonly #sabotage: BugHooks<Message, Rules>;
   readonly #invariants: Observer<Message>;
   readonly #checkers: Checkers<Message>;
   readonly #leaseHolder: LeaseHolder | null;
@@ -83,7 +83,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     this.#directoryOf = directoryOf;
     this.#environment = environment;
     this.#options = options;
-    this.#sabotage = options.sabotage ?? noSabotage();
+    this.#sabotage = options.sabotage ?? createEmptyBugHooks();
     this.#invariants = invariants;
     this.#checkers = checkers;
     this.#lessor = this.#sabotage.lessor(environment.world.clock);
@@ -310,7 +310,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
   #newReplica(outbox: Outbox<Message>): Replica<Message> {
     const { member, members, directory, world } = this.#environment;
     const { initial = members.length, leaseReads = false, rules, snapshotChunkBytes, startedWith } = this.#options;
-    const { timing = QUICK } = this.#options;
+    const { timing = FAST_TIMING } = this.#options;
     const { outbox: wrapOutbox, replica: wrapReplica } = this.#sabotage;
     const replacementRules = { ...REPLACEMENT_RULES, ...this.#sabotage.replacementRules };
     const invariants = this.#invariants;

@@ -20,8 +20,8 @@ import type {
   Json,
   Process,
   Protocol,
+  ProtocolFormatter,
   ProtocolRun,
-  Readable,
   RunContext,
 } from '../../simulation/protocol.ts';
 import { flipBit } from '../../simulation/world/flip-bit.ts';
@@ -304,7 +304,7 @@ const MAX_SHOWN_VALUE_BYTES = 100;
 function createStoreFormatter<Message extends object>(
   codec: Codec<Message>,
   fields: readonly string[],
-): Readable<StoreStatus> {
+): ProtocolFormatter<StoreStatus> {
   return {
     message: (frame) => {
       const { message } = decodeFrame(codec, frame);

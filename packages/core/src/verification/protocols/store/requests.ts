@@ -2,11 +2,11 @@
 import { ByteWriter, text } from '../../../base/bytes.ts';
 import { Archivable, type Archive, map, record, varint } from '../../../consensus/codecs.ts';
 import { encodeKvRequest, type KvRequest, type KvResponse, type Lessor } from '../../../kv/index.ts';
-import type { Answer, Environment, Json } from '../../simulation/protocol.ts';
+import type { ClientResponse, Environment, Json } from '../../simulation/protocol.ts';
 import type { LeaseSafety } from './lease-invariants.ts';
 import type { StoreOutcome, StoreRequest } from './types.ts';
 
-export function answerOf(outcome: StoreOutcome): Answer {
+export function answerOf(outcome: StoreOutcome): ClientResponse {
   if (outcome.type === 'rejected') {
     return { completion: outcome.reason === 'Unknown' ? 'info' : 'fail', value: outcome.reason };
   }

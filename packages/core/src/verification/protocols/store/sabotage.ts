@@ -28,7 +28,7 @@ export interface SabotagedMember {
  * The hooks that inject a bug into a simulated member. Each replaces a rule or wraps a component. Production code does
  * not import this file.
  */
-export interface Sabotage<Message, Rules> {
+export interface BugHooks<Message, Rules> {
   readonly rules: Partial<Rules>;
   readonly logRules: Partial<LogRules>;
   readonly directory: (directory: number) => number;
@@ -59,7 +59,7 @@ export interface Sabotage<Message, Rules> {
   readonly readsDamagedFrames: boolean;
 }
 
-export function noSabotage<Message, Rules>(): Sabotage<Message, Rules> {
+export function createEmptyBugHooks<Message, Rules>(): BugHooks<Message, Rules> {
   return {
     rules: {},
     logRules: {},

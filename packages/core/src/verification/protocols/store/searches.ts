@@ -24,7 +24,7 @@ import {
 import type { Protocol } from '../../simulation/protocol.ts';
 import { consistent } from '../../simulation/search/check.ts';
 import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';
-import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import { withCompactions } from './large-values.ts';
 import { membershipChange, membershipWalk } from './membership.ts';
 import type { StoreOptions, StoreTypes } from './types.ts';
@@ -72,10 +72,10 @@ export function generalSearch(
     .workload(edition === 1 ? workload : withCompactions(workload))
     .faults(allFaults(edition))
     .sometimes('the leader changes', (view) => (view.counts['elections'] ?? 0) > 1)
-    .sometimes('the membership changes', counted('membershipChanges'))
-    .sometimes('a snapshot is installed', counted('snapshotsInstalled'))
-    .sometimes('a lease is kept alive', counted('leasesKeptAlive'))
-    .sometimes('a lease runs out', counted('leasesRanOut'))
+    .sometimes('the membership changes', hasOccurred('membershipChanges'))
+    .sometimes('a snapshot is installed', hasOccurred('snapshotsInstalled'))
+    .sometimes('a lease is kept alive', hasOccurred('leasesKeptAlive'))
+    .sometimes('a lease runs out', hasOccurred('leasesRanOut'))
     .sometimes('an outcome is unknown', (view) => view.operations.info > 0)
     .sometimes('a damaged frame is noticed', (view) => view.simulation.network.counts.damaged > 0)
     .sometimes('a member stops by itself', (view) => view.simulation.stopped.size > 0)
@@ -119,7 +119,7 @@ export function membershipStorm(name: string, createProtocol: ProtocolFactory): 
   return scenario<StoreTypes>({ name, replicas, clients: 3 })
     .workload(kv.registers({ keys: 3 }))
     .faults(partition(), network.any(), crash(), leaderChurn(), leaderReturns(), membershipChange())
-    .sometimes('the membership changes', counted('membershipChanges'))
+    .sometimes('the membership changes', hasOccurred('membershipChanges'))
     .eventually('all members come to rest and agree', { withinUs: seconds(10) })
     .check(consistent());
 }
@@ -133,8 +133,8 @@ export function membershipWalkScenario(name: string, createProtocol: ProtocolFac
   return scenario<StoreTypes>({ name, replicas, clients: 3, faultPhaseUs: seconds(6) })
     .workload(kv.registers({ keys: 3 }))
     .faults(partition(), network.any(), crash(), pause(), leaderChurn(), clock.drift(500), membershipWalk())
-    .sometimes('the membership changes', counted('membershipChanges'))
-    .sometimes('one is left, of the last five', counted('walked'))
+    .sometimes('the membership changes', hasOccurred('membershipChanges'))
+    .sometimes('one is left, of the last five', hasOccurred('walked'))
     .eventually('all members come to rest and agree', { withinUs: seconds(10) })
     .check(consistent());
 }
@@ -150,7 +150,7 @@ export function restartsScenario(name: string, createProtocol: ProtocolFactory):
     .workload(kv.registers({ keys: 3 }))
     .faults(restartAll(), memberJoin(), partition(), network.any(), crash(), disk.slow())
     .sometimes('all members restart', ({ faults }) => (faults.restartAll ?? 0) > 0)
-    .sometimes('a member joins', counted('membershipChanges'))
+    .sometimes('a member joins', hasOccurred('membershipChanges'))
     .eventually('all members come to rest and agree', { withinUs: seconds(10) })
     .check(consistent());
 }
@@ -172,8 +172,8 @@ export function badDisksScenario(name: string, createProtocol: ProtocolFactory):
     .workload(withCompactions(withLeases(kv.registers({ keys: 3 }))))
     .faults(swarm(...diskFaults, disk.slow(), crash(), pause(), partition(), leaderChurn(), leadershipTransfer()))
     .sometimes('a disk hangs', ({ faults }) => (faults.diskStall ?? 0) > 0)
-    .sometimes('a store is repaired', counted('repairs'))
-    .sometimes('a member replaces itself', counted('replacements'))
+    .sometimes('a store is repaired', hasOccurred('repairs'))
+    .sometimes('a member replaces itself', hasOccurred('replacements'))
     .eventually('all members come to rest and agree', { withinUs: seconds(10) })
     .check(consistent());
 }

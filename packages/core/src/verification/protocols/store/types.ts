@@ -2,7 +2,7 @@ import type { Rejection } from '../../../consensus/replica.ts';
 import type { Timing } from '../../../consensus/timing.ts';
 import type { CheckpointOptions, DriverObserver, DriverStatus } from '../../../driver/index.ts';
 import type { KvRequest, KvResult } from '../../../kv/index.ts';
-import type { Sabotage } from './sabotage.ts';
+import type { BugHooks } from './sabotage.ts';
 
 /** Status of a member with the key-value store, for every protocol that replicates it. */
 export type StoreStatus = DriverStatus & {
@@ -75,11 +75,11 @@ export interface StoreOptions<Message, Rules> {
   /** Creates an observer for each incarnation of a member. It may read that member's clock. */
   readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
   /** Injects a bug into every member. */
-  readonly sabotage?: Sabotage<Message, Rules>;
+  readonly sabotage?: BugHooks<Message, Rules>;
 }
 
 /** Timeouts that are ten times shorter than the defaults, so that many elections fit into a few seconds. */
-export const QUICK: Partial<Timing> = {
+export const FAST_TIMING: Partial<Timing> = {
   electionTimeoutUs: 100_000,
   heartbeatUs: 10_000,
   proposalTimeoutUs: 500_000,

@@ -19,7 +19,7 @@ import {
 import type { Version } from '../../../kv/version.ts';
 import type { VersionedStore } from '../../../kv/versioned-store.ts';
 import type { WatchLimits, WatchRules } from '../../../kv/watch/index.ts';
-import { type ReportedChange, type RevisionCheckerState, ToldRevisions } from '../../checkers/index.ts';
+import { type ReportedChange, RevisionChecker, type RevisionCheckerState } from '../../checkers/index.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**
@@ -58,7 +58,7 @@ export class WatchHistory extends Archivable {
    * The newest version of each existing key. Versions are immutable, so a different object means that the key changed.
    */
   #versions: readonly Version[] = [];
-  #checker: ToldRevisions;
+  #checker: RevisionChecker;
   /** For each member, the newest revision known anywhere when it started. */
   #revisionAtStart = new Map<number, number>();
   #eventCount = 0;
@@ -71,7 +71,7 @@ export class WatchHistory extends Archivable {
   constructor(reportViolation: (rule: string, sentence: string) => void) {
     super();
     this.#reportViolation = reportViolation;
-    this.#checker = new ToldRevisions(reportViolation);
+    this.#checker = new RevisionChecker(reportViolation);
     this.#checker.add({
       type: 'watch',
       watch: REFERENCE_WATCH,
@@ -88,7 +88,7 @@ export class WatchHistory extends Archivable {
   }
 
   /** The checker for everything that was reported to clients. */
-  get told(): ToldRevisions {
+  get told(): RevisionChecker {
     return this.#checker;
   }
 
@@ -105,7 +105,7 @@ export class WatchHistory extends Archivable {
   }
 
   onStart(member: number): void {
-    this.#revisionAtStart.set(member, this.#checker.known);
+    this.#revisionAtStart.set(member, this.#checker.watchedRevision);
   }
 
   /**
@@ -129,7 +129,7 @@ export class WatchHistory extends Archivable {
       const { revision, key } = event;
       return { revision, key: keyToString(key), value: event.type === 'put' ? hashValue(event.kv.value) : null };
     });
-    const nonexistent = changes.find(({ revision }) => revision > this.#checker.known);
+    const nonexistent = changes.find(({ revision }) => revision > this.#checker.watchedRevision);
     if (nonexistent !== undefined)
       this.#reportViolation(
         'Watch',
@@ -158,10 +158,10 @@ export class WatchHistory extends Archivable {
   /** Called when all members are idle. */
   onSettled(member: number): void {
     const notifiedRevision = this.notifiedThrough(getNames(member).keen);
-    if (notifiedRevision >= this.#checker.known || this.corruptedMembers.has(member)) return;
+    if (notifiedRevision >= this.#checker.watchedRevision || this.corruptedMembers.has(member)) return;
     this.#reportViolation(
       'Watch',
-      `member ${member} is silent after revision ${notifiedRevision} of ${this.#checker.known}`,
+      `member ${member} is silent after revision ${notifiedRevision} of ${this.#checker.watchedRevision}`,
     );
   }
 
@@ -176,7 +176,7 @@ export class WatchHistory extends Archivable {
     }
     const { state } = this.#checker;
     const archivedState = field(json<RevisionCheckerState>(), state);
-    if (archivedState !== state) this.#checker = new ToldRevisions(this.#reportViolation, archivedState);
+    if (archivedState !== state) this.#checker = new RevisionChecker(this.#reportViolation, archivedState);
     this.#revisionAtStart = field(jsonMap(), this.#revisionAtStart);
     this.corruptedMembers = field(jsonSet(), this.corruptedMembers);
     this.#eventCount = field(varint, this.#eventCount);

@@ -7,7 +7,7 @@ import type { KvRequest, KvResult } from '../../../kv/index.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
 import type { RaftSabotage } from '../raft/protocol.ts';
 import { intercept, WrappedStateMachine } from '../store/observed.ts';
-import type { DiskInterceptor, SabotagedMember, Sabotage as StoreSabotage } from '../store/sabotage.ts';
+import type { DiskInterceptor, SabotagedMember, BugHooks as StoreSabotage } from '../store/sabotage.ts';
 
 /** Returns rules under which half of the members count as a majority for the given purpose. */
 export function withHalfQuorum<Purpose>(

@@ -8,7 +8,7 @@ import type { Fault } from '../../simulation/faults/index.ts';
 import { linksBetweenGroups } from '../../simulation/faults/partitions.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import { StoryRecorder } from '../../simulation/story/recorder.ts';
-import type { Intent } from '../../simulation/workloads/index.ts';
+import type { ClientOperation } from '../../simulation/workloads/index.ts';
 import { answerOf, type KvAnswer } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
 import type { Recording } from './recording.ts';
@@ -30,8 +30,8 @@ export function withRecording<C extends Cluster>(cluster: C, recording: Recordin
   recording.flush = flush;
   // Record an event's effects immediately, because the clock may advance afterwards.
   cluster.trace = flush;
-  const ask = cluster.ask.bind(cluster);
-  cluster.ask = (member, request) => {
+  const ask = cluster.sendRequest.bind(cluster);
+  cluster.sendRequest = (member, request) => {
     const id = ask(member, request);
     clients.onRequest(id, member, request);
     flush();
@@ -65,7 +65,7 @@ function interceptFaults(cluster: Cluster, beforeFault: (fault: Fault) => void, 
   intercept(cluster, 'pause', (member) => ({ type: 'pause', member }));
   intercept(cluster, 'resume', (member) => ({ type: 'resume', member }));
   intercept(cluster, 'control', (member, command) => ({ type: 'control', member, command }));
-  intercept(cluster, 'setWeather', (weather) => ({ type: 'weather', weather }));
+  intercept(cluster, 'setNetworkConditions', (weather) => ({ type: 'weather', weather }));
   intercept(cluster, 'heal', () => ({ type: 'heal' }));
   intercept(cluster, 'blockOneWay', (from, to) => ({ type: 'partition', shape: 'one-way', links: [[from, to]] }));
   intercept(cluster, 'partition', (...groups: readonly (readonly number[])[]) => {
@@ -82,7 +82,7 @@ function interceptFaults(cluster: Cluster, beforeFault: (fault: Fault) => void, 
 class ScheduleClients {
   readonly history: HistoryEvent[] = [];
   readonly #cluster: Cluster;
-  readonly #inFlight = new Map<number, { readonly process: number; readonly intent: Intent }>();
+  readonly #inFlight = new Map<number, { readonly process: number; readonly intent: ClientOperation }>();
   readonly #memberByProcess: number[] = [];
 
   constructor(cluster: Cluster) {
@@ -123,7 +123,7 @@ class ScheduleClients {
     });
   }
 
-  #add(type: HistoryEvent['type'], process: number, intent: Intent): void {
+  #add(type: HistoryEvent['type'], process: number, intent: ClientOperation): void {
     this.history.push({ index: this.history.length, time: this.#cluster.nowUs, type, process, ...intent });
   }
 }
@@ -131,7 +131,7 @@ class ScheduleClients {
 /** Values longer than this are just filler for messages and snapshots, so reports show only their size. */
 const MAX_SHOWN_VALUE_BYTES = 16;
 
-function toIntent({ request }: StoreRequest): Intent {
+function toIntent({ request }: StoreRequest): ClientOperation {
   if (request.type === 'range') return { f: 'read', key: text(request.key), value: null };
   if (request.type === 'leaseGet') return { f: 'keep alive', key: `lease ${request.id}`, value: null };
   if (request.type === 'leaseGrant') return { f: 'grant', key: `lease ${request.id}`, value: null };

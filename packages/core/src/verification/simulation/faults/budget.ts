@@ -13,7 +13,7 @@ export interface FaultBudget {
 }
 
 /** Returns the default budget for a cluster of this size. */
-export function budgetFor(members: number, damagedMembers = Math.floor((members - 1) / 2)): FaultBudget {
+export function defaultFaultBudget(members: number, damagedMembers = Math.floor((members - 1) / 2)): FaultBudget {
   return { damagedMembers, driftPpm: 500 };
 }
 

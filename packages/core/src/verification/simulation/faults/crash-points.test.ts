@@ -3,7 +3,7 @@ import { type Participant, participants, type Self } from '../participants/index
 import type { ParticipantTypes } from '../participants/protocol.ts';
 import { Run } from '../search/run.ts';
 import { type Scenario, scenario } from '../search/scenario.ts';
-import { direct } from '../workloads/index.ts';
+import { directWorkload } from '../workloads/index.ts';
 import type { Fault } from './fault.ts';
 import { blackout, crash } from './processes.ts';
 import { type CrashPoint, createFaultSource, type FaultSource, planImmediately } from './source.ts';
@@ -16,7 +16,7 @@ type Message = { readonly type: 'often' } | { readonly type: 'rarely' };
  * Returns a scenario whose members store values and broadcast on each operation. Member 3 occasionally sends a rare
  * message. Each member alternates between leading and following.
  */
-function busyScenario(...faults: readonly FaultSource[]): Scenario<ParticipantTypes> {
+function createBusyScenario(...faults: readonly FaultSource[]): Scenario<ParticipantTypes> {
   const create = (self: Self<Message>): Participant<Message> & { readonly state: { asked: number } } => ({
     state: { asked: 0 },
     onStart: () => {},
@@ -38,12 +38,12 @@ function busyScenario(...faults: readonly FaultSource[]): Scenario<ParticipantTy
     leads: ({ asked }) => asked % 16 > 7,
   });
   return scenario({ replicas, paceUs: 20 * MS, timeoutUs: 5 * MS, faultPhaseUs: 1_000 * MS })
-    .workload(direct('asks', 'none', () => ({ f: 'ask', key: '', value: null })))
+    .workload(directWorkload('asks', 'none', () => ({ f: 'ask', key: '', value: null })))
     .faults(...faults);
 }
 
 /** Crashes a member whenever it reaches this crash point. */
-function crashAtEach(crashPoint: CrashPoint): FaultSource {
+function crashAtEveryOccurrence(crashPoint: CrashPoint): FaultSource {
   const steps = [
     { afterUs: 0, act: { type: 'crash', member: 0, power: true } },
     { afterUs: 2 * MS, act: { type: 'restart', member: 0 } },
@@ -52,15 +52,15 @@ function crashAtEach(crashPoint: CrashPoint): FaultSource {
 }
 
 /** Returns the state of each crashed member just before its crash. */
-function collectCrashes(faults: FaultSource, seeds = 10): { readonly unsaved: number; readonly leads: boolean }[] {
+function collectCrashes(faults: FaultSource, seedCount = 10): { readonly unsaved: number; readonly leads: boolean }[] {
   const crashes: { unsaved: number; leads: boolean }[] = [];
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (let seed = 1; seed <= seedCount; seed++) {
     const onFault = (_: number, fault: Fault): void => {
       if (fault.type !== 'crash') return;
       const member = run.simulation.member(fault.member);
-      if (member.alive) crashes.push({ unsaved: member.world.unsaved, leads: member.status()?.leads === true });
+      if (member.alive) crashes.push({ unsaved: member.world.pendingSyncs, leads: member.status()?.leads === true });
     };
-    const run: Run<ParticipantTypes> = new Run(busyScenario(faults).spec, seed, { onFault });
+    const run: Run<ParticipantTypes> = new Run(createBusyScenario(faults).spec, seed, { onFault });
     run.play();
   }
   return crashes;
@@ -73,7 +73,7 @@ describe('a fault that waits for a crash point', () => {
     ['answered', ({ unsaved }) => unsaved > 0],
     ['elected', ({ leads }) => leads],
   ])('is injected at the crash point "%s"', (crashPoint, isExpected) => {
-    const crashes = collectCrashes(crashAtEach(crashPoint));
+    const crashes = collectCrashes(crashAtEveryOccurrence(crashPoint));
     expect(crashes.length).toBeGreaterThan(10);
     expect(crashes.every(isExpected)).toBe(true);
   });
@@ -81,7 +81,9 @@ describe('a fault that waits for a crash point', () => {
   it('is injected right after a member has restarted', () => {
     let earlyCrashes = 0;
     for (let seed = 1; seed <= 10; seed++) {
-      const { faultTimes } = busyScenario(crash({ aimed: false }), crashAtEach('restarted')).record(seed);
+      const { faultTimes } = createBusyScenario(crash({ aimed: false }), crashAtEveryOccurrence('restarted')).record(
+        seed,
+      );
       const startedAtUs = new Map<number, number>();
       for (const { atUs, fault } of faultTimes) {
         if (fault.type === 'restart') startedAtUs.set(fault.member, atUs);
@@ -94,7 +96,7 @@ describe('a fault that waits for a crash point', () => {
   it('is triggered by rare messages as well as frequent ones', () => {
     let rareHitCount = 0;
     for (let seed = 1; seed <= 20; seed++) {
-      const run = new Run(busyScenario(crash()).spec, seed, {
+      const run = new Run(createBusyScenario(crash()).spec, seed, {
         onFault: (atUs, fault) => {
           if (fault.type === 'crash' && fault.member === 3 && rareAtUs === atUs - 1) rareHitCount++;
         },
@@ -123,14 +125,14 @@ describe('crashes and blackouts of participants', () => {
 
   it('crashes are reproduced by a trace, and by a run that resumes from its saved state', () => {
     for (let seed = 1; seed <= 5; seed++) {
-      const crashScenario = busyScenario(crash(), blackout());
+      const crashScenario = createBusyScenario(crash(), blackout());
       const { trace, hashes, hash } = crashScenario.record(seed);
       if (trace === null) throw new Error('expected the recorded run to have a trace');
       expect(crashScenario.replay(trace).hashes, `seed ${seed}`).toEqual(hashes);
-      const [first, second] = [new Run(crashScenario.spec, seed), new Run(crashScenario.spec, seed)];
-      for (let i = 0; i < 700 * seed; i++) first.step();
-      second.load(first.save());
-      expect(second.play().hash, `seed ${seed}`).toBe(hash);
+      const [originalRun, resumedRun] = [new Run(crashScenario.spec, seed), new Run(crashScenario.spec, seed)];
+      for (let i = 0; i < 700 * seed; i++) originalRun.step();
+      resumedRun.load(originalRun.save());
+      expect(resumedRun.play().hash, `seed ${seed}`).toBe(hash);
     }
   });
 });

@@ -51,19 +51,19 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
    * rare kinds are hit as often as frequent ones. At least half of the picks wait for a sent message, because a message
    * may acknowledge data that is not durable yet.
    */
-  scheduleAt(requested: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
+  scheduleAt(requestedPoint: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
     const sendPoints = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));
     const nonSendPoints =
-      requested === 'any' && draw(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
-    const available = [...sendPoints, ...nonSendPoints].filter(
+      requestedPoint === 'any' && draw(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
+    const availablePoints = [...sendPoints, ...nonSendPoints].filter(
       ({ moment, kind }) =>
-        (requested === 'any' || requested === moment) &&
+        (requestedPoint === 'any' || requestedPoint === moment) &&
         !this.#pendingPlans.some((each) => each.moment === moment && each.kind === kind),
     );
-    const chosen = available[draw(Math.max(1, available.length))];
-    if (chosen === undefined) return;
+    const chosenPoint = availablePoints[draw(Math.max(1, availablePoints.length))];
+    if (chosenPoint === undefined) return;
     if (this.#pendingPlans.length === 0) this.#snapshots = this.#simulation.ids.map((id) => this.#takeSnapshot(id));
-    this.#pendingPlans.push({ ...chosen, steps });
+    this.#pendingPlans.push({ ...chosenPoint, steps });
     this.#updateHooks();
   }
 
@@ -125,6 +125,6 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   #takeSnapshot(id: number): MemberSnapshot {
     const member = this.#simulation.member(id);
     const incarnation = member.alive ? member.world.epoch : -1;
-    return { incarnation, unsaved: member.world.unsaved, leads: member.status()?.leads === true };
+    return { incarnation, unsaved: member.world.pendingSyncs, leads: member.status()?.leads === true };
   }
 }

@@ -3,11 +3,11 @@ import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
 import {
   createFaultSource,
-  type Draw,
   type FaultContext,
   type FaultSource,
   pickRandom,
   planImmediately,
+  type RandomInt,
 } from './source.ts';
 
 /**
@@ -17,13 +17,13 @@ import {
 const ROT_MIN_BYTES = 8_192;
 const STORE_PREFIX = 'store-';
 /** While one disk is stalled, a second stall is allowed with a probability of 1 in N. */
-const OVERLAP_ONE_IN = 16;
+const STALL_OVERLAP_ONE_IN = 16;
 
 /** Fault sources that damage, fill or slow down disks. */
 export const disk = {
   /** A disk operation fails. The member must stop, and may be restarted (rule R24 in zoo/README.md). */
   error(): FaultSource {
-    const kinds: readonly [DiskOperation['type'], string][] = [
+    const failures: readonly [DiskOperation['type'], string][] = [
       ['sync', 'EIO'],
       ['append', 'EIO'],
       ['append', 'ENOSPC'],
@@ -31,7 +31,7 @@ export const disk = {
       ['read', 'EIO'],
     ];
     return createFaultSource('disk error', 1, (context, draw) => {
-      const [operation, code] = kinds[draw(kinds.length)] as [DiskOperation['type'], string];
+      const [operation, code] = failures[draw(failures.length)] as [DiskOperation['type'], string];
       return planImmediately({ type: 'diskError', member: pickRandom(context.ids, draw), operation, code });
     });
   },
@@ -52,10 +52,10 @@ export const disk = {
     return createFaultSource('disk slow', 1, (context, draw) => {
       const slowMembers = draw(2) === 0 ? [pickRandom(context.ids, draw)] : context.ids;
       const times = 2 + draw(200);
-      const untilUs = context.paceUs + draw(context.paceUs * 15);
+      const durationUs = context.paceUs + draw(context.paceUs * 15);
       return slowMembers.flatMap((member) => [
         { afterUs: 0, act: { type: 'diskSlow', member, times } },
-        { afterUs: untilUs, act: { type: 'diskSlow', member, times: 1 } },
+        { afterUs: durationUs, act: { type: 'diskSlow', member, times: 1 } },
       ]);
     });
   },
@@ -68,7 +68,7 @@ export const disk = {
     return createFaultSource('disk stall', 1, (context, draw) => {
       // Overlapping stalls are kept rare. Stalls are long, so frequent overlaps would leave no healthy majority, and
       // liveness could not be checked.
-      if (context.ids.some((id) => context.isStalled?.(id) === true) && draw(OVERLAP_ONE_IN) > 0) return [];
+      if (context.ids.some((id) => context.isStalled?.(id) === true) && draw(STALL_OVERLAP_ONE_IN) > 0) return [];
       const leader = context.leader();
       const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(context.ids, draw);
       const prefix = draw(3) === 0 && hasStore(context, member) ? STORE_PREFIX : '';
@@ -147,7 +147,10 @@ function hasStore(context: FaultContext, member: number): boolean {
   return [...context.durableSizes(member).keys()].some((file) => file.startsWith(STORE_PREFIX));
 }
 
-function pickDurableByte(context: FaultContext, draw: Draw): { member: number; file: string; offset: number } | null {
+function pickDurableByte(
+  context: FaultContext,
+  draw: RandomInt,
+): { member: number; file: string; offset: number } | null {
   const member = pickRandom(context.ids, draw);
   const files = [...context.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_MIN_BYTES);
   const chosenFile = files[draw(Math.max(1, files.length))];

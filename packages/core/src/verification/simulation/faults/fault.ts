@@ -16,7 +16,7 @@ import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
  */
 export type ShutdownMode = 'stop' | 'kill' | 'power';
 /** The shape of a partition; see `partition`. */
-export type Shape = 'split' | 'isolate' | 'one-way' | 'bridge' | 'ring';
+export type PartitionShape = 'split' | 'isolate' | 'one-way' | 'bridge' | 'ring';
 
 /** A field of a fault. */
 export interface FaultField<Value = unknown> {
@@ -64,7 +64,7 @@ function defineFault<const F extends Fields>(
   return { ...definition, fields };
 }
 
-function integer(min: number, max: number, defaultValue?: number): FaultField<number> {
+function integerField(min: number, max: number, defaultValue?: number): FaultField<number> {
   return {
     read: (input) =>
       Number.isSafeInteger(input) && (input as number) >= min && (input as number) <= max
@@ -75,7 +75,7 @@ function integer(min: number, max: number, defaultValue?: number): FaultField<nu
   };
 }
 
-const flag: FaultField<boolean> = {
+const booleanField: FaultField<boolean> = {
   read: (input) => (typeof input === 'boolean' ? input : undefined),
   text: 'true or false',
 };
@@ -85,12 +85,12 @@ function stringField<Name extends string>(text: string, defaultValue?: Name): Fa
   return { read, text, ...(defaultValue === undefined ? {} : { default: defaultValue }) };
 }
 
-const MEMBERS_MAX = 1_000;
+const MAX_MEMBER_ID = 1_000;
 const MAX_DURATION_MS = 30 * 24 * 3_600_000;
 
-const member = integer(1, MEMBERS_MAX);
+const member = integerField(1, MAX_MEMBER_ID);
 const file = stringField<string>('the name of a file');
-const offset = integer(0, Number.MAX_SAFE_INTEGER);
+const offset = integerField(0, Number.MAX_SAFE_INTEGER);
 const SHUTDOWN_PHRASES: Readonly<Record<ShutdownMode, string>> = {
   stop: 'stop',
   kill: 'are killed',
@@ -104,7 +104,7 @@ const how: FaultField<ShutdownMode> = {
 };
 /** Each link is cut in one direction. */
 const links: FaultField<readonly (readonly [number, number])[]> = {
-  read: (input) => (isLinks(input) ? input : undefined),
+  read: (input) => (isLinkList(input) ? input : undefined),
   text: 'the links to cut, each as [from, to], such as [[1, 2], [2, 1]]',
 };
 const weather: FaultField<NetworkConditions> = {
@@ -116,11 +116,11 @@ const command: FaultField<Control> = {
   text: 'an object such as {"type": "transferLeadership", "to": 2}',
 };
 
-function isLinks(input: unknown): input is readonly (readonly [number, number])[] {
+function isLinkList(input: unknown): input is readonly (readonly [number, number])[] {
   const isLink = (link: unknown): boolean =>
     Array.isArray(link) &&
     link.length === 2 &&
-    link.every((end) => member.read(end) !== undefined) &&
+    link.every((endpoint) => member.read(endpoint) !== undefined) &&
     link[0] !== link[1];
   return Array.isArray(input) && input.length > 0 && input.every(isLink);
 }
@@ -129,7 +129,7 @@ function isLinks(input: unknown): input is readonly (readonly [number, number])[
 export const FAULTS = {
   /** Cuts the given links. Links that are already cut stay cut. `shape` is only a label. */
   partition: defineFault(
-    { shape: stringField<Shape>('a label for the shape', 'one-way'), links },
+    { shape: stringField<PartitionShape>('a label for the shape', 'one-way'), links },
     {
       strains: 'that members can reach one another',
       costs: 'nothing',
@@ -143,7 +143,7 @@ export const FAULTS = {
    * Repairs every link. With `all`, as at the end of the fault phase, also resets network conditions, disks and clocks.
    */
   heal: defineFault(
-    { all: { ...flag, isOptional: true } },
+    { all: { ...booleanField, isOptional: true } },
     {
       strains: 'nothing: it ends partitions',
       costs: 'nothing',
@@ -162,7 +162,7 @@ export const FAULTS = {
       kind: 'network',
       until: 'weather',
       repairs: (fault) => describeConditions(fault.weather) === describeConditions(NORMAL_NETWORK),
-      happens: (simulation, fault) => simulation.setWeather(fault.weather),
+      happens: (simulation, fault) => simulation.setNetworkConditions(fault.weather),
       sentence: (fault) => describeConditions(fault.weather),
     },
   ),
@@ -171,7 +171,7 @@ export const FAULTS = {
    * only the process dies, as with `kill -9`, and the kernel closes a Node program's connections.
    */
   crash: defineFault(
-    { member, power: { ...flag, default: false } },
+    { member, power: { ...booleanField, default: false } },
     {
       strains: 'that a process keeps running, and that its writes have reached the disk',
       costs: 'nothing',
@@ -187,7 +187,7 @@ export const FAULTS = {
    * the crash still hits the same statement when shrinking removes other operations.
    */
   crashInCall: defineFault(
-    { member, step: integer(1, 1_000_000), power: { ...flag, default: false } },
+    { member, step: integerField(1, 1_000_000), power: { ...booleanField, default: false } },
     {
       strains: 'that a call runs to completion',
       costs: 'nothing',
@@ -213,7 +213,7 @@ export const FAULTS = {
    * without `stopsGracefully` exits immediately and keeps everything that it has written.
    */
   terminate: defineFault(
-    { member, graceMs: integer(0, MAX_DURATION_MS, 10_000) },
+    { member, graceMs: integerField(0, MAX_DURATION_MS, 10_000) },
     {
       strains: 'that a process which is asked to stop finishes its work first',
       costs: 'nothing',
@@ -260,7 +260,7 @@ export const FAULTS = {
       costs: 'damage',
       kind: 'disk',
       happens: (simulation, fault) => {
-        simulation.excuse(fault.member);
+        simulation.markDamaged(fault.member);
         simulation.wipe(fault.member);
       },
       sentence: (_, subject) => `${subject.name} loses its disk`,
@@ -289,7 +289,11 @@ export const FAULTS = {
     },
   ),
   clock: defineFault(
-    { member, driftPpm: integer(-100_000, 100_000, 0), stepMs: integer(-MAX_DURATION_MS, MAX_DURATION_MS, 0) },
+    {
+      member,
+      driftPpm: integerField(-100_000, 100_000, 0),
+      stepMs: integerField(-MAX_DURATION_MS, MAX_DURATION_MS, 0),
+    },
     {
       strains: 'that clocks run at the same rate and agree on the time',
       costs: 'nothing',
@@ -304,7 +308,7 @@ export const FAULTS = {
         `${subject.possessive} clock drifts by ${driftPpm} ppm and jumps by ${stepMs} ms`,
     },
   ),
-  // A member with a damaged disk may stop, which is safe (zoo rule R24). So the disk faults call `excuse`, after which
+  // A member with a damaged disk may stop, which is safe (zoo rule R24). So the disk faults call `markDamaged`, after which
   // stopping is not a violation.
   diskError: defineFault(
     {
@@ -317,14 +321,14 @@ export const FAULTS = {
       costs: 'damage',
       kind: 'disk',
       happens: (simulation, fault) => {
-        simulation.excuse(fault.member);
+        simulation.markDamaged(fault.member);
         simulation.member(fault.member).world.files.failNext(fault.operation, fault.code);
       },
       sentence: (fault, subject) => `${subject.possessive} next ${fault.operation} fails with ${fault.code}`,
     },
   ),
   diskFull: defineFault(
-    { member, full: { ...flag, default: true } },
+    { member, full: { ...booleanField, default: true } },
     {
       strains: 'that the disk has free space',
       costs: 'damage',
@@ -332,14 +336,14 @@ export const FAULTS = {
       until: 'diskFull',
       repairs: (fault) => !fault.full,
       happens: (simulation, fault) => {
-        if (fault.full) simulation.excuse(fault.member);
+        if (fault.full) simulation.markDamaged(fault.member);
         simulation.member(fault.member).world.files.setFull(fault.full);
       },
       sentence: (fault, subject) => `${subject.possessive} disk ${fault.full ? 'is full' : 'has room again'}`,
     },
   ),
   diskSlow: defineFault(
-    { member, times: integer(1, 10_000) },
+    { member, times: integerField(1, 10_000) },
     {
       strains: 'that a disk responds promptly',
       costs: 'nothing',
@@ -352,7 +356,7 @@ export const FAULTS = {
   ),
   /** Operations on the files whose names begin with `prefix` do not complete until the stall ends. */
   diskStall: defineFault(
-    { member, stalled: { ...flag, default: true }, prefix: stringField<string>('a file name prefix', '') },
+    { member, stalled: { ...booleanField, default: true }, prefix: stringField<string>('a file name prefix', '') },
     {
       strains: 'that a disk responds at all',
       costs: 'nothing',
@@ -370,7 +374,7 @@ export const FAULTS = {
    * the store rather than stop.
    */
   storeRot: defineFault(
-    { member, pick: integer(0, 2 ** 32 - 1, 0) },
+    { member, pick: integerField(0, 2 ** 32 - 1, 0) },
     {
       strains: 'that a store returns what was written to it',
       costs: 'damage',
@@ -381,13 +385,13 @@ export const FAULTS = {
   ),
   /** Bit rot: flips a bit of a file that was already synced. */
   rot: defineFault(
-    { member, file, offset, bit: integer(0, 7) },
+    { member, file, offset, bit: integerField(0, 7) },
     {
       strains: 'that what was synced can be read back',
       costs: 'damage',
       kind: 'disk',
       happens: (simulation, fault) => {
-        simulation.excuse(fault.member);
+        simulation.markDamaged(fault.member);
         const { files } = simulation.member(fault.member).world;
         if ((files.durableSizes().get(fault.file) ?? 0) > fault.offset)
           files.corrupt(fault.file, fault.offset, fault.bit);
@@ -402,7 +406,7 @@ export const FAULTS = {
       costs: 'damage',
       kind: 'disk',
       happens: (simulation, fault) => {
-        simulation.excuse(fault.member);
+        simulation.markDamaged(fault.member);
         simulation.member(fault.member).world.files.misdirectNext(fault.file, fault.offset);
       },
       sentence: (fault, subject) => `${subject.possessive} next write to ${fault.file} lands at byte ${fault.offset}`,
@@ -410,7 +414,7 @@ export const FAULTS = {
   ),
   /** Removes the last bytes of a file, although they were synced. Has no effect unless the member is down. */
   truncate: defineFault(
-    { member, file, bytes: integer(0, Number.MAX_SAFE_INTEGER) },
+    { member, file, bytes: integerField(0, Number.MAX_SAFE_INTEGER) },
     {
       strains: 'that what was synced is still there at the next start',
       costs: 'damage',
@@ -473,7 +477,7 @@ export function labelFault(fault: Fault): string {
 }
 
 /** Returns the members that a fault affects. Empty if it concerns the whole cluster. */
-export function membersOf(fault: Fault): readonly number[] {
+export function getAffectedMembers(fault: Fault): readonly number[] {
   if ('member' in fault) return [fault.member];
   return 'links' in fault ? [...new Set(fault.links.flat())] : [];
 }

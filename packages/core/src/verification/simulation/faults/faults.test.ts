@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { RecorderWorld } from '../participants/recorder.test-support.ts';
 import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
 import { applyFault, describeFault, FAULTS, type Fault, type FaultType } from './fault.ts';
-import { recoverAll } from './nemesis.ts';
+import { planRecovery } from './nemesis.ts';
 
 const MS = 1_000;
 const MEMBERS = 3;
@@ -98,26 +98,26 @@ const fault: fc.Arbitrary<Fault> = fc.oneof(...Object.values(ARBITRARY_BY_TYPE))
 
 function submitWork(world: RecorderWorld, round: number): void {
   for (const id of world.simulation.ids) {
-    world.ask(id, 'tell', round);
-    world.ask(id, 'store', [`value ${round}`, 'x'.repeat(200)]);
-    world.ask(id, 'timer', ['t', 5 * MS]);
+    world.sendOperation(id, 'tell', round);
+    world.sendOperation(id, 'store', [`value ${round}`, 'x'.repeat(200)]);
+    world.sendOperation(id, 'timer', ['t', 5 * MS]);
   }
 }
 
 /** Repairs all faults, as a run does at the end of its fault phase. */
 function repairAll({ simulation }: RecorderWorld): void {
-  simulation.setWeather(NORMAL_NETWORK);
+  simulation.setNetworkConditions(NORMAL_NETWORK);
   simulation.heal();
   for (const id of simulation.ids) {
-    simulation.member(id).world.files.calm();
+    simulation.member(id).world.files.clearFaults();
     simulation.member(id).world.setDiskSlowness(1);
     simulation.member(id).world.setDiskStall(null);
   }
-  for (const repair of recoverAll(simulation)) applyFault(simulation, repair);
+  for (const repair of planRecovery(simulation)) applyFault(simulation, repair);
 }
 
 /** A disk this slow takes more than two seconds to list an empty directory. */
-const SLOW_START: { fault: Fault; afterUs: number }[] = [
+const SLOW_RESTART_FAULTS: { fault: Fault; afterUs: number }[] = [
   { fault: { type: 'wipe', member: 3 }, afterUs: 0 },
   { fault: { type: 'diskSlow', member: 3, times: 5_284 }, afterUs: 0 },
   { fault: { type: 'restart', member: 3 }, afterUs: 0 },
@@ -148,7 +148,7 @@ describe('faults', () => {
 
   it('any sequence of faults leaves every member recoverable and the run reproducible (S14)', () => {
     const faultSequence = fc.array(fc.record({ fault, afterUs: fc.nat(20 * MS) }), { maxLength: 25 });
-    const play = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
+    const runWithFaults = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
       const world = new RecorderWorld(MEMBERS, seed, { mayStop: true });
       world.simulation.run(5 * MS);
       for (const [round, { fault: each, afterUs }] of faults.entries()) {
@@ -161,18 +161,18 @@ describe('faults', () => {
       world.simulation.run(600_000 * MS);
       repairAll(world);
       world.simulation.run(50 * MS);
-      const ids = world.simulation.ids.map((id) => world.ask(id, 'time'));
+      const ids = world.simulation.ids.map((id) => world.sendOperation(id, 'time'));
       world.simulation.run(10 * MS);
-      const answers = ids.map((id) => world.answers.get(id)?.completion);
+      const answers = ids.map((id) => world.responses.get(id)?.completion);
       return { answers, hash: world.simulation.hash, states: world.simulation.status() };
     };
     fc.assert(
       fc.property(faultSequence, fc.nat(1_000), (faults, seed) => {
-        const first = play(faults, seed);
-        expect(first.answers).toEqual(['ok', 'ok', 'ok']);
-        expect(play(faults, seed)).toEqual(first);
+        const firstResult = runWithFaults(faults, seed);
+        expect(firstResult.answers).toEqual(['ok', 'ok', 'ok']);
+        expect(runWithFaults(faults, seed)).toEqual(firstResult);
       }),
-      { numRuns: 60, examples: [[[...SLOW_START], 464]] },
+      { numRuns: 60, examples: [[[...SLOW_RESTART_FAULTS], 464]] },
     );
   });
 
@@ -181,23 +181,23 @@ describe('faults', () => {
     const { simulation } = world;
     simulation.run(10 * MS);
     applyFault(simulation, { type: 'partition', shape: 'one-way', links: [[1, 2]] });
-    world.ask(1, 'tell', 'cut');
-    world.ask(1, 'store', ['a', 1]);
+    world.sendOperation(1, 'tell', 'cut');
+    world.sendOperation(1, 'store', ['a', 1]);
     simulation.run(10 * MS);
     expect([world.callbackLog(2), world.callbackLog(3)]).toEqual([[], ['heard 1: "cut"']]);
     applyFault(simulation, { type: 'heal' });
     applyFault(simulation, { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 1_000_000 } });
-    world.ask(1, 'tell', 'lost');
+    world.sendOperation(1, 'tell', 'lost');
     simulation.run(10 * MS);
     applyFault(simulation, { type: 'weather', weather: NORMAL_NETWORK });
     applyFault(simulation, { type: 'pause', member: 2 });
-    world.ask(1, 'tell', 'late');
+    world.sendOperation(1, 'tell', 'late');
     simulation.run(10 * MS);
     expect(world.callbackLog(2)).toEqual([]);
     applyFault(simulation, { type: 'resume', member: 2 });
     simulation.run(10 * MS);
     expect(world.callbackLog(2)).toEqual(['heard 1: "late"']);
-    const getRecoveredValues = (): unknown => world.state(1).found;
+    const getRecoveredValues = (): unknown => world.state(1).recoveredValues;
     for (const [type, expectedValues] of [
       ['crash', { a: 1 }],
       ['wipe', {}],
@@ -215,12 +215,12 @@ describe('faults', () => {
       const world = new RecorderWorld(MEMBERS, seed);
       const { simulation } = world;
       simulation.run(10 * MS);
-      for (const id of simulation.ids) world.ask(id, 'store', ['a', 1]);
+      for (const id of simulation.ids) world.sendOperation(id, 'store', ['a', 1]);
       // The write is still in flight.
       simulation.run(100);
       applyFault(simulation, { type: 'restartAll', how });
       simulation.run(10 * MS);
-      return simulation.ids.every((id) => JSON.stringify(world.state(id).found) === '{"a":1}');
+      return simulation.ids.every((id) => JSON.stringify(world.state(id).recoveredValues) === '{"a":1}');
     };
     const seeds = Array.from({ length: 20 }, (_, seed) => seed);
     expect(seeds.filter((seed) => !doWritesSurvive('stop', seed))).toEqual([]);
@@ -231,11 +231,11 @@ describe('faults', () => {
     const world = new RecorderWorld(MEMBERS, 1);
     const { simulation } = world;
     simulation.run(10 * MS);
-    world.ask(1, 'store', ['a', 1]);
+    world.sendOperation(1, 'store', ['a', 1]);
     simulation.run(100);
     applyFault(simulation, { type: 'terminate', member: 1, graceMs: 100 });
     simulation.run(10 * MS);
-    expect(world.state(1).found).toEqual({ a: 1 });
+    expect(world.state(1).recoveredValues).toEqual({ a: 1 });
   });
 
   it('every fault type is defined, and only those that damage a disk count against the budget', () => {

@@ -1,4 +1,4 @@
-export { budgetFor, type FaultBudget } from './budget.ts';
+export { defaultFaultBudget, type FaultBudget } from './budget.ts';
 export { clock, disk } from './disks-and-clocks.ts';
 export {
   applyFault,
@@ -7,13 +7,13 @@ export {
   type Fault,
   type FaultField,
   type FaultType,
+  getAffectedMembers,
   isRepair,
-  membersOf,
-  type Shape,
+  type PartitionShape,
   type ShutdownMode,
 } from './fault.ts';
 export { Nemesis, type NemesisOptions } from './nemesis.ts';
 export { network } from './networks.ts';
 export { partition } from './partitions.ts';
 export * from './processes.ts';
-export type { Draw, FaultAction, FaultContext, FaultSource, PlannedStep } from './source.ts';
+export type { FaultAction, FaultContext, FaultSource, PlannedStep, RandomInt } from './source.ts';

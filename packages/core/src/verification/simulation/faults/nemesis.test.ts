@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { recorders } from '../participants/recorder.test-support.ts';
+import { createRecorderProtocol } from '../participants/recorder.test-support.ts';
 import { Simulation } from '../simulation.ts';
-import { budgetFor, type FaultBudget, isWithinBudget } from './budget.ts';
+import { defaultFaultBudget, type FaultBudget, isWithinBudget } from './budget.ts';
 import { clock, disk } from './disks-and-clocks.ts';
 import { FAULTS, type Fault } from './fault.ts';
 import { Nemesis } from './nemesis.ts';
@@ -38,8 +38,14 @@ interface Options {
   readonly budget?: FaultBudget;
 }
 
-function createNemesis({ members, seed, sources = ALL_SOURCES, swarm = true, budget = budgetFor(members) }: Options) {
-  const simulation = new Simulation({ protocol: recorders(members), seed, mayStop: true });
+function createNemesis({
+  members,
+  seed,
+  sources = ALL_SOURCES,
+  swarm = true,
+  budget = defaultFaultBudget(members),
+}: Options) {
+  const simulation = new Simulation({ protocol: createRecorderProtocol(members), seed, mayStop: true });
   const injected: InjectedFault[] = [];
   const onFault = (fault: Fault): void => void injected.push({ atUs: simulation.nowUs, fault });
   const options = { sources, swarm, budget, paceUs: PACE_US, untilUs: 3_000 * MS, onFault };
@@ -56,9 +62,9 @@ function getDamagedMembers(injected: readonly InjectedFault[]): Set<number> {
 
 describe('the fault budget', () => {
   it('allows damage to a minority of the disks, and 500 ppm of drift', () => {
-    const damagedMembers = [1, 2, 3, 4, 5, 7].map((members) => budgetFor(members).damagedMembers);
-    expect(damagedMembers).toEqual([0, 0, 1, 1, 2, 3]);
-    expect(budgetFor(3).driftPpm).toBe(500);
+    const damageLimits = [1, 2, 3, 4, 5, 7].map((members) => defaultFaultBudget(members).damagedMembers);
+    expect(damageLimits).toEqual([0, 0, 1, 1, 2, 3]);
+    expect(defaultFaultBudget(3).driftPpm).toBe(500);
   });
 
   it('is used but never exceeded, whatever the seed', () => {
@@ -67,9 +73,9 @@ describe('the fault budget', () => {
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(100_000), (members, seed) => {
         const { simulation, injected } = createNemesis({ members, seed, swarm: false });
         simulation.run(3_000 * MS);
-        const damaged = getDamagedMembers(injected).size;
-        maxDamaged = Math.max(maxDamaged, damaged);
-        expect(damaged).toBeLessThanOrEqual(Math.floor((members - 1) / 2));
+        const damagedCount = getDamagedMembers(injected).size;
+        maxDamaged = Math.max(maxDamaged, damagedCount);
+        expect(damagedCount).toBeLessThanOrEqual(Math.floor((members - 1) / 2));
         for (const { fault } of injected)
           if (fault.type === 'clock') expect(Math.abs(fault.driftPpm)).toBeLessThan(501);
       }),
@@ -102,9 +108,11 @@ describe('the fault budget, early in a run', () => {
   it('allows no disk damage until every member has been ready once, but allows other faults', () => {
     const damageSoFar = (haveAllBeenReady: boolean) => ({ damagedMembers: new Set<number>(), haveAllBeenReady });
     const rot = { type: 'rot', member: 1, file: 'log-1.wal', offset: 0, bit: 0 } as const;
-    expect(isWithinBudget(budgetFor(3), damageSoFar(false), rot)).toBe(false);
-    expect(isWithinBudget(budgetFor(3), damageSoFar(true), rot)).toBe(true);
-    expect(isWithinBudget(budgetFor(3), damageSoFar(false), { type: 'crash', member: 1, power: true })).toBe(true);
+    expect(isWithinBudget(defaultFaultBudget(3), damageSoFar(false), rot)).toBe(false);
+    expect(isWithinBudget(defaultFaultBudget(3), damageSoFar(true), rot)).toBe(true);
+    expect(isWithinBudget(defaultFaultBudget(3), damageSoFar(false), { type: 'crash', member: 1, power: true })).toBe(
+      true,
+    );
   });
 });
 

@@ -7,13 +7,14 @@ import { assert, defined } from '../../../base/assert.ts';
 import { Archivable, type Archive, bool, varint } from '../../../consensus/codecs.ts';
 import { jsonMap, jsonSet } from '../json-codecs.ts';
 import type { ProtocolTypes } from '../protocol.ts';
-import type { Actor, Simulation } from '../simulation.ts';
-import { CONCERN } from '../world/random-streams.ts';
+import type { Simulation } from '../simulation.ts';
+import type { Actor } from '../simulation-types.ts';
+import { STREAM_IDS } from '../world/random-streams.ts';
 import { type FaultBudget, isWithinBudget } from './budget.ts';
 import { CrashPoints } from './crash-points.ts';
 import { applyFault, FAULTS, type Fault, isRepair } from './fault.ts';
 import { linksBetween } from './partitions.ts';
-import type { Draw, FaultAction, FaultContext, FaultSource, PlannedStep } from './source.ts';
+import type { FaultAction, FaultContext, FaultSource, PlannedStep, RandomInt } from './source.ts';
 
 /** Options of a nemesis. */
 export interface NemesisOptions {
@@ -38,21 +39,21 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   readonly #actorId: number;
   readonly #sources: readonly FaultSource[];
   /** The view of the simulation that fault sources plan from. */
-  readonly #scene: FaultContext;
-  readonly #draw: Draw;
+  readonly #context: FaultContext;
+  readonly #draw: RandomInt;
   /**
    * A per-seed factor for how quickly faults follow each other. Some seeds are quiet enough for long histories. In
    * others, the next fault comes before the previous one has taken effect.
    */
   readonly #faultRateFactor: number;
   /** Planned faults that have not happened yet, by the token of their timer. */
-  #pending = new Map<number, PlannedStep>();
+  #pendingSteps = new Map<number, PlannedStep>();
   #usedSources = new Set<string>();
   #lastToken = ROUND_TOKEN;
   /** Members whose disks were damaged, which counts against the fault budget. */
-  #damaged = new Set<number>();
+  #damagedMembers = new Set<number>();
   /** Members that have taken part in the protocol at least once. */
-  #everReady = new Set<number>();
+  #everReadyMembers = new Set<number>();
   #isActive = true;
   readonly #crashPoints: CrashPoints<Types>;
 
@@ -63,10 +64,10 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
     this.#actorId = simulation.attach(this);
     this.#draw = (bound) => {
       assert(bound >= 1, 'the bound of a random choice must be at least 1');
-      return simulation.decisions.below(CONCERN.nemesis, 0, Math.floor(bound));
+      return simulation.decisions.nextInt(STREAM_IDS.nemesis, 0, Math.floor(bound));
     };
     // With `aims`, crashes wait by default for a crash point, such as an unsynced write.
-    this.#scene = { ...createScene(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
+    this.#context = { ...createFaultContext(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
     this.#crashPoints = new CrashPoints(simulation, (steps) => {
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
     });
@@ -81,14 +82,14 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   }
 
   /** Names of the fault sources that have injected a fault. */
-  get struck(): readonly string[] {
+  get firedSources(): readonly string[] {
     return [...this.#usedSources];
   }
 
   /** Ends the fault phase. */
   stop(): void {
     this.#isActive = false;
-    this.#pending.clear();
+    this.#pendingSteps.clear();
     this.#crashPoints.stop();
   }
 
@@ -105,10 +106,10 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   }
 
   archive(field: Archive): void {
-    this.#pending = field(jsonMap(), this.#pending);
+    this.#pendingSteps = field(jsonMap(), this.#pendingSteps);
     this.#usedSources = field(jsonSet(), this.#usedSources);
-    this.#damaged = field(jsonSet(), this.#damaged);
-    this.#everReady = field(jsonSet(), this.#everReady);
+    this.#damagedMembers = field(jsonSet(), this.#damagedMembers);
+    this.#everReadyMembers = field(jsonSet(), this.#everReadyMembers);
     this.#lastToken = field(varint, this.#lastToken);
     this.#isActive = field(bool, this.#isActive);
     this.#crashPoints.archive(field);
@@ -117,8 +118,10 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   #chooseSources(): readonly FaultSource[] {
     const { sources, swarm } = this.#options;
     if (!swarm || sources.length === 0) return sources;
-    const chosen = sources.filter(() => this.#draw(2) === 0);
-    return chosen.length > 0 ? chosen : [defined(sources[this.#draw(sources.length)], 'a source was drawn')];
+    const chosenSources = sources.filter(() => this.#draw(2) === 0);
+    return chosenSources.length > 0
+      ? chosenSources
+      : [defined(sources[this.#draw(sources.length)], 'a source was drawn')];
   }
 
   #drawRoundDelayUs(): number {
@@ -131,57 +134,57 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
    * first, so that the cluster gets some work done.
    */
   #startRound(): void {
-    if (this.#draw(2) === 0) this.#executeAction({ type: 'recoverAll' });
+    if (this.#draw(2) === 0) this.#executeAction({ type: 'planRecovery' });
     if (this.#draw(4) === 0) this.#executeAction({ type: 'heal' });
     if (this.#sources.length === 0) return;
-    const total = this.#sources.reduce((sum, source) => sum + source.weight, 0);
-    let remainingWeight = this.#draw(total);
+    const totalWeight = this.#sources.reduce((sum, source) => sum + source.weight, 0);
+    let remainingWeight = this.#draw(totalWeight);
     const source = this.#sources.find((candidate) => {
       remainingWeight -= candidate.weight;
       return remainingWeight < 0;
     });
     const { name, plan } = defined(source, 'a source was drawn');
-    for (const step of plan(this.#scene, this.#draw)) this.#schedule({ ...step, source: name });
+    for (const step of plan(this.#context, this.#draw)) this.#schedule({ ...step, source: name });
   }
 
   #schedule(step: PlannedStep): void {
     if (step.afterUs < 1) return this.#executeAction(step.act, step.source);
     this.#lastToken++;
-    this.#pending.set(this.#lastToken, step);
+    this.#pendingSteps.set(this.#lastToken, step);
     this.#simulation.timer(this.#actorId, this.#simulation.nowUs + Math.floor(step.afterUs), this.#lastToken);
   }
 
   #runPendingStep(token: number): void {
-    const step = this.#pending.get(token);
-    this.#pending.delete(token);
+    const step = this.#pendingSteps.get(token);
+    this.#pendingSteps.delete(token);
     if (step !== undefined) this.#executeAction(step.act, step.source);
   }
 
-  #executeAction(act: FaultAction, source = ''): void {
-    for (const fault of this.#resolve(act, source)) this.#inject(fault, source);
+  #executeAction(action: FaultAction, source = ''): void {
+    for (const fault of this.#resolveAction(action, source)) this.#inject(fault, source);
   }
 
-  #resolve(act: FaultAction, source: string): readonly Fault[] {
+  #resolveAction(action: FaultAction, source: string): readonly Fault[] {
     const leader = this.#pickLeader();
-    switch (act.type) {
+    switch (action.type) {
       case 'crashLeader':
         return leader === 0 ? [] : [{ type: 'crash', member: leader, power: true }];
       case 'isolatePeer':
       case 'isolateLeader': {
-        const others = this.#scene.ids.filter((id) => id !== leader);
+        const others = this.#context.ids.filter((id) => id !== leader);
         return leader === 0 ? [] : [{ type: 'partition', shape: 'isolate', links: linksBetween([leader], others) }];
       }
-      case 'recoverAll':
-        return recoverAll(this.#simulation).filter((fault) => !this.#shouldStayDown(fault));
+      case 'planRecovery':
+        return planRecovery(this.#simulation).filter((fault) => !this.#shouldStayDown(fault));
       case 'await':
         this.#crashPoints.scheduleAt(
-          act.moment,
-          act.steps.map((step) => ({ ...step, source })),
+          action.moment,
+          action.steps.map((step) => ({ ...step, source })),
           this.#draw,
         );
         return [];
       default:
-        return [act];
+        return [action];
     }
   }
 
@@ -202,18 +205,25 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
 
   #inject(fault: Fault, source: string): void {
     if ('member' in fault && this.#simulation.protocol.reliable?.includes(fault.member)) return;
-    for (const id of this.#scene.ids) if (!this.#everReady.has(id) && this.#scene.isReady(id)) this.#everReady.add(id);
-    const haveAllBeenReady = this.#everReady.size === this.#scene.ids.length;
-    if (!isWithinBudget(this.#options.budget, { damagedMembers: this.#damaged, haveAllBeenReady }, fault)) return;
-    if (FAULTS[fault.type].costs === 'damage' && 'member' in fault) this.#damaged.add(fault.member);
+    for (const id of this.#context.ids)
+      if (!this.#everReadyMembers.has(id) && this.#context.isReady(id)) this.#everReadyMembers.add(id);
+    const haveAllBeenReady = this.#everReadyMembers.size === this.#context.ids.length;
+    if (!isWithinBudget(this.#options.budget, { damagedMembers: this.#damagedMembers, haveAllBeenReady }, fault))
+      return;
+    if (FAULTS[fault.type].costs === 'damage' && 'member' in fault) this.#damagedMembers.add(fault.member);
     if (source !== '' && !isRepair(fault)) this.#usedSources.add(source);
     this.#options.onFault(fault);
     applyFault(this.#simulation, fault);
   }
+
+  /** @deprecated Use `firedSources`. */
+  get struck(): readonly string[] {
+    return this.firedSources;
+  }
 }
 
 /** Returns the `restart` and `resume` faults that bring back every member that is down or paused. */
-export function recoverAll<Types extends ProtocolTypes>(simulation: Simulation<Types>): Fault[] {
+export function planRecovery<Types extends ProtocolTypes>(simulation: Simulation<Types>): Fault[] {
   const faults: Fault[] = [];
   for (const member of simulation.ids) {
     if (!simulation.member(member).alive) faults.push({ type: 'restart', member });
@@ -223,7 +233,10 @@ export function recoverAll<Types extends ProtocolTypes>(simulation: Simulation<T
 }
 
 /** Returns the fault sources' read-only view of this simulation. */
-export function createScene<Types extends ProtocolTypes>(simulation: Simulation<Types>, paceUs: number): FaultContext {
+export function createFaultContext<Types extends ProtocolTypes>(
+  simulation: Simulation<Types>,
+  paceUs: number,
+): FaultContext {
   return {
     ids: simulation.ids,
     paceUs,

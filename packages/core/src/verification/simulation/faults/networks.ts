@@ -1,66 +1,67 @@
 import type { Latency } from '../world/latency.ts';
 import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
-import { createFaultSource, type Draw, type FaultContext, type FaultSource } from './source.ts';
+import { createFaultSource, type FaultContext, type FaultSource, type RandomInt } from './source.ts';
 
 /** Fault sources that degrade the whole network for a while: loss, duplication, delay, corruption and low bandwidth. */
 export const network = {
   /** A random mixture of everything below. */
-  any: (): FaultSource => networkFault('bad weather', 3, randomConditions),
+  any: (): FaultSource => createNetworkFault('bad weather', 3, randomConditions),
   /** Up to 30 % of the frames are lost. */
-  lossy: (): FaultSource => networkFault('loss', 1, (_, draw) => ({ lossPerMillion: draw(300_000) })),
+  lossy: (): FaultSource => createNetworkFault('loss', 1, (_, draw) => ({ lossPerMillion: draw(300_000) })),
   /** Up to 30 % of the frames arrive twice. */
-  duplicating: (): FaultSource => networkFault('duplication', 1, (_, draw) => ({ duplicatePerMillion: draw(300_000) })),
+  duplicating: (): FaultSource =>
+    createNetworkFault('duplication', 1, (_, draw) => ({ duplicatePerMillion: draw(300_000) })),
   /** Up to 10 % of the frames are corrupted. */
-  corrupting: (): FaultSource => networkFault('damage', 1, (_, draw) => ({ corruptPerMillion: draw(100_000) })),
+  corrupting: (): FaultSource => createNetworkFault('damage', 1, (_, draw) => ({ corruptPerMillion: draw(100_000) })),
   /** Some frames arrive long after frames that were sent later. */
   reordering: (): FaultSource =>
-    networkFault('reordering', 1, (scene, draw) => ({
+    createNetworkFault('reordering', 1, (context, draw) => ({
       spikePerMillion: draw(200_000),
-      spikeUs: draw(scene.paceUs * 2),
+      spikeUs: draw(context.paceUs * 2),
     })),
   /** The mean latency rises to at most about half of `paceUs`, the time scale of the scenario's faults. */
   slow: (): FaultSource =>
-    networkFault('slow network', 1, (scene, draw) => ({
-      latency: { type: 'exponential', minUs: 100, meanUs: 1 + draw(scene.paceUs / 2) },
+    createNetworkFault('slow network', 1, (context, draw) => ({
+      latency: { type: 'exponential', minUs: 100, meanUs: 1 + draw(context.paceUs / 2) },
     })),
   /** Each link carries only 20 to 220 kB per second. */
   narrow: (): FaultSource =>
-    networkFault('narrow network', 1, (_, draw) => ({ bytesPerSecond: 20_000 + draw(200_000) })),
+    createNetworkFault('narrow network', 1, (_, draw) => ({ bytesPerSecond: 20_000 + draw(200_000) })),
 };
 
-function networkFault(
+function createNetworkFault(
   name: string,
   weight: number,
-  pickConditions: (scene: FaultContext, draw: Draw) => Partial<NetworkConditions>,
+  pickConditions: (context: FaultContext, draw: RandomInt) => Partial<NetworkConditions>,
 ): FaultSource {
-  return createFaultSource(name, weight, (scene, randomInt) => [
-    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...pickConditions(scene, randomInt) } } },
-    { afterUs: scene.paceUs + randomInt(scene.paceUs * 8), act: { type: 'weather', weather: NORMAL_NETWORK } },
+  return createFaultSource(name, weight, (context, draw) => [
+    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...pickConditions(context, draw) } } },
+    { afterUs: context.paceUs + draw(context.paceUs * 8), act: { type: 'weather', weather: NORMAL_NETWORK } },
   ]);
 }
 
-function randomConditions(scene: FaultContext, draw: Draw): Partial<NetworkConditions> {
+function randomConditions(context: FaultContext, draw: RandomInt): Partial<NetworkConditions> {
   const randomOrZero = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
   return {
-    latency: randomLatency(scene, draw),
+    latency: randomLatency(context, draw),
     lossPerMillion: randomOrZero(200_000),
     duplicatePerMillion: randomOrZero(200_000),
     corruptPerMillion: randomOrZero(20_000),
     spikePerMillion: randomOrZero(100_000),
-    spikeUs: draw(draw(3) === 0 ? scene.paceUs * 20 : scene.paceUs * 2),
+    spikeUs: draw(draw(3) === 0 ? context.paceUs * 20 : context.paceUs * 2),
     bytesPerSecond: draw(12) === 0 ? 50_000 + draw(500_000) : 0,
   };
 }
 
 /** Returns a random latency distribution of up to about `paceUs`, which is slow enough to cause split votes. */
-function randomLatency(scene: FaultContext, draw: Draw): Latency | null {
+function randomLatency(context: FaultContext, draw: RandomInt): Latency | null {
   switch (draw(4)) {
     case 0:
       return { type: 'pareto', minUs: 100, alphaThousandths: 1_200 + draw(2_000) };
     case 1:
-      return { type: 'uniform', minUs: 100, maxUs: 600 + draw(scene.paceUs) };
+      return { type: 'uniform', minUs: 100, maxUs: 600 + draw(context.paceUs) };
     case 2:
-      return { type: 'exponential', minUs: 100, meanUs: 1 + draw(scene.paceUs / 2) };
+      return { type: 'exponential', minUs: 100, meanUs: 1 + draw(context.paceUs / 2) };
     default:
       return null;
   }

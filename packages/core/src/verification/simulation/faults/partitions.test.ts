@@ -1,28 +1,33 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { draw, scaled } from '../../../base/random.ts';
-import type { Shape } from './fault.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
+import type { PartitionShape } from './fault.ts';
 import { partition } from './partitions.ts';
 import type { FaultContext, PlannedStep } from './source.ts';
 
 const PACE_US = 100_000;
 
-function createScene(members: number, leader: number): FaultContext {
+function createContext(members: number, leader: number): FaultContext {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
-  const scene = { ids, paceUs: PACE_US, leader: () => leader, durableSizes: () => new Map() };
-  return scene as unknown as FaultContext;
+  const context = { ids, paceUs: PACE_US, leader: () => leader, durableSizes: () => new Map() };
+  return context as unknown as FaultContext;
 }
 
-function plan(shape: Shape | 'flapping', members: number, seed: number, leader = 0): readonly PlannedStep[] {
+function planPartition(
+  shape: PartitionShape | 'flapping',
+  members: number,
+  seed: number,
+  leader = 0,
+): readonly PlannedStep[] {
   let n = 0;
-  return partition(shape).plan(createScene(members, leader), (bound) =>
-    scaled(draw(seed, 1, 0, n++), Math.floor(bound)),
+  return partition(shape).plan(createContext(members, leader), (bound) =>
+    scaleRandom(randomAt(seed, 1, 0, n++), Math.floor(bound)),
   );
 }
 
 /** Returns the links that the partition cuts, as "from>to". */
-function getCutLinks(shape: Shape, members: number, seed: number, leader = 0): Set<string> {
-  const [step] = plan(shape, members, seed, leader);
+function getCutLinks(shape: PartitionShape, members: number, seed: number, leader = 0): Set<string> {
+  const [step] = planPartition(shape, members, seed, leader);
   if (step?.act.type !== 'partition') throw new Error('expected the first step to be a partition');
   expect(step.act.shape).toBe(shape);
   const { links } = step.act;
@@ -82,17 +87,17 @@ describe('partitions', () => {
   });
 
   it('the shape "one-way" cuts only a member’s outgoing links, to one peer or to all', () => {
-    const counts = new Set<number>();
+    const cutLinkCounts = new Set<number>();
     fc.assert(
       fc.property(seeds, (seed) => {
         const cutLinks = getCutLinks('one-way', 5, seed);
-        counts.add(cutLinks.size);
+        cutLinkCounts.add(cutLinks.size);
         const senders = new Set([...cutLinks].map((link) => link.split('>')[0]));
         expect(senders.size).toBe(1);
         expect([...cutLinks].some((link) => cutLinks.has(link.split('>').reverse().join('>')))).toBe(false);
       }),
     );
-    expect([...counts].sort()).toEqual([1, 4]);
+    expect([...cutLinkCounts].sort()).toEqual([1, 4]);
   });
 
   it('the shape "bridge" leaves two groups and one member that reaches both', () => {
@@ -134,7 +139,7 @@ describe('partitions', () => {
   });
 
   it('a flapping partition alternates between cut and healed, and ends healed', () => {
-    const steps = plan('flapping', 3, 4);
+    const steps = planPartition('flapping', 3, 4);
     expect(steps.map(({ act }) => act.type)).toEqual(['partition', 'heal', 'partition', 'heal', 'partition', 'heal']);
     const times = steps.map(({ afterUs }) => afterUs);
     expect(times.every((atUs, i) => i === 0 || atUs > (times[i - 1] ?? 0))).toBe(true);
@@ -143,7 +148,7 @@ describe('partitions', () => {
 
   it('no partition is planned for a single member', () => {
     for (const shape of ['split', 'isolate', 'one-way', 'bridge', 'ring', 'flapping'] as const) {
-      expect(plan(shape, 1, 1)).toEqual([]);
+      expect(planPartition(shape, 1, 1)).toEqual([]);
     }
   });
 });

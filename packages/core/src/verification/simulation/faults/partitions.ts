@@ -1,12 +1,12 @@
 import { checkArgument, oneOf, optional } from '../../../base/argument-checks.ts';
-import type { Fault, Shape } from './fault.ts';
+import type { Fault, PartitionShape } from './fault.ts';
 import {
   createFaultSource,
-  type Draw,
   type FaultContext,
   type FaultSource,
   type PlannedStep,
   planImmediately,
+  type RandomInt,
   shuffle,
 } from './source.ts';
 
@@ -19,8 +19,8 @@ export function linksBetween(a: readonly number[], b: readonly number[]): Links 
 
 /** Returns every link between different groups. A single group is separated from the rest of `ids`. */
 export function linksBetweenGroups(groups: readonly (readonly number[])[], ids: readonly number[]): Links {
-  const [first = []] = groups;
-  const sides = groups.length > 1 ? groups : [first, ids.filter((id) => !first.includes(id))];
+  const [firstGroup = []] = groups;
+  const sides = groups.length > 1 ? groups : [firstGroup, ids.filter((id) => !firstGroup.includes(id))];
   return sides.flatMap((side, index) => linksBetween(side, sides.slice(index + 1).flat()));
 }
 
@@ -28,9 +28,9 @@ export function linksBetweenGroups(groups: readonly (readonly number[])[], ids: 
  * Splits the members into two random groups, each in ascending order. Neither is empty, unless there is only one
  * member.
  */
-export function randomSplit(ids: readonly number[], draw: Draw): [number[], number[]] {
-  const chosen = shuffle(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
-  return [ids.filter((id) => chosen.includes(id)), ids.filter((id) => !chosen.includes(id))];
+export function randomSplit(ids: readonly number[], draw: RandomInt): [number[], number[]] {
+  const firstGroup = shuffle(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
+  return [ids.filter((id) => firstGroup.includes(id)), ids.filter((id) => !firstGroup.includes(id))];
 }
 
 /**
@@ -43,38 +43,43 @@ export function randomSplit(ids: readonly number[], draw: Draw): [number[], numb
  * - `ring`: each member reaches only its two neighbours;
  * - `flapping`: a random one of these partitions comes and goes.
  */
-export function partition(shape?: Shape | 'flapping'): FaultSource {
-  const shapes: readonly Shape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];
+export function partition(shape?: PartitionShape | 'flapping'): FaultSource {
+  const shapes: readonly PartitionShape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];
   checkArgument(optional(oneOf(...shapes, 'flapping')), shape, 'shape', "partition(), or partition('split')");
-  return createFaultSource(shape === undefined ? 'partition' : `partition ${shape}`, 3, (scene, draw) => {
-    if (scene.ids.length < 2) return [];
+  return createFaultSource(shape === undefined ? 'partition' : `partition ${shape}`, 3, (context, draw) => {
+    if (context.ids.length < 2) return [];
     const shouldFlap = shape === 'flapping' || (shape === undefined && draw(8) === 0);
-    const chosen = shape === undefined || shape === 'flapping' ? (shapes[draw(shapes.length)] as Shape) : shape;
-    const cut: Fault = { type: 'partition', shape: chosen, links: pickLinks(chosen, scene, draw) };
-    return shouldFlap ? planFlapping(cut, scene, draw) : planImmediately(cut);
+    const chosenShape =
+      shape === undefined || shape === 'flapping' ? (shapes[draw(shapes.length)] as PartitionShape) : shape;
+    const partitionFault: Fault = {
+      type: 'partition',
+      shape: chosenShape,
+      links: pickLinks(chosenShape, context, draw),
+    };
+    return shouldFlap ? planFlapping(partitionFault, context, draw) : planImmediately(partitionFault);
   });
 }
 
 /** Cuts links and repairs them again, several times, with gaps about as long as a timeout. */
-function planFlapping(cut: Fault, scene: FaultContext, draw: Draw): PlannedStep[] {
+function planFlapping(partitionFault: Fault, context: FaultContext, draw: RandomInt): PlannedStep[] {
   const steps: PlannedStep[] = [];
   let afterUs = 0;
   for (let i = 0; i < 6; i++) {
-    steps.push({ afterUs, act: i % 2 === 0 ? cut : { type: 'heal' } });
-    afterUs += 1 + draw(scene.paceUs * 2);
+    steps.push({ afterUs, act: i % 2 === 0 ? partitionFault : { type: 'heal' } });
+    afterUs += 1 + draw(context.paceUs * 2);
   }
   return steps;
 }
 
-function pickLinks(shape: Shape, scene: FaultContext, draw: Draw): Links {
-  const shuffledIds = shuffle(scene.ids, draw);
+function pickLinks(shape: PartitionShape, context: FaultContext, draw: RandomInt): Links {
+  const shuffledIds = shuffle(context.ids, draw);
   switch (shape) {
     case 'split': {
       const splitIndex = 1 + draw(shuffledIds.length - 1);
       return linksBetween(shuffledIds.slice(0, splitIndex), shuffledIds.slice(splitIndex));
     }
     case 'isolate': {
-      const isolated = scene.leader() || (shuffledIds[0] as number);
+      const isolated = context.leader() || (shuffledIds[0] as number);
       return linksBetween(
         [isolated],
         shuffledIds.filter((id) => id !== isolated),

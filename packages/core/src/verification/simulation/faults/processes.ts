@@ -1,24 +1,24 @@
-import { ANYTHING, checkArgument, FLAG, FUNCTION, fields, STRING } from '../../../base/argument-checks.ts';
+import { ANYTHING, BOOLEAN, checkArgument, FUNCTION, fields, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import { resolveAliases } from '../option-aliases.ts';
 import type { Control } from '../protocol.ts';
 import { FAULTS, type ShutdownMode } from './fault.ts';
 import {
   createFaultSource,
-  type Draw,
   type FaultAction,
   type FaultContext,
   type FaultSource,
   type PlannedStep,
   pickRandom,
   planImmediately,
+  type RandomInt,
 } from './source.ts';
 
 /** A delay shorter than any disk write. */
 const NEAR_ZERO_US = 20;
 
 /** Returns a roughly log-uniform random delay of up to `maxUs`. */
-function randomDelay(maxUs: number, draw: Draw): number {
+function randomDelay(maxUs: number, draw: RandomInt): number {
   return draw(Math.max(1, maxUs >> draw(12)));
 }
 
@@ -41,33 +41,33 @@ export function crash(
   } = {},
 ): FaultSource {
   checkArgument(
-    fields({ loseUnsynced: FLAG, targeted: FLAG, aimed: FLAG }),
+    fields({ loseUnsynced: BOOLEAN, targeted: BOOLEAN, aimed: BOOLEAN }),
     options,
     'options',
     'crash(), or crash({ loseUnsynced: true }); the seed chooses the member',
   );
   const { targeted } = resolveAliases(options);
-  return createFaultSource('crash', 2, (scene, draw) => {
+  return createFaultSource('crash', 2, (context, draw) => {
     // `context.steps` counts the crash points that a member has passed inside SQLite calls.
-    const sqliteMembers = scene.ids.filter((id) => (scene.steps?.(id).most ?? 0) > 0);
+    const sqliteMembers = context.ids.filter((id) => (context.steps?.(id).most ?? 0) > 0);
     if (targeted !== false && sqliteMembers.length > 0 && draw(2) === 0) {
-      return crashInCall(pickRandom(sqliteMembers, draw), options.loseUnsynced ?? draw(3) > 0, scene, draw);
+      return planCrashInCall(pickRandom(sqliteMembers, draw), options.loseUnsynced ?? draw(3) > 0, context, draw);
     }
     // `context.aims` is the protocol's default for `targeted`. Member 0 is a placeholder for whichever member reaches
     // the crash point.
-    if ((targeted ?? scene.aims ?? false) && draw(3) > 0) {
-      const afterUs = draw(4) === 0 ? randomDelay(scene.paceUs, draw) : 1;
+    if ((targeted ?? context.aims ?? false) && draw(3) > 0) {
+      const afterUs = draw(4) === 0 ? randomDelay(context.paceUs, draw) : 1;
       const steps: PlannedStep[] = [
         { afterUs, act: { type: 'crash', member: 0, power: options.loseUnsynced ?? true } },
       ];
       // A forgotten vote or acknowledgement causes harm only if the peer that relied on it is cut off afterwards.
       if (draw(2) === 0) steps.push({ afterUs, act: { type: 'isolatePeer' } });
-      const recoverAfterUs = afterUs + 1 + randomDelay(scene.paceUs, draw);
+      const recoverAfterUs = afterUs + 1 + randomDelay(context.paceUs, draw);
       if (draw(4) > 0) steps.push({ afterUs: recoverAfterUs, act: { type: 'restart', member: 0 } });
       return planImmediately({ type: 'await', moment: 'any', steps });
     }
     const power = options.loseUnsynced ?? draw(3) > 0;
-    return planImmediately({ type: 'crash', member: pickRandom(scene.ids, draw), power });
+    return planImmediately({ type: 'crash', member: pickRandom(context.ids, draw), power });
   });
 }
 
@@ -75,34 +75,34 @@ export function crash(
  * Plans a crash inside an SQLite call. One time in four, a second crash follows soon after the restart, while SQLite
  * recovers from the first.
  */
-function crashInCall(member: number, power: boolean, scene: FaultContext, draw: Draw): PlannedStep[] {
-  const { latest = 1, most = 1 } = scene.steps?.(member) ?? {};
+function planCrashInCall(member: number, power: boolean, context: FaultContext, draw: RandomInt): PlannedStep[] {
+  const { latest = 1, most = 1 } = context.steps?.(member) ?? {};
   // `step` is a crash point within an event. Events with many crash points, such as a checkpoint, are rare, so `step`
   // is usually capped at the number of crash points in the latest event. Otherwise the crash might never happen.
-  const interrupt = (): FaultAction => ({
+  const createCrash = (): FaultAction => ({
     type: 'crashInCall',
     member,
     step: 1 + draw(draw(4) === 0 ? most : latest),
     power,
   });
-  const afterUs = 1 + draw(scene.paceUs);
-  const laterActs: FaultAction[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];
-  return [...planImmediately(interrupt()), ...laterActs.map((act) => ({ afterUs, act }))];
+  const afterUs = 1 + draw(context.paceUs);
+  const laterActions: FaultAction[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [createCrash()] : [])];
+  return [...planImmediately(createCrash()), ...laterActions.map((act) => ({ afterUs, act }))];
 }
 
 /** All members lose power at almost the same time, and come back soon. */
 export function blackout(): FaultSource {
-  return createFaultSource('blackout', 1, (scene, draw) => {
-    const isAimed = scene.aims === true && draw(3) > 0;
-    const crashes: PlannedStep[] = scene.ids.map((member) => ({
-      afterUs: draw(isAimed ? NEAR_ZERO_US : scene.paceUs / 100),
+  return createFaultSource('blackout', 1, (context, draw) => {
+    const isTargeted = context.aims === true && draw(3) > 0;
+    const crashes: PlannedStep[] = context.ids.map((member) => ({
+      afterUs: draw(isTargeted ? NEAR_ZERO_US : context.paceUs / 100),
       act: { type: 'crash', member, power: true },
     }));
     const steps = [
       ...crashes,
-      { afterUs: scene.paceUs / 100 + draw(scene.paceUs / 2), act: { type: 'recoverAll' } },
+      { afterUs: context.paceUs / 100 + draw(context.paceUs / 2), act: { type: 'planRecovery' } },
     ] as const;
-    return isAimed ? planImmediately({ type: 'await', moment: 'any', steps }) : steps;
+    return isTargeted ? planImmediately({ type: 'await', moment: 'any', steps }) : steps;
   });
 }
 
@@ -128,40 +128,40 @@ export function rollingRestart(options: { readonly graceMs?: number } = {}): Fau
       `\`graceMs\` of \`rollingRestart\` is ${configuredGraceMs}, but must be ${expected}`,
     );
   }
-  return createFaultSource('rolling restart', 2, (scene, draw) => {
+  return createFaultSource('rolling restart', 2, (context, draw) => {
     // A deployment waits until all members are back.
-    if (!scene.ids.every((id) => scene.isReady(id))) return [];
-    const graceMs = configuredGraceMs ?? Math.ceil(scene.paceUs / 100);
-    return planImmediately({ type: 'terminate', member: pickRandom(scene.ids, draw), graceMs });
+    if (!context.ids.every((id) => context.isReady(id))) return [];
+    const graceMs = configuredGraceMs ?? Math.ceil(context.paceUs / 100);
+    return planImmediately({ type: 'terminate', member: pickRandom(context.ids, draw), graceMs });
   });
 }
 
 /** A member joins. The protocol must have spare members that can be added. */
 export function memberJoin(): FaultSource {
-  return createFaultSource('newcomer', 1, (scene, draw) =>
-    [0, 1, 2].map((step) => ({ afterUs: step * (1 + draw(scene.paceUs)), act: { type: 'join' } })),
+  return createFaultSource('newcomer', 1, (context, draw) =>
+    [0, 1, 2].map((step) => ({ afterUs: step * (1 + draw(context.paceUs)), act: { type: 'join' } })),
   );
 }
 
 /** A process pauses, as with SIGSTOP, a long garbage collection or a VM migration, and then resumes. */
 export function pause(): FaultSource {
-  return createFaultSource('pause', 1, (scene, draw) => {
-    const leader = scene.leader();
-    const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
+  return createFaultSource('pause', 1, (context, draw) => {
+    const leader = context.leader();
+    const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(context.ids, draw);
     return [
       { afterUs: 0, act: { type: 'pause', member } },
-      { afterUs: draw(scene.paceUs * 5), act: { type: 'resume', member } },
+      { afterUs: draw(context.paceUs * 5), act: { type: 'resume', member } },
     ];
   });
 }
 
 /** All processes pause, as when a host is suspended. They resume almost simultaneously, with overdue timers. */
 export function freeze(): FaultSource {
-  return createFaultSource('freeze', 1, (scene, draw) => {
-    const untilUs = scene.paceUs + draw(scene.paceUs * 4);
-    return scene.ids.flatMap((member): PlannedStep[] => [
+  return createFaultSource('freeze', 1, (context, draw) => {
+    const durationUs = context.paceUs + draw(context.paceUs * 4);
+    return context.ids.flatMap((member): PlannedStep[] => [
       { afterUs: 0, act: { type: 'pause', member } },
-      { afterUs: untilUs + draw(scene.paceUs / 20), act: { type: 'resume', member } },
+      { afterUs: durationUs + draw(context.paceUs / 20), act: { type: 'resume', member } },
     ]);
   });
 }
@@ -171,13 +171,13 @@ export function freeze(): FaultSource {
  * the Raft paper.
  */
 export function leaderChurn(): FaultSource {
-  return createFaultSource('leader churn', 1, (scene, draw) => {
+  return createFaultSource('leader churn', 1, (context, draw) => {
     const steps: PlannedStep[] = [];
     let afterUs = 0;
     for (let i = 0; i < 4; i++) {
       steps.push({ afterUs, act: { type: 'crashLeader' } });
-      afterUs += draw(scene.paceUs * 2);
-      steps.push({ afterUs, act: { type: 'recoverAll' } });
+      afterUs += draw(context.paceUs * 2);
+      steps.push({ afterUs, act: { type: 'planRecovery' } });
     }
     return steps;
   });
@@ -185,8 +185,8 @@ export function leaderChurn(): FaultSource {
 
 /** A partitioned leader, with entries that no one else has, rejoins while its successor crashes. */
 export function leaderReturns(): FaultSource {
-  return createFaultSource('leader returns', 1, (scene, draw) => {
-    const recoverAfterUs = scene.paceUs + draw(scene.paceUs * 3);
+  return createFaultSource('leader returns', 1, (context, draw) => {
+    const recoverAfterUs = context.paceUs + draw(context.paceUs * 3);
     return [
       { afterUs: 0, act: { type: 'heal' } },
       { afterUs: 0, act: { type: 'isolateLeader' } },
@@ -198,9 +198,9 @@ export function leaderReturns(): FaultSource {
 
 /** A false failure notification: a member is told that its leader's process has died, although it usually has not. */
 export function falseSuspicion(): FaultSource {
-  return createFaultSource('rumour', 1, (scene, draw) => {
-    const peer = scene.leader();
-    const member = pickRandom(scene.ids, draw);
+  return createFaultSource('rumour', 1, (context, draw) => {
+    const peer = context.leader();
+    const member = pickRandom(context.ids, draw);
     return peer === 0 || peer === member
       ? []
       : planImmediately({ type: 'control', member, command: { type: 'unreachable', peer } });
@@ -215,9 +215,9 @@ export function operator(name: string, command: (to: number) => Control): FaultS
   const usage = "operator('transfer', (to) => ({ type: 'transferLeadership', to }))";
   checkArgument(STRING, name, 'name', usage);
   checkArgument(FUNCTION, command, 'command', usage);
-  return createFaultSource(name, 1, (scene, draw) => {
-    const leader = scene.leader();
-    const to = pickRandom(scene.ids, draw);
+  return createFaultSource(name, 1, (context, draw) => {
+    const leader = context.leader();
+    const to = pickRandom(context.ids, draw);
     return leader === 0 || to === leader
       ? []
       : planImmediately({ type: 'control', member: leader, command: command(to) });

@@ -23,7 +23,7 @@ export interface FaultContext {
 }
 
 /** Returns a random integer from 0 to `bound` - 1. */
-export type Draw = (bound: number) => number;
+export type RandomInt = (bound: number) => number;
 
 /** A future fault. It is plain JSON, so that a partly executed plan can be saved. */
 export interface PlannedStep {
@@ -39,7 +39,7 @@ export type FaultAction =
   | Fault
   | { readonly type: 'crashLeader' }
   | { readonly type: 'isolateLeader' }
-  | { readonly type: 'recoverAll' }
+  | { readonly type: 'planRecovery' }
   /**
    * Only valid inside `await`. Cuts off the member to which the message was sent, or the leader if there was no
    * message.
@@ -65,8 +65,8 @@ export type CrashPoint =
   | 'restarted';
 
 /** Whether the action is a concrete fault, not an instruction. */
-export function isFault(act: FaultAction): act is Fault {
-  return !['crashLeader', 'isolateLeader', 'recoverAll', 'isolatePeer', 'await'].includes(act.type);
+export function isFault(action: FaultAction): action is Fault {
+  return !['crashLeader', 'isolateLeader', 'planRecovery', 'isolatePeer', 'await'].includes(action.type);
 }
 
 /** A generator of faults that a scenario can use, such as `crash()`. */
@@ -75,7 +75,7 @@ export interface FaultSource {
   /** How often the source is chosen, relative to the others. */
   readonly weight: number;
   /** Returns the faults of one incident, such as a crash and the restart that follows it. */
-  readonly plan: (scene: FaultContext, draw: Draw) => readonly PlannedStep[];
+  readonly plan: (context: FaultContext, draw: RandomInt) => readonly PlannedStep[];
 }
 
 export function createFaultSource(name: string, weight: number, plan: FaultSource['plan']): FaultSource {
@@ -83,12 +83,12 @@ export function createFaultSource(name: string, weight: number, plan: FaultSourc
 }
 
 /** Returns a random member, or 0 if there is none. */
-export function pickRandom(ids: readonly number[], draw: Draw): number {
+export function pickRandom(ids: readonly number[], draw: RandomInt): number {
   return ids[draw(ids.length)] ?? 0;
 }
 
 /** Returns the members in random order. */
-export function shuffle(ids: readonly number[], draw: Draw): number[] {
+export function shuffle(ids: readonly number[], draw: RandomInt): number[] {
   const shuffled = [...ids];
   for (let i = shuffled.length - 1; i > 0; i--) {
     const j = draw(i + 1);
@@ -98,6 +98,6 @@ export function shuffle(ids: readonly number[], draw: Draw): number[] {
 }
 
 /** Returns a plan that executes these actions immediately. */
-export function planImmediately(...acts: readonly FaultAction[]): PlannedStep[] {
-  return acts.map((act) => ({ afterUs: 0, act }));
+export function planImmediately(...actions: readonly FaultAction[]): PlannedStep[] {
+  return actions.map((act) => ({ afterUs: 0, act }));
 }

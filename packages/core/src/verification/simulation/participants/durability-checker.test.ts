@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { blackout, crash, disk, network } from '../faults/index.ts';
 import { Run } from '../search/run.ts';
 import { type Scenario, scenario } from '../search/scenario.ts';
-import { direct } from '../workloads/index.ts';
+import { directWorkload } from '../workloads/index.ts';
 import type { Participant, ParticipantsOptions, Self } from './participant.ts';
 import { type ParticipantTypes, participants } from './protocol.ts';
 
@@ -18,21 +18,21 @@ interface State {
   /** The last ticket number issued. */
   taken: number;
   /** Votes that are being stored. */
-  votes: { readonly to: number; readonly term: number }[];
+  pendingVotes: { readonly to: number; readonly term: number }[];
   /** Clients whose tickets are being stored. */
-  clients: { readonly id: number; readonly taken: number }[];
+  pendingClients: { readonly id: number; readonly taken: number }[];
 }
 
-type Remembers = NonNullable<ParticipantsOptions<Message, State>['remembers']>;
+type RemembersPredicate = NonNullable<ParticipantsOptions<Message, State>['remembers']>;
 type Bug = 'none' | 'votes early' | 'answers early';
 
-const remembersVotes: Remembers = ({ to, message }, { term, votedFor }) =>
+const remembersVotes: RemembersPredicate = ({ to, message }, { term, votedFor }) =>
   message?.type !== 'vote' || term > message.term || (term === message.term && votedFor === to);
-const remembersTickets: Remembers = ({ operation, value }, { taken }) =>
+const remembersTickets: RemembersPredicate = ({ operation, value }, { taken }) =>
   operation === undefined || taken >= Number(value);
 
 class Voter implements Participant<Message> {
-  state: State = { term: 0, votedFor: 0, taken: 0, votes: [], clients: [] };
+  state: State = { term: 0, votedFor: 0, taken: 0, pendingVotes: [], pendingClients: [] };
   readonly #self: Self<Message>;
   readonly #bug: Bug;
 
@@ -51,7 +51,7 @@ class Voter implements Participant<Message> {
     const taken = ++this.state.taken;
     this.#self.store('taken', taken);
     if (this.#bug === 'answers early') this.#self.ok(id, taken);
-    this.state.clients.push({ id, taken });
+    this.state.pendingClients.push({ id, taken });
   }
 
   onMessage(from: number, { type, term }: Message): void {
@@ -62,18 +62,18 @@ class Voter implements Participant<Message> {
     // The vote is in memory but not yet durable. Messages that do not depend on it may be sent.
     this.#self.broadcast({ type: 'hello', term });
     if (this.#bug === 'votes early') this.#self.send(from, { type: 'vote', term });
-    else state.votes.push({ to: from, term });
+    else state.pendingVotes.push({ to: from, term });
   }
 
   onStored(name: string): void {
-    const client = name === 'taken' ? this.state.clients.shift() : undefined;
+    const client = name === 'taken' ? this.state.pendingClients.shift() : undefined;
     if (client !== undefined) this.#self.ok(client.id, client.taken);
-    const vote = name === 'vote' ? this.state.votes.shift() : undefined;
+    const vote = name === 'vote' ? this.state.pendingVotes.shift() : undefined;
     if (vote !== undefined) this.#self.send(vote.to, { type: 'vote', term: vote.term });
   }
 }
 
-function createVoterScenario(bug: Bug, remembers: Remembers): Scenario<ParticipantTypes> {
+function createVoterScenario(bug: Bug, remembers: RemembersPredicate): Scenario<ParticipantTypes> {
   const replicas = participants<Message, State>({
     name: 'voters',
     members: 3,
@@ -82,7 +82,7 @@ function createVoterScenario(bug: Bug, remembers: Remembers): Scenario<Participa
     remembers,
   });
   return scenario({ replicas, faultPhaseUs: 1_000_000 })
-    .workload(direct('asks', 'none', () => ({ f: 'take', key: '', value: null })))
+    .workload(directWorkload('asks', 'none', () => ({ f: 'take', key: '', value: null })))
     .always({ rule: 'Memory' })
     .faults(crash(), blackout(), network.any());
 }
@@ -115,11 +115,11 @@ describe('a member that has crashed', () => {
   it('causes the same violation in a run that resumes from a checkpoint', () => {
     const { spec } = createVoterScenario('votes early', remembersVotes);
     const seed = findMemoryViolations(createVoterScenario('votes early', remembersVotes), 10)[0]?.seed ?? 0;
-    const uninterruptedRun = new Run(spec, seed).play();
-    expect(uninterruptedRun.violation?.rule).toBe('Memory');
-    const [first, second] = [new Run(spec, seed), new Run(spec, seed)];
-    while (first.simulation.events < uninterruptedRun.events - 50) first.step();
-    second.load(first.save());
-    expect(second.play().violation).toEqual(uninterruptedRun.violation);
+    const uninterruptedResult = new Run(spec, seed).play();
+    expect(uninterruptedResult.violation?.rule).toBe('Memory');
+    const [originalRun, resumedRun] = [new Run(spec, seed), new Run(spec, seed)];
+    while (originalRun.simulation.events < uninterruptedResult.events - 50) originalRun.step();
+    resumedRun.load(originalRun.save());
+    expect(resumedRun.play().violation).toEqual(uninterruptedResult.violation);
   });
 });

@@ -6,7 +6,7 @@ import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { requireBoolean } from '../errors.ts';
 import { json, jsonMap } from '../json-codecs.ts';
 import type { Completion, Json, RunContext } from '../protocol.ts';
-import type { Intent } from '../workloads/workload.ts';
+import type { ClientOperation } from '../workloads/workload.ts';
 import type { MemberOutput, Message, Participant, ParticipantsOptions, Self } from './participant.ts';
 
 export class DurabilityChecker<M extends Message, State> extends Archivable {
@@ -15,9 +15,9 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
   /** The current or most recent incarnation of each member. */
   readonly #incarnations = new Map<number, Participant<M>>();
   /** The messages and responses that each member must still remember after a crash. */
-  #obligations = new Map<number, MemberOutput<M>[]>();
+  #outputsToRemember = new Map<number, MemberOutput<M>[]>();
   /** Operations without a response, by ID. */
-  #pending = new Map<number, Intent>();
+  #pendingOperations = new Map<number, ClientOperation>();
   /** Members that have read their disk since their last crash. */
   #startedMembers: number[] = [];
   /** Members with a damaged disk, which are allowed to forget. */
@@ -34,8 +34,8 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
     const { member, members } = self;
     const recordOutput = (output: MemberOutput<M>): void => this.#onOutput(member, output, initialState);
     const onAnswer = (id: number, completion: Completion, value: Json): void => {
-      const operation = this.#pending.get(id);
-      this.#pending.delete(id);
+      const operation = this.#pendingOperations.get(id);
+      this.#pendingOperations.delete(id);
       if (operation !== undefined && completion === 'ok') recordOutput({ to: 0, operation, value });
     };
     const participant = this.#options.create({
@@ -67,7 +67,7 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
       return returnValue;
     };
     participant.onOperation = (id, operation) => {
-      this.#pending.set(id, operation);
+      this.#pendingOperations.set(id, operation);
       return onOperation(id, operation);
     };
     this.#incarnations.set(member, participant);
@@ -82,10 +82,10 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
     if (!this.#startedMembers.includes(member)) return;
     this.#startedMembers = this.#startedMembers.filter((each) => each !== member);
     const state = this.#incarnations.get(member)?.state as State;
-    const obligations = this.#obligations.get(member) ?? [];
-    this.#obligations.set(
+    const outputs = this.#outputsToRemember.get(member) ?? [];
+    this.#outputsToRemember.set(
       member,
-      obligations.filter((output) => this.#remembers(state, output)),
+      outputs.filter((output) => this.#remembers(state, output)),
     );
   }
 
@@ -94,8 +94,8 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
   }
 
   archive(field: Archive): void {
-    this.#obligations = field(jsonMap(), this.#obligations);
-    this.#pending = field(jsonMap(), this.#pending);
+    this.#outputsToRemember = field(jsonMap(), this.#outputsToRemember);
+    this.#pendingOperations = field(jsonMap(), this.#pendingOperations);
     this.#startedMembers = field(json(), this.#startedMembers);
     this.#damagedMembers = field(json(), this.#damagedMembers);
   }
@@ -103,17 +103,20 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
   #onOutput(member: number, output: MemberOutput<M>, initialState: State): void {
     // An output that is consistent even with the initial state needs no persistence.
     if (this.#remembers(initialState, output)) return;
-    const obligations = this.#obligations.get(member) ?? [];
-    obligations.push(deepCopy(output));
-    this.#obligations.set(member, obligations);
+    const outputs = this.#outputsToRemember.get(member) ?? [];
+    outputs.push(deepCopy(output));
+    this.#outputsToRemember.set(member, outputs);
   }
 
   #onStarted(member: number, state: State): void {
     this.#startedMembers.push(member);
     if (this.#damagedMembers.includes(member)) return;
-    const forgottenOutput = this.#obligations.get(member)?.find((output) => !this.#remembers(state, output));
+    const forgottenOutput = this.#outputsToRemember.get(member)?.find((output) => !this.#remembers(state, output));
     if (forgottenOutput === undefined) return;
-    this.#context.violated('Memory', `member ${member} ${describe(forgottenOutput)}, crashed, and has forgotten it`);
+    this.#context.violated(
+      'Memory',
+      `member ${member} ${describeOutput(forgottenOutput)}, crashed, and has forgotten it`,
+    );
   }
 
   #remembers(state: State, output: MemberOutput<M>): boolean {
@@ -125,7 +128,7 @@ function deepCopy<Value>(value: Value): Value {
   return JSON.parse(JSON.stringify(value));
 }
 
-function describe<M extends Message>(output: MemberOutput<M>): string {
+function describeOutput<M extends Message>(output: MemberOutput<M>): string {
   if (output.operation === undefined) return `sent ${abbreviate(output.message)} to member ${output.to}`;
   return `answered a client's "${output.operation.f}" with ${abbreviate(output.value)}`;
 }

@@ -3,22 +3,22 @@ import type { Json } from '../protocol.ts';
 import { check } from '../search/check.ts';
 import { type Scenario, scenario } from '../search/scenario.ts';
 import { milliseconds } from '../search/spec.ts';
-import { direct } from '../workloads/index.ts';
+import { directWorkload } from '../workloads/index.ts';
 import type { ParticipantTypes, Self } from './index.ts';
-import { type BroadcastMessage, Recorder, recorders } from './recorder.test-support.ts';
+import { type BroadcastMessage, createRecorderProtocol, Recorder } from './recorder.test-support.ts';
 
 class Counter {
   count = 1;
 }
 
-const cycle: { next: unknown } = { next: null };
-cycle.next = cycle;
+const cyclicObject: { next: unknown } = { next: null };
+cyclicObject.next = cyclicObject;
 
 /**
  * Returns a scenario whose members call `handleOperation` for each operation. Its clients write values from
  * `createValue`.
  */
-function scenarioWith(
+function createScenario(
   handleOperation: (recorder: Recorder, self: Self<BroadcastMessage>, id: number) => unknown,
   createValue: () => unknown = () => 1,
 ): Scenario<ParticipantTypes> {
@@ -35,9 +35,9 @@ function scenarioWith(
       return handleOperation(this, this.#self, id) as never;
     }
   }
-  const replicas = recorders(2, { create: (self) => new ScriptedRecorder(self) });
+  const replicas = createRecorderProtocol(2, { create: (self) => new ScriptedRecorder(self) });
   return scenario({ replicas, faultPhaseUs: milliseconds(200), paceUs: milliseconds(10) })
-    .workload(direct('writes', 'none', () => ({ f: 'write', key: '', value: createValue() as Json })))
+    .workload(directWorkload('writes', 'none', () => ({ f: 'write', key: '', value: createValue() as Json })))
     .check(check('Anything', () => ({ result: 'valid', sentence: '' })));
 }
 
@@ -55,32 +55,32 @@ const INVALID_VALUES: readonly (readonly [unknown, string])[] = [
 
 describe('a participant’s state, messages, stored values and responses', () => {
   it.each(INVALID_VALUES)('values must be plain JSON: %o is rejected with "%s"', (value, problem) => {
-    const inState = scenarioWith((recorder, self, id) => {
+    const stateScenario = createScenario((recorder, self, id) => {
       Object.assign(recorder.state, { value });
       self.ok(id, null);
     });
-    expect(() => inState.run({ seeds: 1 })).toThrow(`state.value${problem}`);
-    const inMessage = scenarioWith((_, self) => self.broadcast({ type: 'told', value: value as Json }));
-    expect(() => inMessage.run({ seeds: 1 })).toThrow(`message.value${problem}`);
-    const inStorage = scenarioWith((_, self) => self.store('x', value as Json));
-    expect(() => inStorage.run({ seeds: 1 })).toThrow(`stored value "x"${problem}`);
-    const inResponse = scenarioWith((_, self, id) => self.ok(id, value as Json));
-    expect(() => inResponse.run({ seeds: 1 })).toThrow(`answer${problem}`);
-    const inRequest = scenarioWith(
+    expect(() => stateScenario.run({ seeds: 1 })).toThrow(`state.value${problem}`);
+    const messageScenario = createScenario((_, self) => self.broadcast({ type: 'told', value: value as Json }));
+    expect(() => messageScenario.run({ seeds: 1 })).toThrow(`message.value${problem}`);
+    const storageScenario = createScenario((_, self) => self.store('x', value as Json));
+    expect(() => storageScenario.run({ seeds: 1 })).toThrow(`stored value "x"${problem}`);
+    const responseScenario = createScenario((_, self, id) => self.ok(id, value as Json));
+    expect(() => responseScenario.run({ seeds: 1 })).toThrow(`answer${problem}`);
+    const requestScenario = createScenario(
       (_, self, id) => self.ok(id, null),
       () => value,
     );
-    expect(() => inRequest.run({ seeds: 1 })).toThrow(`value${problem}`);
+    expect(() => requestScenario.run({ seeds: 1 })).toThrow(`value${problem}`);
   });
 
   it('values must not contain cycles', () => {
-    const inState = scenarioWith((recorder) => Object.assign(recorder.state, cycle));
-    expect(() => inState.run({ seeds: 1 })).toThrow(/^state\.next\.next.*: a cycle\. Member \d keeps it/);
+    const stateScenario = createScenario((recorder) => Object.assign(recorder.state, cyclicObject));
+    expect(() => stateScenario.run({ seeds: 1 })).toThrow(/^state\.next\.next.*: a cycle\. Member \d keeps it/);
   });
 
   it('objects may have a null prototype, or a prototype from another realm', () => {
     const crossRealmObject = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
-    const validScenario = scenarioWith((recorder, self, id) => {
+    const validScenario = createScenario((recorder, self, id) => {
       Object.assign(recorder.state, { foreign: crossRealmObject, bare: Object.assign(Object.create(null), { a: 1 }) });
       self.ok(id, crossRealmObject);
     });
@@ -90,9 +90,9 @@ describe('a participant’s state, messages, stored values and responses', () =>
 
 describe('a response', () => {
   it('is copied, so it is unaffected when the member later mutates the value', () => {
-    const { history } = scenarioWith((recorder, self, id) => {
-      recorder.state.heard.push('x');
-      self.ok(id, recorder.state.heard);
+    const { history } = createScenario((recorder, self, id) => {
+      recorder.state.callbackLog.push('x');
+      self.ok(id, recorder.state.callbackLog);
     }).record(1);
     const lengths = history.filter(({ type }) => type === 'ok').map(({ value }) => (value as string[]).length);
     expect(lengths.length).toBeGreaterThan(10);
@@ -101,12 +101,12 @@ describe('a response', () => {
   });
 
   it('is recorded as null if it has no value', () => {
-    const { history } = scenarioWith((_, self, id) => self.ok(id, undefined as never)).record(1);
+    const { history } = createScenario((_, self, id) => self.ok(id, undefined as never)).record(1);
     expect(history.find(({ type }) => type === 'ok')?.value).toBeNull();
   });
 
   it('is rejected if its completion is invalid', () => {
-    const invalidScenario = scenarioWith((_, self, id) => self.answer(id, { completion: 'done' as 'ok', value: 1 }));
+    const invalidScenario = createScenario((_, self, id) => self.answer(id, { completion: 'done' as 'ok', value: 1 }));
     expect(() => invalidScenario.run({ seeds: 1 })).toThrow(
       'an answer with the completion done: it must be "ok", "fail" or "info"',
     );
@@ -130,8 +130,8 @@ describe('a callback that returns a promise', () => {
       { f: 'timer', key: '', value: ['a', 100] },
       { f: 'store', key: '', value: ['a', 1] },
     ];
-    const asyncScenario = scenario({ replicas: recorders(2, { create }) }).workload(
-      direct('all', 'none', ({ draw }) => operations[draw(3)] ?? { f: 'time', key: '', value: null }),
+    const asyncScenario = scenario({ replicas: createRecorderProtocol(2, { create }) }).workload(
+      directWorkload('all', 'none', ({ draw }) => operations[draw(3)] ?? { f: 'time', key: '', value: null }),
     );
     const expectedError = { code: 'AsyncCallback', message: expect.stringContaining('@polder/testing') };
     expect(() => asyncScenario.run({ seeds: 1 })).toThrow(expect.objectContaining(expectedError));
@@ -140,7 +140,7 @@ describe('a callback that returns a promise', () => {
 
   it('is rejected: create', () => {
     const create = (): never => Promise.resolve({}) as never;
-    expect(() => scenario({ replicas: recorders(1, { create }) }).run({ seeds: 1 })).toThrow(
+    expect(() => scenario({ replicas: createRecorderProtocol(1, { create }) }).run({ seeds: 1 })).toThrow(
       '`create` returned a promise: it cannot be asynchronous',
     );
   });

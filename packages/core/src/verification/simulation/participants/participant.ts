@@ -3,8 +3,8 @@
  * and store values durably. A participant keeps all its state in `state`, as plain JSON, so that the simulator can
  * save, fork and explore it.
  */
-import type { Answer, Json } from '../protocol.ts';
-import type { Intent } from '../workloads/workload.ts';
+import type { ClientResponse, Json } from '../protocol.ts';
+import type { ClientOperation } from '../workloads/workload.ts';
 
 /** A message between participants, as plain JSON. */
 export interface Message {
@@ -22,7 +22,7 @@ export interface Participant<M extends Message> {
   onStart(stored: Readonly<Record<string, Json>>): void;
   onMessage(from: number, message: M): void;
   /** Called when a client sends an operation. Respond through `self.answer`, either now or later, or not at all. */
-  onOperation(id: number, operation: Intent): void;
+  onOperation(id: number, operation: ClientOperation): void;
   onTimer?(name: string): void;
   /** Called when the value stored under this name is durable. */
   onStored?(name: string): void;
@@ -43,7 +43,7 @@ export interface Self<M extends Message> {
   setTimer(name: string, afterUs: number): void;
   cancelTimer(name: string): void;
   /** Responds to an operation. Only the first response counts. */
-  answer(id: number, answer: Answer): void;
+  answer(id: number, answer: ClientResponse): void;
   /** Responds that the operation succeeded, with its result. */
   ok(id: number, value: Json): void;
   /**
@@ -73,7 +73,7 @@ export interface StateInvariant<State> {
 /** A member's output: a message to member `to`, or a successful response to a client (`to` is 0). */
 export type MemberOutput<M extends Message> =
   | { readonly to: number; readonly message: M; readonly operation?: undefined; readonly value?: undefined }
-  | { readonly to: 0; readonly message?: undefined; readonly operation: Intent; readonly value: Json };
+  | { readonly to: 0; readonly message?: undefined; readonly operation: ClientOperation; readonly value: Json };
 
 /** Options of `participants`. */
 export interface ParticipantsOptions<M extends Message, State> {

@@ -6,7 +6,7 @@ import { assert, defined, unreachable } from '../../../base/assert.ts';
 import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../../explore/exploration.ts';
 import type { Model } from '../../explore/index.ts';
 import type { Json } from '../protocol.ts';
-import type { Intent } from '../workloads/workload.ts';
+import type { ClientOperation } from '../workloads/workload.ts';
 import type { Message, Participant, ParticipantsOptions, Self, States } from './participant.ts';
 import { MAX_DRAWS, PlannedDraws } from './planned-draws.ts';
 
@@ -51,9 +51,9 @@ type Action = { readonly draws: readonly number[] } & (
 );
 
 /** How many values are sampled from a large random range, to see whether the choice affects only timer delays. */
-const SAMPLES = 16;
+const SAMPLE_COUNT = 16;
 /** For a random choice with more possible values than this, only the samples are tried. */
-const MAX_VALUES = 1_000;
+const MAX_EXHAUSTIVE_VALUES = 1_000;
 const TOO_MANY_DRAWS = 'some combinations of random numbers, because a step draws too many';
 /** Default state limit. Without one, a large exploration would end only when memory runs out. */
 const MAX_STATES = 1_000_000;
@@ -79,11 +79,11 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     this.#options = options;
     this.#bounds = bounds;
     this.#ids = Array.from({ length: options.members }, (_, i) => i + 1);
-    const states = (world: WorldState): States<State> => world.members.map(({ state }) => state as State);
+    const getStates = (world: WorldState): States<State> => world.members.map(({ state }) => state as State);
     this.always = (options.always ?? []).map(({ name, holds }) => ({
       name,
-      sentence: (world) => String(holds(states(world))),
-      holds: (world) => holds(states(world)) === true,
+      sentence: (world) => String(holds(getStates(world))),
+      holds: (world) => holds(getStates(world)) === true,
     }));
   }
 
@@ -120,7 +120,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   }
 
   next(world: WorldState, action: Action): WorldState {
-    return this.#perform(world, action, new PlannedDraws(action.draws));
+    return this.#applyAction(world, action, new PlannedDraws(action.draws));
   }
 
   encode(world: WorldState): string {
@@ -152,32 +152,32 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
 
   /** Returns one action for each combination of random numbers that the participant may draw. */
   #expandDraws(world: WorldState, action: Action): Action[] {
-    const complete: Action[] = [];
-    const incomplete = [action];
-    for (let candidate = incomplete.pop(); candidate !== undefined; candidate = incomplete.pop()) {
+    const expanded: Action[] = [];
+    const worklist = [action];
+    for (let candidate = worklist.pop(); candidate !== undefined; candidate = worklist.pop()) {
       const draws = new PlannedDraws(candidate.draws);
-      this.#perform(world, candidate, draws);
+      this.#applyAction(world, candidate, draws);
       if (draws.unplannedBound === 0) {
-        complete.push(candidate);
-      } else if (candidate.draws.length === MAX_DRAWS || complete.length + incomplete.length > this.#bounds.maxStates) {
+        expanded.push(candidate);
+      } else if (candidate.draws.length === MAX_DRAWS || expanded.length + worklist.length > this.#bounds.maxStates) {
         this.omissions.add(TOO_MANY_DRAWS);
       } else {
         const values = this.#pickValues(world, candidate, draws.unplannedBound);
-        for (const value of values) incomplete.push({ ...candidate, draws: [...candidate.draws, value] });
+        for (const value of values) worklist.push({ ...candidate, draws: [...candidate.draws, value] });
       }
     }
-    return complete;
+    return expanded;
   }
 
   /** Returns the values to try for the next draw of a step, the largest first. */
   #pickValues(world: WorldState, action: Action, bound: number): number[] {
-    const descending = (count: number): number[] => Array.from({ length: count }, (_, i) => count - 1 - i);
-    if (bound <= SAMPLES) return descending(bound);
-    const samples = descending(SAMPLES).map((i) => Math.floor((i * (bound - 1)) / (SAMPLES - 1)));
+    const descendingRange = (count: number): number[] => Array.from({ length: count }, (_, i) => count - 1 - i);
+    if (bound <= SAMPLE_COUNT) return descendingRange(bound);
+    const samples = descendingRange(SAMPLE_COUNT).map((i) => Math.floor((i * (bound - 1)) / (SAMPLE_COUNT - 1)));
     if (this.#onlySetsTimers(world, action, samples)) return [0];
-    if (bound <= MAX_VALUES) return descending(bound);
+    if (bound <= MAX_EXHAUSTIVE_VALUES) return descendingRange(bound);
     this.omissions.add(
-      `draw(${bound}): ${SAMPLES} of its values were tried, because it affects more than timer delays`,
+      `draw(${bound}): ${SAMPLE_COUNT} of its values were tried, because it affects more than timer delays`,
     );
     return samples;
   }
@@ -189,16 +189,16 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       const states = new Set<string>();
       for (const value of values) {
         const draws = new PlannedDraws([...action.draws, value], fallback);
-        states.add(JSON.stringify(this.#perform(world, action, draws)));
-        delays.add(draws.delays.join());
+        states.add(JSON.stringify(this.#applyAction(world, action, draws)));
+        delays.add(draws.timerDelaysUs.join());
       }
       return states.size === 1 && delays.size === values.length;
     });
   }
 
-  #perform(world: WorldState, action: Action, draws: PlannedDraws): WorldState {
-    const step = (before: WorldState, member: number, act: (participant: Participant<M>) => void): WorldState =>
-      this.#step(before, member, act, draws);
+  #applyAction(world: WorldState, action: Action, draws: PlannedDraws): WorldState {
+    const step = (state: WorldState, member: number, callback: (participant: Participant<M>) => void): WorldState =>
+      this.#runCallback(state, member, callback, draws);
     switch (action.type) {
       case 'deliver': {
         const { from, to, message } = JSON.parse(action.envelope) as Envelope;
@@ -224,7 +224,10 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
         return step(nextWorld, member, (participant) => participant.onStored?.(name));
       }
       case 'ask': {
-        const operation: Intent = defined(this.#bounds.operations?.[world.asked], 'a client operation remains');
+        const operation: ClientOperation = defined(
+          this.#bounds.operations?.[world.asked],
+          'a client operation remains',
+        );
         const nextWorld = { ...world, asked: world.asked + 1 };
         return step(nextWorld, action.member, (participant) => participant.onOperation(nextWorld.asked, operation));
       }
@@ -241,27 +244,27 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   #start(world: WorldState, member: number, draws: PlannedDraws): WorldState {
     const resetWorld = withMember(world, member, { state: null, timers: [], storing: [] });
     const { stored } = getMember(world, member);
-    return this.#step(resetWorld, member, (participant) => participant.onStart(stored), draws, true);
+    return this.#runCallback(resetWorld, member, (participant) => participant.onStart(stored), draws, true);
   }
 
-  #step(
+  #runCallback(
     world: WorldState,
     member: number,
-    act: (participant: Participant<M>) => void,
+    callback: (participant: Participant<M>) => void,
     draws: PlannedDraws,
     isStart = false,
   ): WorldState {
-    const before = getMember(world, member);
-    const timers = new Set(before.timers);
-    const storing = [...before.storing];
+    const memberState = getMember(world, member);
+    const timers = new Set(memberState.timers);
+    const storing = [...memberState.storing];
     const messages = [...world.messages];
     const self = this.#createSelf(member, { timers, storing, messages, draws });
     const participant = this.#options.create(self);
-    if (!isStart) participant.state = JSON.parse(JSON.stringify(before.state));
-    draws.run(() => act(participant));
+    if (!isStart) participant.state = JSON.parse(JSON.stringify(memberState.state));
+    draws.run(() => callback(participant));
     const state: Json = JSON.parse(JSON.stringify(participant.state));
-    const after = withMember(world, member, { state, timers: [...timers].sort(), storing });
-    return { ...after, messages: messages.sort() };
+    const nextWorld = withMember(world, member, { state, timers: [...timers].sort(), storing });
+    return { ...nextWorld, messages: messages.sort() };
   }
 
   #createSelf(
@@ -286,7 +289,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       },
       setTimer: (name, afterUs) => {
         effects.timers.add(name);
-        effects.draws.delays.push(afterUs);
+        effects.draws.timerDelaysUs.push(afterUs);
       },
       cancelTimer: (name) => effects.timers.delete(name),
       // Explorations do not check responses to clients.

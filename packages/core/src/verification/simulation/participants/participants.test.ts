@@ -3,7 +3,7 @@ import { applyFault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
 import { Simulation } from '../simulation.ts';
 import { participants } from './protocol.ts';
-import { RecorderWorld, recorders } from './recorder.test-support.ts';
+import { createRecorderProtocol, RecorderWorld } from './recorder.test-support.ts';
 
 const MS = 1_000;
 
@@ -40,7 +40,7 @@ describe("a participant's timers", () => {
       ['early', 3],
       ['middle', 6],
     ] as const) {
-      world.ask(1, 'timer', [name, afterMs * MS]);
+      world.sendOperation(1, 'timer', [name, afterMs * MS]);
     }
     world.simulation.run(50 * MS);
     expect(world.callbackLog(1)).toEqual(['timer early', 'timer middle', 'timer late']);
@@ -48,9 +48,9 @@ describe("a participant's timers", () => {
 
   it('a timer replaces an earlier timer of the same name', () => {
     const world = startWorld();
-    world.ask(1, 'timer', ['a', 5 * MS]);
+    world.sendOperation(1, 'timer', ['a', 5 * MS]);
     world.simulation.run(MS);
-    world.ask(1, 'timer', ['a', 20 * MS]);
+    world.sendOperation(1, 'timer', ['a', 20 * MS]);
     world.simulation.run(19 * MS);
     expect(world.callbackLog(1)).toEqual([]);
     world.simulation.run(50 * MS);
@@ -59,16 +59,16 @@ describe("a participant's timers", () => {
 
   it('a cancelled timer never expires', () => {
     const world = startWorld();
-    world.ask(1, 'timer', ['a', 5 * MS]);
-    world.ask(1, 'cancel', 'a');
+    world.sendOperation(1, 'timer', ['a', 5 * MS]);
+    world.sendOperation(1, 'cancel', 'a');
     world.simulation.run(50 * MS);
     expect(world.callbackLog(1)).toEqual([]);
   });
 
   it('overdue timers expire in order, and each may cancel later timers', () => {
     const world = startWorld();
-    world.ask(1, 'timer', ['second', 5 * MS + 1]);
-    world.ask(1, 'timer', ['first', 5 * MS]);
+    world.sendOperation(1, 'timer', ['second', 5 * MS + 1]);
+    world.sendOperation(1, 'timer', ['first', 5 * MS]);
     // Pauses the member, so that both timers are overdue when it resumes.
     world.simulation.run(MS);
     world.simulation.pause(1);
@@ -80,7 +80,7 @@ describe("a participant's timers", () => {
 
   it('timers are discarded when the member restarts', () => {
     const world = startWorld();
-    world.ask(1, 'timer', ['a', 5 * MS]);
+    world.sendOperation(1, 'timer', ['a', 5 * MS]);
     world.simulation.run(MS);
     world.simulation.crash(1, false);
     world.simulation.restart(1);
@@ -91,7 +91,7 @@ describe("a participant's timers", () => {
   it("timers follow the member's local clock", () => {
     const world = startWorld(1, 2);
     applyFault(world.simulation, { type: 'clock', member: 1, driftPpm: -100_000, stepMs: 0 });
-    for (const member of [1, 2]) world.ask(member, 'timer', ['a', 100 * MS]);
+    for (const member of [1, 2]) world.sendOperation(member, 'timer', ['a', 100 * MS]);
     world.simulation.run(105 * MS);
     expect([world.callbackLog(1), world.callbackLog(2)]).toEqual([[], ['timer a']]);
     world.simulation.run(10 * MS);
@@ -100,11 +100,11 @@ describe("a participant's timers", () => {
 });
 
 describe("a participant's stored values", () => {
-  const restart = (world: RecorderWorld): Readonly<Record<string, Json>> => {
+  const restartAndRecover = (world: RecorderWorld): Readonly<Record<string, Json>> => {
     world.simulation.crash(1);
     world.simulation.restart(1);
     world.simulation.run(20 * MS);
-    return world.state(1).found ?? {};
+    return world.state(1).recoveredValues ?? {};
   };
 
   it('values survive a power loss once onStored has been called; the last write to a name wins', () => {
@@ -115,11 +115,11 @@ describe("a participant's stored values", () => {
         ['b', { deep: [null, 'x'] }],
         ['a', 2],
       ] as const) {
-        world.ask(1, 'store', [name, value]);
+        world.sendOperation(1, 'store', [name, value]);
       }
       world.simulation.run(50 * MS);
       expect(world.callbackLog(1)).toEqual(['stored a', 'stored b', 'stored a']);
-      expect(restart(world), `seed ${seed}`).toEqual({ a: 2, b: { deep: [null, 'x'] } });
+      expect(restartAndRecover(world), `seed ${seed}`).toEqual({ a: 2, b: { deep: [null, 'x'] } });
     }
   });
 
@@ -128,29 +128,29 @@ describe("a participant's stored values", () => {
     for (let seed = 1; seed <= 150; seed++) {
       const world = startWorld(seed);
       const value = 'x'.repeat(700);
-      for (let i = 0; i < 6; i++) world.ask(1, 'store', [`v${i}`, value]);
+      for (let i = 0; i < 6; i++) world.sendOperation(1, 'store', [`v${i}`, value]);
       world.simulation.run(seed * 20);
-      const acknowledged = world.callbackLog(1).length;
-      const recoveredValues = restart(world);
+      const acknowledgedCount = world.callbackLog(1).length;
+      const recoveredValues = restartAndRecover(world);
       const names = Object.keys(recoveredValues);
       expect(names, `seed ${seed}`).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5'].slice(0, names.length));
       expect(Object.values(recoveredValues).every((each) => each === value)).toBe(true);
       // Every value acknowledged through `onStored` has survived.
-      expect(names.length).toBeGreaterThanOrEqual(acknowledged);
-      unacknowledgedSurvivorCounts.add(names.length - acknowledged);
-      world.ask(1, 'store', ['after', seed]);
+      expect(names.length).toBeGreaterThanOrEqual(acknowledgedCount);
+      unacknowledgedSurvivorCounts.add(names.length - acknowledgedCount);
+      world.sendOperation(1, 'store', ['after', seed]);
       world.simulation.run(20 * MS);
-      expect(restart(world), `seed ${seed}`).toEqual({ ...recoveredValues, after: seed });
+      expect(restartAndRecover(world), `seed ${seed}`).toEqual({ ...recoveredValues, after: seed });
     }
     expect(unacknowledgedSurvivorCounts.size).toBeGreaterThan(2);
   });
 
   it('stored values are lost when the disk is wiped', () => {
     const world = startWorld();
-    world.ask(1, 'store', ['a', 1]);
+    world.sendOperation(1, 'store', ['a', 1]);
     world.simulation.run(20 * MS);
     world.simulation.wipe(1);
-    expect(restart(world)).toEqual({});
+    expect(restartAndRecover(world)).toEqual({});
   });
 });
 
@@ -161,28 +161,28 @@ describe('a participant', () => {
     applyFault(world.simulation, { type: 'diskSlow', member: 1, times: 1_000 });
     world.simulation.crash(1, false);
     world.simulation.restart(1);
-    world.ask(2, 'tell', 'early');
-    const id = world.ask(1, 'time');
+    world.sendOperation(2, 'tell', 'early');
+    const id = world.sendOperation(1, 'time');
     world.simulation.run(5 * MS);
-    expect(world.answers.get(id)).toEqual({ completion: 'fail', value: 'starting' });
-    expect(world.state(1)).toEqual({ heard: [], found: null });
+    expect(world.responses.get(id)).toEqual({ completion: 'fail', value: 'starting' });
+    expect(world.state(1)).toEqual({ callbackLog: [], recoveredValues: null });
   });
 
   it('receives requests only while alive, and a crash leaves their outcome unknown', () => {
     const world = startWorld();
-    const pendingId = world.ask(1, 'stay');
+    const pendingId = world.sendOperation(1, 'stay');
     world.simulation.run(MS);
-    expect(world.answers.get(pendingId)).toBeUndefined();
+    expect(world.responses.get(pendingId)).toBeUndefined();
     world.simulation.crash(1);
-    expect(world.answers.get(pendingId)).toEqual({ completion: 'info', value: 'the member died' });
-    expect(world.ask(1, 'time')).toBe(0);
+    expect(world.responses.get(pendingId)).toEqual({ completion: 'info', value: 'the member died' });
+    expect(world.sendOperation(1, 'time')).toBe(0);
   });
 
   it('stops without retrying when its disk fails', () => {
     const world = new RecorderWorld(1, 1, { mayStop: true });
     world.simulation.run(10 * MS);
     applyFault(world.simulation, { type: 'diskError', member: 1, operation: 'sync', code: 'EIO' });
-    world.ask(1, 'store', ['a', 1]);
+    world.sendOperation(1, 'store', ['a', 1]);
     world.simulation.run(20 * MS);
     expect(world.simulation.member(1).alive).toBe(false);
     expect(world.simulation.stopped.get(1)?.message).toContain('EIO');
@@ -190,18 +190,18 @@ describe('a participant', () => {
 
   it('may send only messages that its protocol lists, and none to itself', () => {
     const { simulation } = new RecorderWorld(1);
-    const misconfigured = new Simulation({ protocol: recorders(2, { messages: [] }), seed: 1 });
+    const misconfigured = new Simulation({ protocol: createRecorderProtocol(2, { messages: [] }), seed: 1 });
     misconfigured.run(10 * MS);
-    misconfigured.ask(1, { f: 'tell', key: '', value: 1 });
+    misconfigured.sendRequest(1, { f: 'tell', key: '', value: 1 });
     expect(() => misconfigured.run(10 * MS)).toThrow('every type of message is listed');
     expect(() => simulation.network.send(0, 1, 1, new Uint8Array([0]))).toThrow('does not send to itself');
   });
 
   it('keeps its pending writes and timers when restored from a snapshot', () => {
     const world = startWorld(3, 2);
-    world.ask(1, 'timer', ['a', 5 * MS]);
-    world.ask(1, 'store', ['x', 1]);
-    world.ask(2, 'tell', 'hello');
+    world.sendOperation(1, 'timer', ['a', 5 * MS]);
+    world.sendOperation(1, 'store', ['x', 1]);
+    world.sendOperation(2, 'tell', 'hello');
     world.simulation.run(150);
     const bytes = world.simulation.save();
     const copy = new RecorderWorld(2, 3);

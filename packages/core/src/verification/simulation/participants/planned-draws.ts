@@ -11,7 +11,7 @@ export class PlannedDraws {
   /** The bound of the first draw that had no planned number, or 0. The step is aborted at that draw. */
   unplannedBound = 0;
   /** The delays of the timers that the step has set. */
-  readonly delays: number[] = [];
+  readonly timerDelaysUs: number[] = [];
   readonly #plannedValues: readonly number[];
   readonly #fallback: 'missing' | 'least' | 'most';
   #drawCount = 0;
@@ -19,15 +19,15 @@ export class PlannedDraws {
   /**
    * `fallback` says what a draw does once the planned values run out: abort the step, or return the min or max value.
    */
-  constructor(planned: readonly number[], fallback: 'missing' | 'least' | 'most' = 'missing') {
-    this.#plannedValues = planned;
+  constructor(plannedValues: readonly number[], fallback: 'missing' | 'least' | 'most' = 'missing') {
+    this.#plannedValues = plannedValues;
     this.#fallback = fallback;
   }
 
   next(bound: number): number {
     assert(bound >= 1, 'a draw needs a bound of at least 1');
-    const planned = this.#plannedValues[this.#drawCount++];
-    if (planned !== undefined) return planned;
+    const plannedValue = this.#plannedValues[this.#drawCount++];
+    if (plannedValue !== undefined) return plannedValue;
     if (this.#fallback !== 'missing' && this.#drawCount <= MAX_DRAWS) return this.#fallback === 'least' ? 0 : bound - 1;
     this.unplannedBound ||= bound;
     throw new Error('no random number is planned');

@@ -5,8 +5,8 @@ import { Archivable, type Archive, varint } from '../../../consensus/codecs.ts';
 import type { DiskResult } from '../../../world/world.ts';
 import { isPromise, rejectReturnValue, requireBoolean, requirePlainJson, ScenarioError } from '../errors.ts';
 import { deepCopy, json, jsonMap } from '../json-codecs.ts';
-import type { Answer, Completion, Environment, Json, Process } from '../protocol.ts';
-import type { Intent } from '../workloads/workload.ts';
+import type { ClientResponse, Completion, Environment, Json, Process } from '../protocol.ts';
+import type { ClientOperation } from '../workloads/workload.ts';
 import { decodeJson, encodeJson } from './json-bytes.ts';
 import type { Message, Participant, ParticipantsOptions, Self } from './participant.ts';
 import { Storage } from './storage.ts';
@@ -26,17 +26,17 @@ const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'] satisfies Complet
  * timers onto one wake-up, and keeps stored values in a file.
  */
 export class ParticipantProcess<M extends Message, State> extends Archivable implements Process<ParticipantStatus> {
-  readonly #environment: Environment<Answer>;
+  readonly #environment: Environment<ClientResponse>;
   readonly #options: ParticipantsOptions<M, State>;
   readonly #participant: Participant<M>;
   readonly #storage: Storage;
   /** When each timer is due, by the member's own clock. */
-  #timers = new Map<string, number>();
-  #lastToken = 0;
+  #timerDeadlinesUs = new Map<string, number>();
+  #lastDiskToken = 0;
   /** Number of calls to `turn()` since this object was created. Not part of the saved state. */
-  #turns = 0;
+  #turnCount = 0;
 
-  constructor(environment: Environment<Answer>, options: ParticipantsOptions<M, State>) {
+  constructor(environment: Environment<ClientResponse>, options: ParticipantsOptions<M, State>) {
     super();
     this.#environment = environment;
     this.#options = options;
@@ -50,9 +50,9 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
     }
     this.#participant = participant;
     this.#storage = new Storage({
-      submit: (operation) => environment.world.disk.submit(++this.#lastToken, operation),
-      onOpen: (stored) => this.#call('onStart', [stored], () => participant.onStart(stored)),
-      onStored: (name) => this.#call('onStored', [name], () => participant.onStored?.(name)),
+      submit: (operation) => environment.world.disk.submit(++this.#lastDiskToken, operation),
+      onOpen: (stored) => this.#invokeCallback('onStart', [stored], () => participant.onStart(stored)),
+      onStored: (name) => this.#invokeCallback('onStored', [name], () => participant.onStored?.(name)),
     });
   }
 
@@ -64,7 +64,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
     // A participant that has not read its stored values yet receives no messages.
     if (!this.#storage.isOpen) return;
     const message = decodeJson(frame, 1);
-    this.#call('onMessage', [from, message as Json], () => this.#participant.onMessage(from, message as M));
+    this.#invokeCallback('onMessage', [from, message as Json], () => this.#participant.onMessage(from, message as M));
   }
 
   onDisk(_token: number, result: DiskResult): void {
@@ -79,30 +79,30 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
 
   onWake(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
-    const dueTimers = [...this.#timers].filter(([, atUs]) => atUs <= nowUs).sort(([, a], [, b]) => a - b);
+    const dueTimers = [...this.#timerDeadlinesUs].filter(([, atUs]) => atUs <= nowUs).sort(([, a], [, b]) => a - b);
     for (const [name, atUs] of dueTimers) {
       // The handler of an earlier timer may have changed or cancelled this one.
-      if (this.#timers.get(name) !== atUs) continue;
-      this.#timers.delete(name);
-      this.#call('onTimer', [name], () => this.#participant.onTimer?.(name));
+      if (this.#timerDeadlinesUs.get(name) !== atUs) continue;
+      this.#timerDeadlinesUs.delete(name);
+      this.#invokeCallback('onTimer', [name], () => this.#participant.onTimer?.(name));
     }
   }
 
   onRequest(id: number, request: Uint8Array): void {
-    const operation = decodeJson(request) as Intent;
+    const operation = decodeJson(request) as ClientOperation;
     if (!this.#storage.isOpen) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
-    this.#call('onOperation', [id, { ...operation }], () => this.#participant.onOperation(id, operation));
+    this.#invokeCallback('onOperation', [id, { ...operation }], () => this.#participant.onOperation(id, operation));
   }
 
   onControl(): void {}
 
   turn(): void {
-    const nextDeadlineUs = Math.min(Number.POSITIVE_INFINITY, ...this.#timers.values());
+    const nextDeadlineUs = Math.min(Number.POSITIVE_INFINITY, ...this.#timerDeadlinesUs.values());
     this.#environment.world.clock.wakeAt(nextDeadlineUs);
-    this.#turns++;
+    this.#turnCount++;
     // Validate the state at exponentially growing intervals, because a large state is slow to scan. `ProtocolRun.sweep`
     // validates the final state.
-    if ((this.#turns & (this.#turns - 1)) === 0) this.requirePlainState();
+    if ((this.#turnCount & (this.#turnCount - 1)) === 0) this.requirePlainState();
   }
 
   /**
@@ -127,13 +127,13 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
 
   archive(field: Archive): void {
     this.#participant.state = field(json(), this.#participant.state);
-    this.#timers = field(jsonMap(), this.#timers);
-    this.#lastToken = field(varint, this.#lastToken);
+    this.#timerDeadlinesUs = field(jsonMap(), this.#timerDeadlinesUs);
+    this.#lastDiskToken = field(varint, this.#lastDiskToken);
     this.#storage.archive(field);
   }
 
   /** Invokes a callback of the participant. Throws if it is asynchronous, because the run would not wait for it. */
-  #call(name: string, args: readonly Json[], callback: () => unknown): void {
+  #invokeCallback(name: string, args: readonly Json[], callback: () => unknown): void {
     const { member, onActivity } = this.#environment;
     onActivity?.({ type: 'callback', name, args });
     const returnValue = callback();
@@ -147,7 +147,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
   #createSelf(): Self<M> {
     const { member, members, world } = this.#environment;
     const { clock, network, random } = world;
-    const answer = (id: number, response: Answer): void =>
+    const answer = (id: number, response: ClientResponse): void =>
       this.#environment.answer(id, { ...response, value: this.#copyResponseValue(response.value) });
     const send = (to: number, message: M): void => network.send(to, this.#encode(message));
     return {
@@ -160,9 +160,9 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
       },
       setTimer: (name, afterUs) => {
         assert(Number.isSafeInteger(afterUs) && afterUs >= 0, 'a timer is set for an integer number of microseconds');
-        this.#timers.set(name, clock.monotonicUs() + afterUs);
+        this.#timerDeadlinesUs.set(name, clock.monotonicUs() + afterUs);
       },
-      cancelTimer: (name) => this.#timers.delete(name),
+      cancelTimer: (name) => this.#timerDeadlinesUs.delete(name),
       answer: (id, response) => {
         if (!COMPLETIONS.includes(response.completion)) {
           const problem = `member ${member} gave an answer with the completion ${String(response.completion)}`;
@@ -171,9 +171,9 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
         answer(id, response);
       },
       ok: (id, value) => answer(id, { completion: 'ok', value }),
-      fail: (id, value, ask = 0) => {
-        assert(ask === 0 || members.includes(ask), 'a redirect names a member of the cluster, or 0');
-        answer(id, { completion: 'fail', value, ...(ask === 0 ? {} : { ask }) });
+      fail: (id, value, redirectTo = 0) => {
+        assert(redirectTo === 0 || members.includes(redirectTo), 'a redirect names a member of the cluster, or 0');
+        answer(id, { completion: 'fail', value, ...(redirectTo === 0 ? {} : { ask: redirectTo }) });
       },
       store: (name, value) => {
         requirePlainJson(value, `stored value "${name}"`, `Member ${member} stores`);

@@ -1,22 +1,22 @@
-import { checkArgument, FUNCTION, listOf, openFields, STRING } from '../../../base/argument-checks.ts';
+import { checkArgument, FUNCTION, listOf, looseFields, STRING } from '../../../base/argument-checks.ts';
 import { assert } from '../../../base/assert.ts';
 import { MEMBER_COUNT } from '../argument-kinds.ts';
 import { deepCopy } from '../json-codecs.ts';
-import type { Answer, Json, Process, Protocol, ProtocolRun, RunContext } from '../protocol.ts';
-import type { Intent } from '../workloads/workload.ts';
+import type { ClientResponse, Json, Process, Protocol, ProtocolRun, RunContext } from '../protocol.ts';
+import type { ClientOperation } from '../workloads/workload.ts';
 import { DurabilityChecker } from './durability-checker.ts';
 import { decodeJson, encodeJson } from './json-bytes.ts';
 import type { Message, ParticipantsOptions, Self, States } from './participant.ts';
 import { exploreParticipants } from './participants-model.ts';
 import { ParticipantProcess, type ParticipantStatus } from './process.ts';
 
-const OPTIONS = openFields(
+const OPTIONS_VALIDATOR = looseFields(
   {
     name: STRING,
     members: MEMBER_COUNT,
     messages: listOf(STRING),
     create: FUNCTION,
-    always: listOf(openFields({ name: STRING, holds: FUNCTION }, 'name', 'holds')),
+    always: listOf(looseFields({ name: STRING, holds: FUNCTION }, 'name', 'holds')),
     remembers: FUNCTION,
     settled: FUNCTION,
     leads: FUNCTION,
@@ -29,8 +29,8 @@ const OPTIONS = openFields(
 
 /** The types of requests, outcomes and status in protocols made of participants. */
 export interface ParticipantTypes {
-  readonly request: Intent;
-  readonly outcome: Answer;
+  readonly request: ClientOperation;
+  readonly outcome: ClientResponse;
   readonly status: ParticipantStatus;
 }
 
@@ -39,7 +39,7 @@ export function participants<M extends Message, State = unknown>(
   options: ParticipantsOptions<M, State>,
 ): Protocol<ParticipantTypes> {
   checkArgument(
-    OPTIONS,
+    OPTIONS_VALIDATOR,
     options,
     'options',
     "participants({ name: 'echo', members: 3, messages: ['ping'], create: (self) => ({ state: {} }) })",
@@ -67,7 +67,7 @@ export function participants<M extends Message, State = unknown>(
       },
       state: ({ state }) => state as Json,
     },
-    begin: (context) => newRun(options, context),
+    begin: (context) => createRun(options, context),
   };
 }
 
@@ -77,26 +77,26 @@ function toStates<State>(members: number, statuses: readonly (ParticipantStatus 
   return states;
 }
 
-function newRun<M extends Message, State>(
+function createRun<M extends Message, State>(
   options: ParticipantsOptions<M, State>,
   context: RunContext,
 ): ProtocolRun<ParticipantTypes> {
-  const durability = options.remembers === undefined ? null : new DurabilityChecker(options, context);
-  const checkedOptions =
-    durability === null ? options : { ...options, create: (self: Self<M>) => durability.create(self) };
+  const durabilityChecker = options.remembers === undefined ? null : new DurabilityChecker(options, context);
+  const instrumentedOptions =
+    durabilityChecker === null ? options : { ...options, create: (self: Self<M>) => durabilityChecker.create(self) };
   const processes = new Map<number, ParticipantProcess<M, State>>();
   return {
     createProcess: (environment) => {
-      const process = new ParticipantProcess(environment, checkedOptions);
+      const process = new ParticipantProcess(environment, instrumentedOptions);
       processes.set(environment.member, process);
       return process;
     },
     // The member may have performed the operation before it died.
     lost: () => ({ completion: 'info', value: 'the member died' }),
     onAnswered: () => {},
-    onCrashed: (member) => durability?.onCrashed(member),
-    onDamaged: (member) => durability?.onDamaged(member),
-    onWiped: (member) => durability?.onDamaged(member),
+    onCrashed: (member) => durabilityChecker?.onCrashed(member),
+    onDamaged: (member) => durabilityChecker?.onDamaged(member),
+    onWiped: (member) => durabilityChecker?.onDamaged(member),
     counts: () => ({}),
     settled: (members) => (options.settled === undefined ? null : options.settled(toStates(options.members, members))),
     stateOf: (process: Process<ParticipantStatus>) => {
@@ -106,7 +106,7 @@ function newRun<M extends Message, State>(
     sweep: () => {
       for (const process of processes.values()) process.requirePlainState();
     },
-    save: (writer) => durability?.save(writer),
-    load: (reader) => durability?.load(reader),
+    save: (writer) => durabilityChecker?.save(writer),
+    load: (reader) => durabilityChecker?.load(reader),
   };
 }

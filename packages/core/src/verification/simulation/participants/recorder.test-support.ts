@@ -1,7 +1,7 @@
 /** A participant that executes its clients' commands and logs its callbacks. */
 import type { Json } from '../protocol.ts';
 import { Simulation } from '../simulation.ts';
-import type { Intent } from '../workloads/workload.ts';
+import type { ClientOperation } from '../workloads/workload.ts';
 import type { Participant, ParticipantsOptions, Self } from './participant.ts';
 import { type ParticipantTypes, participants } from './protocol.ts';
 
@@ -12,9 +12,9 @@ export interface BroadcastMessage {
 
 export interface RecorderState {
   /** A log of the callbacks, in order. For example: `timer a`, `stored b`, `heard 2: 5`. */
-  readonly heard: string[];
+  readonly callbackLog: string[];
   /** The stored values passed to `onStart`, or null before that call. */
-  found: Readonly<Record<string, Json>> | null;
+  recoveredValues: Readonly<Record<string, Json>> | null;
 }
 
 /**
@@ -22,7 +22,7 @@ export interface RecorderState {
  * `stay` (never responds).
  */
 export class Recorder implements Participant<BroadcastMessage> {
-  state: RecorderState = { heard: [], found: null };
+  state: RecorderState = { callbackLog: [], recoveredValues: null };
   readonly #self: Self<BroadcastMessage>;
 
   constructor(self: Self<BroadcastMessage>) {
@@ -30,24 +30,24 @@ export class Recorder implements Participant<BroadcastMessage> {
   }
 
   onStart(stored: Readonly<Record<string, Json>>): void {
-    this.state.found = { ...stored };
+    this.state.recoveredValues = { ...stored };
   }
 
   onMessage(from: number, { value }: BroadcastMessage): void {
-    this.state.heard.push(`heard ${from}: ${JSON.stringify(value)}`);
+    this.state.callbackLog.push(`heard ${from}: ${JSON.stringify(value)}`);
   }
 
   onTimer(name: string): void {
-    this.state.heard.push(`timer ${name}`);
+    this.state.callbackLog.push(`timer ${name}`);
     // Lets tests check that a timer can cancel another one that is already due.
     if (name === 'first') this.#self.cancelTimer('second');
   }
 
   onStored(name: string): void {
-    this.state.heard.push(`stored ${name}`);
+    this.state.callbackLog.push(`stored ${name}`);
   }
 
-  onOperation(id: number, { f, value }: Intent): void {
+  onOperation(id: number, { f, value }: ClientOperation): void {
     const self = this.#self;
     const [name, argument] = (Array.isArray(value) ? value : [value, null]) as [string, Json];
     if (f === 'stay') return;
@@ -59,7 +59,7 @@ export class Recorder implements Participant<BroadcastMessage> {
   }
 }
 
-export function recorders(
+export function createRecorderProtocol(
   members: number,
   options: Partial<ParticipantsOptions<BroadcastMessage, RecorderState>> = {},
 ): ReturnType<typeof participants<BroadcastMessage, RecorderState>> {
@@ -75,21 +75,21 @@ export function recorders(
 /** A simulation of recorders, with an actor that collects their responses. */
 export class RecorderWorld {
   readonly simulation: Simulation<ParticipantTypes>;
-  readonly answers = new Map<number, { readonly completion: string; readonly value: Json }>();
+  readonly responses = new Map<number, { readonly completion: string; readonly value: Json }>();
 
   constructor(members: number, seed = 1, options: { readonly mayStop?: boolean } = {}) {
-    this.simulation = new Simulation({ protocol: recorders(members), seed, ...options });
+    this.simulation = new Simulation({ protocol: createRecorderProtocol(members), seed, ...options });
     this.simulation.attach({
       onTimer: () => {},
-      onOutcome: (id, answer) => this.answers.set(id, answer),
+      onOutcome: (id, answer) => this.responses.set(id, answer),
       save: () => {},
       load: () => {},
     });
   }
 
   /** Returns the request ID, or 0 if the connection was refused. */
-  ask(member: number, f: string, value: Json = null): number {
-    return this.simulation.ask(member, { f, key: '', value });
+  sendOperation(member: number, f: string, value: Json = null): number {
+    return this.simulation.sendRequest(member, { f, key: '', value });
   }
 
   state(member: number): RecorderState {
@@ -99,6 +99,6 @@ export class RecorderWorld {
   }
 
   callbackLog(member: number): readonly string[] {
-    return this.state(member).heard;
+    return this.state(member).callbackLog;
   }
 }

@@ -10,7 +10,7 @@ describe('when the faults end', () => {
     const world = new RecorderWorld(1);
     world.simulation.run(10 * MS);
     applyFault(world.simulation, { type: 'diskSlow', member: 1, times: 200 });
-    for (let i = 0; i < 10; i++) world.ask(1, 'store', [`v${i}`, i]);
+    for (let i = 0; i < 10; i++) world.sendOperation(1, 'store', [`v${i}`, i]);
     world.simulation.run(MS);
     expect(world.callbackLog(1)).toEqual([]);
     world.simulation.repair();
@@ -25,13 +25,13 @@ describe('when the faults end', () => {
   ] as const)('messages delayed by %s arrive with normal latency, and so do later ones', (_, conditions) => {
     const world = new RecorderWorld(2);
     world.simulation.run(10 * MS);
-    world.simulation.setWeather({ ...NORMAL_NETWORK, ...conditions });
-    world.ask(1, 'tell', 'old');
+    world.simulation.setNetworkConditions({ ...NORMAL_NETWORK, ...conditions });
+    world.sendOperation(1, 'tell', 'old');
     world.simulation.run(10 * MS);
     expect(world.callbackLog(2)).toEqual([]);
     world.simulation.repair();
     world.simulation.run(MS);
-    world.ask(1, 'tell', 'new');
+    world.sendOperation(1, 'tell', 'new');
     world.simulation.run(MS);
     expect(world.callbackLog(2)).toEqual(['heard 1: "old"', 'heard 1: "new"']);
   });

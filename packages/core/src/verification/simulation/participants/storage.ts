@@ -61,10 +61,10 @@ export class Storage extends Archivable {
 
   /** Throws `DiskError` if the operation failed. Nothing is retried. */
   onDisk(result: DiskResult): void {
-    const durableName = this.#pendingOperations.shift();
+    const valueName = this.#pendingOperations.shift();
     if (result.type === 'error') throw new PolderError('DiskError', `${result.message}: the member stops`);
-    if (this.#phase !== 'open') return this.#onOpening(result);
-    if (durableName !== null && durableName !== undefined) this.#hooks.onStored(durableName);
+    if (this.#phase !== 'open') return this.#continueOpening(result);
+    if (valueName !== null && valueName !== undefined) this.#hooks.onStored(valueName);
   }
 
   archive(field: Archive): void {
@@ -74,7 +74,7 @@ export class Storage extends Archivable {
     this.#fileExists = field(bool, this.#fileExists);
   }
 
-  #onOpening(result: DiskResult): void {
+  #continueOpening(result: DiskResult): void {
     if (result.type === 'names') {
       this.#fileExists = result.names.includes(FILE);
       if (!this.#fileExists) return this.#finishOpening();
@@ -100,8 +100,8 @@ export class Storage extends Archivable {
     this.#hooks.onOpen(stored);
   }
 
-  #submit(operation: DiskOperation, name: string | null): void {
-    this.#pendingOperations.push(name);
+  #submit(operation: DiskOperation, valueName: string | null): void {
+    this.#pendingOperations.push(valueName);
     this.#hooks.submit(operation);
   }
 }

@@ -90,7 +90,7 @@ export function linearizable(options: { readonly maxStates?: number } = {}): Che
 
 /** Checks that list-append transactions (`append`, `r`) are strictly serializable, using Elle's method. */
 export function strictlySerializable(): Check {
-  return checkAtEnd('Strict serializability', (history) => {
+  return createEndOfRunCheck('Strict serializability', (history) => {
     const operations = pairOperations(history);
     const verdict = checkTransactions(operations, { model: 'strict-serializable' });
     return { result: verdict.result, sentence: verdict.violations[0]?.sentence ?? verdict.reason ?? '' };
@@ -102,11 +102,11 @@ const BALANCES = /* @__PURE__ */ createValidator(Array.isArray, 'a list of balan
 /** Checks that the balances in every `read` of all accounts add up to `total`. */
 export function conserved(total: number): Check {
   checkArgument(createValidator(Number.isFinite, 'a number'), total, 'total', 'conserved(100)');
-  return checkAtEnd('Conservation', (history) => {
-    let reads = 0;
+  return createEndOfRunCheck('Conservation', (history) => {
+    let readCount = 0;
     for (const { type, f, value, process } of history) {
       if (type !== 'ok' || f !== 'read') continue;
-      reads++;
+      readCount++;
       checkArgument(
         BALANCES,
         value,
@@ -114,11 +114,11 @@ export function conserved(total: number): Check {
         'conserved(100), with a workload whose reads return all balances',
       );
       const balances = value as readonly number[];
-      const sum = balances.reduce((all, balance) => all + balance, 0);
+      const sum = balances.reduce((subtotal, balance) => subtotal + balance, 0);
       if (sum === total) continue;
       return { result: 'invalid', sentence: `Process ${process} read ${balances.join(' + ')} = ${sum}, not ${total}.` };
     }
-    return reads > 0 ? VALID : { result: 'unknown', sentence: 'no client read the accounts' };
+    return readCount > 0 ? VALID : { result: 'unknown', sentence: 'no client read the accounts' };
   });
 }
 
@@ -130,7 +130,7 @@ export function consistent(): Check {
     const [modelName, total] = model.split(' ');
     return modelName === 'bank'
       ? conserved(Number(total)).begin(model)
-      : checkAtEnd(NO_OP_CHECKER_NAME, () => VALID).begin(model);
+      : createEndOfRunCheck(NO_OP_CHECKER_NAME, () => VALID).begin(model);
   };
   return { begin };
 }
@@ -149,11 +149,13 @@ export function check<State = unknown>(
   checkArgument(FUNCTION, judge, 'judge', usage);
   // The callback gets a copy, because a check that mutates the history would change what other checks and the report
   // see.
-  return checkAtEnd(name, (history, model, states) => judge(deepCopy(history), model, states as States<State>));
+  return createEndOfRunCheck(name, (history, model, states) =>
+    judge(deepCopy(history), model, states as States<State>),
+  );
 }
 
 /** Like `check`, for Polder's own checks, which do not mutate the history and so need no copy. */
-export function checkAtEnd(
+export function createEndOfRunCheck(
   name: string,
   judge: (history: readonly HistoryEvent[], model: string, states: States<unknown>) => CheckResult,
 ): Check {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { SimulatedCluster } from '../../protocols/raft/protocol.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { EventQueue } from '../world/event-queue.ts';
-import { CONCERN, RandomStreams } from '../world/random-streams.ts';
+import { RandomStreams, STREAM_IDS } from '../world/random-streams.ts';
 import { Run } from './run.ts';
 import { formatTrace, parseTrace } from './trace.ts';
 
@@ -22,20 +22,20 @@ describe('a simulated run', () => {
   it.each([1, 2, 3, 4])(
     'continues with the same hash after it was saved and loaded at random steps (seed %i)',
     (seed) => {
-      const uninterrupted = new Run(spec, seed);
+      const uninterruptedRun = new Run(spec, seed);
       let reloadedRun = new Run(spec, seed);
-      const savePoints = new RandomStreams(seed);
+      const random = new RandomStreams(seed);
       for (let round = 0; round < 4; round++) {
-        const steps = 100 + savePoints.below(CONCERN.plan, 0, 4_000);
-        for (const run of [uninterrupted, reloadedRun]) for (let i = 0; i < steps; i++) run.step();
+        const steps = 100 + random.nextInt(STREAM_IDS.plan, 0, 4_000);
+        for (const run of [uninterruptedRun, reloadedRun]) for (let i = 0; i < steps; i++) run.step();
         const bytes = reloadedRun.save();
         reloadedRun = new Run(spec, seed);
         reloadedRun.load(bytes);
         expect(reloadedRun.save()).toEqual(bytes);
       }
-      expect(reloadedRun.simulation.steps).toBe(uninterrupted.simulation.steps);
-      expect(reloadedRun.simulation.hash).toBe(uninterrupted.simulation.hash);
-      expect(reloadedRun.clients?.history).toEqual(uninterrupted.clients?.history);
+      expect(reloadedRun.simulation.steps).toBe(uninterruptedRun.simulation.steps);
+      expect(reloadedRun.simulation.hash).toBe(uninterruptedRun.simulation.hash);
+      expect(reloadedRun.clients?.history).toEqual(uninterruptedRun.clients?.history);
     },
   );
 
@@ -52,14 +52,14 @@ describe('a simulated run', () => {
   });
 
   it('keeps the other random streams unchanged when an extra value is drawn from one (D1)', () => {
-    const traceEvents = (drawsExtra: boolean): string[] => {
+    const traceEvents = (shouldDrawExtra: boolean): string[] => {
       const cluster = new SimulatedCluster({ seed: 5, members: 3 });
       const eventLog: string[] = [];
       cluster.trace = ({ timeUs, sequence, event }) =>
         eventLog.push(`${timeUs} ${sequence} ${event.member} ${event.type}`);
       cluster.run(300_000);
-      if (drawsExtra) cluster.member(2).world.random.below(999, 10);
-      if (drawsExtra) cluster.random.below(CONCERN.nemesis, 0, 10);
+      if (shouldDrawExtra) cluster.member(2).world.random.below(999, 10);
+      if (shouldDrawExtra) cluster.random.nextInt(STREAM_IDS.nemesis, 0, 10);
       cluster.run(700_000);
       return eventLog;
     };
@@ -74,8 +74,8 @@ describe('the event queue', () => {
     const queue = new EventQueue();
     const random = new RandomStreams(1);
     for (let i = 0; i < 500; i++) {
-      const timeUs = random.below(1, 0, 50);
-      if (random.below(2, 0, 2) === 0) queue.push(timeUs, { type: 'timer', member: 0, owner: 0, token: i });
+      const timeUs = random.nextInt(1, 0, 50);
+      if (random.nextInt(2, 0, 2) === 0) queue.push(timeUs, { type: 'timer', member: 0, owner: 0, token: i });
       else queue.push(timeUs, { type: 'turn', member: 1, epoch: i });
     }
     let previous = { timeUs: -1, timer: true, sequence: 0 };

@@ -1,17 +1,17 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { draw, scaled } from '../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import { raft } from '../../protocols/raft/protocol.ts';
 import { crash } from '../faults/index.ts';
 import type { ParticipantTypes } from '../participants/index.ts';
-import { Recorder, recorders } from '../participants/recorder.test-support.ts';
-import { direct } from '../workloads/index.ts';
+import { createRecorderProtocol, Recorder } from '../participants/recorder.test-support.ts';
+import { directWorkload } from '../workloads/index.ts';
 import { type Check, check, consistent, linearizable } from './check.ts';
 import {
   countOrders,
   EventOrderSketch,
   listCheckedProperties,
+  measureCoverageGrowth,
   mergeOrders,
-  noveltyOf,
   type SeenOrder,
   vacuityWarnings,
 } from './evidence.ts';
@@ -20,19 +20,19 @@ import { addReports, emptyReport, reproducibleViolations } from './search.ts';
 import { milliseconds } from './spec.ts';
 
 /** A workload whose every operation asks a member to broadcast a unique value. */
-const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const broadcastWorkload = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const acceptAll = check('Anything', () => ({ result: 'valid', sentence: '' }));
 
 /** Returns a scenario of `Recorder` test members that call `onStart` at each start. */
 function createScenario(onStart: (recorder: Recorder) => void = () => {}): Scenario<ParticipantTypes> {
-  const replicas = recorders(2, {
+  const replicas = createRecorderProtocol(2, {
     create: (self) => {
       const recorder = new Recorder(self);
       return Object.assign(recorder, { onStart: () => onStart(recorder) });
     },
   });
   return scenario({ name: 'quick', replicas, paceUs: milliseconds(10), faultPhaseUs: milliseconds(100) }).workload(
-    broadcasts,
+    broadcastWorkload,
   );
 }
 
@@ -41,8 +41,8 @@ describe('a nondeterministic campaign', () => {
 
   it('fails, and names the first difference and the function that was called', () => {
     let n = 0;
-    vi.spyOn(Math, 'random').mockImplementation(() => draw(1, 0, 0, n++) / 2 ** 32);
-    const nondeterministic = recorders(2, {
+    vi.spyOn(Math, 'random').mockImplementation(() => randomAt(1, 0, 0, n++) / 2 ** 32);
+    const nondeterministic = createRecorderProtocol(2, {
       create: (self) => {
         const recorder = new Recorder(self);
         return Object.assign(recorder, {
@@ -52,7 +52,10 @@ describe('a nondeterministic campaign', () => {
         });
       },
     });
-    const report = scenario({ replicas: nondeterministic }).workload(broadcasts).check(acceptAll).run({ seeds: 2 });
+    const report = scenario({ replicas: nondeterministic })
+      .workload(broadcastWorkload)
+      .check(acceptAll)
+      .run({ seeds: 2 });
     const [violation] = report.violations;
     expect(violation).toMatchObject({ rule: 'Determinism', seed: 1, ofScenario: true });
     expect(violation?.sentence).toMatch(/the same seed gave a different run: at event \d+ they differ in timeUs/);
@@ -62,12 +65,12 @@ describe('a nondeterministic campaign', () => {
 
   it('fails if only the responses differ, and lists common causes if no suspicious call is found', () => {
     let sharedCounter = 0;
-    const countingReplicas = recorders(1, {
+    const countingReplicas = createRecorderProtocol(1, {
       create: (self) =>
         Object.assign(new Recorder(self), { onOperation: (id: number) => self.ok(id, ++sharedCounter) }),
     });
     const [violation] = scenario({ replicas: countingReplicas })
-      .workload(broadcasts)
+      .workload(broadcastWorkload)
       .check(acceptAll)
       .run({ seeds: 1 }).violations;
     expect(violation?.sentence).toMatch(
@@ -76,11 +79,11 @@ describe('a nondeterministic campaign', () => {
   });
 
   it('restores the global functions that it patches', () => {
-    const before = [Date, Date.now, Math.random, performance.now, Object.keys(performance)];
+    const originalGlobals = [Date, Date.now, Math.random, performance.now, Object.keys(performance)];
     createScenario(() => new Date())
       .check(acceptAll)
       .run({ seeds: 1 });
-    expect([Date, Date.now, Math.random, performance.now, Object.keys(performance)]).toEqual(before);
+    expect([Date, Date.now, Math.random, performance.now, Object.keys(performance)]).toEqual(originalGlobals);
   });
 });
 
@@ -94,14 +97,14 @@ describe('a campaign that checks nothing', () => {
 
   it('fails if no check fits the workload’s model, or if there is no workload', () => {
     expect(createScenario().check(consistent()).run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
-    const withoutWorkload = scenario({ replicas: recorders(2) }).check(acceptAll);
+    const withoutWorkload = scenario({ replicas: createRecorderProtocol(2) }).check(acceptAll);
     expect(withoutWorkload.run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
   });
 
   it('passes once it has a check, an invariant or a liveness property, and reports their names', () => {
     const always = [{ name: 'One', holds: () => true as const }];
-    const report = scenario({ replicas: recorders(2, { always }) })
-      .workload(broadcasts)
+    const report = scenario({ replicas: createRecorderProtocol(2, { always }) })
+      .workload(broadcastWorkload)
       .always({ name: 'Two', holds: () => true })
       .eventually('three', { withinUs: 1_000 })
       .check(acceptAll)
@@ -115,18 +118,18 @@ describe('a campaign that checks nothing', () => {
 });
 
 describe('checks that are run on mutated responses', () => {
-  const register = direct('register', 'register', ({ draw: random, fresh }) =>
+  const register = directWorkload('register', 'register', ({ draw: random, fresh }) =>
     random(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
   );
   const runWithChecks = (...checks: readonly Check[]) => {
-    const replicas = recorders(1, {
+    const replicas = createRecorderProtocol(1, {
       create: (self) => {
         const recorder = new Recorder(self);
-        let last: unknown = null;
+        let registerValue: unknown = null;
         return Object.assign(recorder, {
           onOperation: (id: number, { f, value }: { f: string; value: unknown }) => {
-            if (f === 'write') last = value;
-            self.ok(id, last as number);
+            if (f === 'write') registerValue = value;
+            self.ok(id, registerValue as number);
           },
         });
       },
@@ -148,13 +151,13 @@ describe('checks that are run on mutated responses', () => {
 describe('a stateful check', () => {
   it('sees the real history last, after the mutated ones', () => {
     const seenHistories: unknown[] = [];
-    const stateful = check('Keeping', (history) => {
+    const statefulCheck = check('Keeping', (history) => {
       seenHistories.push(history);
       return { result: 'valid', sentence: '' };
     });
     const histories: unknown[] = [];
     createScenario()
-      .check(stateful)
+      .check(statefulCheck)
       .run({ seeds: 1, onSeed: ({ history }) => histories.push(history) > 0 });
     expect(seenHistories.length).toBeGreaterThan(2);
     expect(seenHistories.at(-1)).toEqual(histories[0]);
@@ -163,33 +166,33 @@ describe('a stateful check', () => {
 
 describe('the coverage of a campaign', () => {
   it('includes the fraction of event orders first seen in the second half of the seeds', () => {
-    const faultFreeNovelty = noveltyOf(createScenario().check(acceptAll).run({ seeds: 40 }));
+    const faultFreeNovelty = measureCoverageGrowth(createScenario().check(acceptAll).run({ seeds: 40 }));
     expect(faultFreeNovelty?.newInLastHalf).toBeLessThan(0.1);
     const report = createScenario().faults(crash()).check(acceptAll).run({ seeds: 4 });
-    expect(noveltyOf(report)?.orders).toBeGreaterThan(faultFreeNovelty?.orders ?? 0);
-    expect(noveltyOf(report)?.newInLastHalf).toBeGreaterThan(0);
-    expect(noveltyOf(createScenario().check(acceptAll).run({ seeds: 1 }))).toBeNull();
+    expect(measureCoverageGrowth(report)?.orders).toBeGreaterThan(faultFreeNovelty?.orders ?? 0);
+    expect(measureCoverageGrowth(report)?.newInLastHalf).toBeGreaterThan(0);
+    expect(measureCoverageGrowth(createScenario().check(acceptAll).run({ seeds: 1 }))).toBeNull();
   });
 
   it('does not depend on how the seeds are split, and is unknown for reports of earlier versions', () => {
     const crashScenario = createScenario().faults(crash()).check(acceptAll);
-    const whole = crashScenario.run({ seeds: 4 });
-    const parts = [
+    const fullReport = crashScenario.run({ seeds: 4 });
+    const partialReports = [
       crashScenario.run({ seeds: 1, from: 4 }),
       crashScenario.run({ seeds: 2 }),
       crashScenario.run({ seeds: 1, from: 3 }),
     ];
-    expect(parts.reduce(addReports, emptyReport(crashScenario.spec)).evidence).toEqual(whole.evidence);
-    const { evidence: _, ...legacyReport } = whole;
-    expect(noveltyOf(legacyReport)).toBeNull();
-    expect(addReports(legacyReport, whole).evidence).toEqual(whole.evidence);
+    expect(partialReports.reduce(addReports, emptyReport(crashScenario.spec)).evidence).toEqual(fullReport.evidence);
+    const { evidence: _, ...legacyReport } = fullReport;
+    expect(measureCoverageGrowth(legacyReport)).toBeNull();
+    expect(addReports(legacyReport, fullReport).evidence).toEqual(fullReport.evidence);
   });
 
   it('is estimated from a sample if there are many event orders', () => {
     const sampleOrders = (seed: number, kinds: number): readonly SeenOrder[] => {
       const orders = new EventOrderSketch({ members: 1, kindOf: ([kind = 0]) => kind }, []);
       for (let n = 0; n < 20_000; n++) {
-        const frame = new Uint8Array([scaled(draw(seed, 0, 0, n), kinds)]);
+        const frame = new Uint8Array([scaleRandom(randomAt(seed, 0, 0, n), kinds)]);
         orders.record({ timeUs: n, sequence: n, event: { type: 'frame', member: 1, from: 2, frame } });
       }
       return orders.sample(seed);

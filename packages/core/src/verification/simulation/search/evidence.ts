@@ -9,7 +9,7 @@ import { omitUndefined } from '../optional-fields.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import { EVENT_KINDS, type QueuedEvent } from '../world/event-queue.ts';
 import type { MutationCounts } from './history-checks.ts';
-import { warnAboutResponses } from './responses.ts';
+import { getResponseWarnings } from './responses.ts';
 import type { CampaignReport } from './search.ts';
 import type { Spec } from './spec.ts';
 
@@ -67,7 +67,7 @@ export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
 }
 
 /** How much of a campaign's coverage came from its last seeds. */
-export interface Novelty {
+export interface CoverageGrowth {
   /** The number of distinct sequences of four event kinds at one member. An estimate if it is large. */
   readonly orders: number;
   /** The fraction of these sequences that first appeared in the second half of the seeds. */
@@ -78,7 +78,7 @@ export interface Novelty {
  * Returns how much coverage the last seeds added, or null with fewer than two seeds. A high value means that more seeds
  * are worthwhile.
  */
-export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
+export function measureCoverageGrowth({ evidence }: CampaignReport): CoverageGrowth | null {
   if (evidence === undefined || evidence.orders.length === 0 || evidence.seeds[0] === evidence.seeds[1]) return null;
   const { orders, seeds } = evidence;
   const lateOrders = orders.filter(([, seed]) => seed > (seeds[0] + seeds[1]) / 2);
@@ -88,7 +88,7 @@ export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
 /** The prefix of the counters for calls that the simulator rejected. */
 export const REJECTED_CALL = 'not simulated: ';
 
-function warnAboutRejectedCalls(counts: CampaignReport['counts']): string[] {
+function getRejectedCallWarnings(counts: CampaignReport['counts']): string[] {
   const calls = Object.keys(counts).flatMap((name) =>
     name.startsWith(REJECTED_CALL) ? name.slice(REJECTED_CALL.length) : [],
   );
@@ -106,7 +106,7 @@ const MIN_MUTATIONS = 4;
 export function vacuityWarnings(report: CampaignReport): readonly string[] {
   checkArgument(OBJECT, report, 'report', 'vacuityWarnings(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
-  const warnings = [...warnAboutResponses(report.responses ?? {}), ...warnAboutRejectedCalls(report.counts ?? {})];
+  const warnings = [...getResponseWarnings(report.responses ?? {}), ...getRejectedCallWarnings(report.counts ?? {})];
   if (tried < MIN_MUTATIONS || noticed > 0) return warnings;
   return [
     ...warnings,

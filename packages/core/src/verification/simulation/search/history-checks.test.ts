@@ -5,7 +5,7 @@ import { HistoryChecks } from './history-checks.ts';
 
 test('a violation is thrown again on the next update, in case a member swallowed the first error', () => {
   const checks = new HistoryChecks([linearizable()], 'register', () => 7);
-  const event = (index: number, type: HistoryEvent['type'], value: number | null): HistoryEvent => ({
+  const createEvent = (index: number, type: HistoryEvent['type'], value: number | null): HistoryEvent => ({
     index,
     process: 1,
     type,
@@ -14,9 +14,9 @@ test('a violation is thrown again on the next update, in case a member swallowed
     value,
     time: index,
   });
-  const history = [event(0, 'invoke', null), event(1, 'ok', 5)];
+  const history = [createEvent(0, 'invoke', null), createEvent(1, 'ok', 5)];
   const violationMessage = /nobody had written that/;
   expect(() => checks.update(history)).toThrow(violationMessage);
-  history.push(event(2, 'invoke', null));
+  history.push(createEvent(2, 'invoke', null));
   expect(() => checks.update(history)).toThrow(violationMessage);
 });

@@ -2,7 +2,7 @@
  * Feeds a run's history to its checks. This module imports no checker, so that bundles without checks, such as the
  * browser lab, contain no checker code.
  */
-import { draw, scaled } from '../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import { Violation } from '../errors.ts';
 import type { States } from '../participants/index.ts';
@@ -16,7 +16,7 @@ export class HistoryChecks {
   /** Why a check could not decide, or null. */
   undecidedReason: string | null = null;
   /** The history events that made a check fail. */
-  culprits: readonly number[] = [];
+  offendingEventIndexes: readonly number[] = [];
   readonly #checks: readonly Check[];
   readonly #model: string;
   readonly #nowUs: () => number;
@@ -29,7 +29,7 @@ export class HistoryChecks {
     this.#checks = checks;
     this.#model = model;
     this.#nowUs = nowUs;
-    this.restart(null);
+    this.reset(null);
   }
 
   /** The names of the checks. */
@@ -38,11 +38,11 @@ export class HistoryChecks {
   }
 
   /** Resets the checks after a saved run was loaded. They will then receive the whole history again. */
-  restart(undecidedReason: string | null): void {
+  reset(undecidedReason: string | null): void {
     this.undecidedReason = undecidedReason;
     this.#checkers = this.#checks.map((check) => check.begin(this.#model));
     this.#receivedCount = 0;
-    this.culprits = [];
+    this.offendingEventIndexes = [];
     this.#violation = null;
   }
 
@@ -70,7 +70,7 @@ export class HistoryChecks {
       const { result, sentence: message, operations = [] } = requireVerdict(checker, checker.judge(states));
       if (result === 'unknown') this.undecidedReason ??= `${checker.name}: ${message}`;
       if (result !== 'invalid') continue;
-      this.culprits = operations.map(({ index }) => index);
+      this.offendingEventIndexes = operations.map(({ index }) => index);
       throw new Violation(checker.name, message, this.#nowUs());
     }
   }
@@ -107,12 +107,12 @@ export function tryMutations<Types extends ProtocolTypes>(
   let [tried, noticed] = [0, 0];
   while (tried < MAX_ATTEMPTS && noticed === 0) {
     tried++;
-    const pick = (n: number): HistoryEvent =>
-      responses[scaled(draw(seed, MUTATION_STREAM, tried, n), responses.length)] as HistoryEvent;
-    if (isDetected(spec, mutateResponse(prefix, pick(0), pick(1), tried), states)) noticed++;
+    const pickResponse = (n: number): HistoryEvent =>
+      responses[scaleRandom(randomAt(seed, MUTATION_STREAM, tried, n), responses.length)] as HistoryEvent;
+    if (isRejectedByChecks(spec, mutateResponse(prefix, pickResponse(0), pickResponse(1), tried), states)) noticed++;
   }
   // Check the real history last, so that a stateful check ends in the right state.
-  isDetected(spec, history, states);
+  isRejectedByChecks(spec, history, states);
   return { tried, noticed };
 }
 
@@ -123,11 +123,12 @@ export function tryMutations<Types extends ProtocolTypes>(
 function mutateResponse(
   history: readonly HistoryEvent[],
   response: HistoryEvent,
-  other: HistoryEvent,
+  otherResponse: HistoryEvent,
   attempt: number,
 ): readonly HistoryEvent[] {
-  const useImpossibleValue = JSON.stringify(response.value) === JSON.stringify(other.value) || attempt % 2 === 0;
-  const value = useImpossibleValue ? IMPOSSIBLE_VALUE : other.value;
+  const useImpossibleValue =
+    JSON.stringify(response.value) === JSON.stringify(otherResponse.value) || attempt % 2 === 0;
+  const value = useImpossibleValue ? IMPOSSIBLE_VALUE : otherResponse.value;
   // Some checks only compare responses with invocations, so every fourth attempt also mutates the invocation.
   const invocation = attempt % 4 === 0 ? history.findLast((event) => isInvocationOf(event, response)) : undefined;
   return history.map((event) => (event === response || event === invocation ? { ...event, value } : event));
@@ -137,7 +138,7 @@ function isInvocationOf({ type, process, index }: HistoryEvent, response: Histor
   return type === 'invoke' && process === response.process && index < response.index;
 }
 
-function isDetected<Types extends ProtocolTypes>(
+function isRejectedByChecks<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   history: readonly HistoryEvent[],
   states: readonly unknown[],

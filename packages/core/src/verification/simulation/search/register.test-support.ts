@@ -5,7 +5,7 @@
 import { network } from '../faults/index.ts';
 import { type Participant, type ParticipantTypes, participants, type Self } from '../participants/index.ts';
 import type { Json } from '../protocol.ts';
-import { direct, type Intent } from '../workloads/index.ts';
+import { type ClientOperation, directWorkload } from '../workloads/index.ts';
 import { linearizable } from './check.ts';
 import { type Scenario, scenario } from './scenario.ts';
 import type { Trace } from './trace.ts';
@@ -29,7 +29,7 @@ class Register implements Participant<Message> {
 
   onStart(): void {}
 
-  onOperation(id: number, { f, value }: Intent): void {
+  onOperation(id: number, { f, value }: ClientOperation): void {
     if (this.#self.member === 1) this.#self.ok(id, this.#apply(f, value));
     else this.#self.send(1, { type: this.#requestType, id, f, value });
   }
@@ -46,7 +46,7 @@ class Register implements Participant<Message> {
 }
 
 /** Returns the scenario. `requestType` is the name of the message type that forwards an operation to member 1. */
-export function registerScenario(requestType = 'ask'): Scenario<ParticipantTypes> {
+export function createRegisterScenario(requestType = 'ask'): Scenario<ParticipantTypes> {
   const replicas = participants<Message, { value: Json }>({
     name: 'register',
     members: 3,
@@ -57,8 +57,8 @@ export function registerScenario(requestType = 'ask'): Scenario<ParticipantTypes
 }
 
 /** Returns a workload in which one in `writeOneIn` operations is a write. */
-export function readsAndWrites(writeOneIn: number): ReturnType<typeof direct> {
-  return direct('register', 'register', ({ draw, fresh }) =>
+export function readsAndWrites(writeOneIn: number): ReturnType<typeof directWorkload> {
+  return directWorkload('register', 'register', ({ draw, fresh }) =>
     draw(writeOneIn) === 0 ? { f: 'write', key: 'x', value: fresh() } : { f: 'read', key: 'x', value: null },
   );
 }
@@ -74,13 +74,13 @@ export const DUPLICATE_WRITE_TRACE: Trace = {
   violation: null,
   hashes: [],
   script: [
-    { atUs: 1_000, do: 'operation', operation: operation(0, 2, 'write', 1) },
-    { atUs: 10_000, do: 'operation', operation: operation(1, 1, 'write', 2) },
-    { atUs: 40_000, do: 'operation', operation: operation(2, 1, 'read', null) },
+    { atUs: 1_000, do: 'operation', operation: createOperation(0, 2, 'write', 1) },
+    { atUs: 10_000, do: 'operation', operation: createOperation(1, 1, 'write', 2) },
+    { atUs: 40_000, do: 'operation', operation: createOperation(2, 1, 'read', null) },
   ],
   frames: [{ from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] }],
 };
 
-function operation(client: number, member: number, f: string, value: Json) {
+function createOperation(client: number, member: number, f: string, value: Json) {
   return { client, member, timeoutUs: 500_000, f, key: 'x', value };
 }

@@ -3,28 +3,29 @@ import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { Fault } from '../faults/index.ts';
 import type { ProtocolTypes } from '../protocol.ts';
-import type { Actor, Simulation } from '../simulation.ts';
-import type { Intent, Workload } from '../workloads/index.ts';
-import type { FrameFate, PlannedFrames } from '../world/frame-names.ts';
-import { CONCERN, RandomStreams } from '../world/random-streams.ts';
+import type { Simulation } from '../simulation.ts';
+import type { Actor } from '../simulation-types.ts';
+import type { ClientOperation, Workload } from '../workloads/index.ts';
+import type { FrameOutcome, PlannedFrames } from '../world/frame-names.ts';
+import { RandomStreams, STREAM_IDS } from '../world/random-streams.ts';
 import type { ScriptStep, Trace, TracedFrame } from './trace.ts';
 
 /** Replays a trace: performs its steps at their recorded times, and delivers its frames as recorded. */
 export class TracePlayer<Types extends ProtocolTypes> implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #trace: Trace;
-  readonly #perform: (step: ScriptStep) => void;
+  readonly #performStep: (step: ScriptStep) => void;
   readonly #actorId: number;
-  readonly #frames: Pick<PlannedFrames, 'fates'>;
-  #missedFaults: readonly string[] = [];
+  readonly #plannedFrames: Pick<PlannedFrames, 'fates'>;
+  #ineffectiveFaultMessages: readonly string[] = [];
 
-  constructor(simulation: Simulation<Types>, trace: Trace, perform: (step: ScriptStep) => void) {
+  constructor(simulation: Simulation<Types>, trace: Trace, performStep: (step: ScriptStep) => void) {
     this.#simulation = simulation;
     this.#trace = trace;
-    this.#perform = perform;
+    this.#performStep = performStep;
     const kinds = simulation.protocol.frameKinds;
     const frames = trace.frames.map(({ kind, ...frame }) => ({ ...frame, kind: kinds.indexOf(kind) }));
-    this.#frames = simulation.network.playBack(frames.filter(({ kind }) => kind >= 0));
+    this.#plannedFrames = simulation.network.playBack(frames.filter(({ kind }) => kind >= 0));
     this.#actorId = simulation.attach(this);
     this.#scheduleStep(0);
   }
@@ -32,8 +33,12 @@ export class TracePlayer<Types extends ProtocolTypes> implements Actor<Types['ou
   /** Describes the frames, faults and operations of the trace that did not happen. Call this when the run is over. */
   describeUnplayed(workload: Workload<Types['request']> | null): string[] {
     const { frameKinds } = this.#simulation.protocol;
-    const frames = describeMissingFrames(this.#trace.frames, frameKinds, this.#frames.fates);
-    return [...frames, ...this.#missedFaults, ...describeUnknownOperations(this.#trace, workload)];
+    const missingFrameMessages = describeMissingFrames(this.#trace.frames, frameKinds, this.#plannedFrames.fates);
+    return [
+      ...missingFrameMessages,
+      ...this.#ineffectiveFaultMessages,
+      ...describeUnknownOperations(this.#trace, workload),
+    ];
   }
 
   onTimer(token: number): void {
@@ -49,22 +54,22 @@ export class TracePlayer<Types extends ProtocolTypes> implements Actor<Types['ou
    * event queue saves.
    */
   save(writer: ByteWriter): void {
-    writer.string(JSON.stringify(this.#missedFaults));
+    writer.string(JSON.stringify(this.#ineffectiveFaultMessages));
   }
 
   load(reader: ByteReader): void {
-    this.#missedFaults = JSON.parse(reader.string());
+    this.#ineffectiveFaultMessages = JSON.parse(reader.string());
   }
 
   #play(step: ScriptStep): void {
     const noEffectReason = step.do === 'fault' ? explainNoEffect(this.#simulation, step.fault) : null;
-    if (noEffectReason !== null) this.#missedFaults = [...this.#missedFaults, noEffectReason];
-    this.#perform(step);
+    if (noEffectReason !== null) this.#ineffectiveFaultMessages = [...this.#ineffectiveFaultMessages, noEffectReason];
+    this.#performStep(step);
   }
 
-  #scheduleStep(token: number): void {
-    const step = this.#trace.script[token];
-    if (step !== undefined) this.#simulation.timer(this.#actorId, step.atUs, token);
+  #scheduleStep(stepIndex: number): void {
+    const step = this.#trace.script[stepIndex];
+    if (step !== undefined) this.#simulation.timer(this.#actorId, step.atUs, stepIndex);
   }
 }
 
@@ -107,10 +112,10 @@ export function explainNoEffect<Types extends ProtocolTypes>(
 export function describeMissingFrames(
   frames: readonly TracedFrame[],
   kinds: readonly string[],
-  fates: readonly FrameFate[],
+  fates: readonly FrameOutcome[],
 ): string[] {
   const unknownKinds = new Set(frames.map(({ kind }) => kind).filter((kind) => !kinds.includes(kind)));
-  const missing = frames
+  const missingFrameMessages = frames
     .filter(({ kind }) => !unknownKinds.has(kind))
     .flatMap(({ from, to, kind, nth, sinceUs = 0 }, i) => {
       const frame = `"${kind}" number ${nth + 1}${sinceUs === 0 ? '' : ` after ${sinceUs / 1_000} ms`}`;
@@ -119,7 +124,7 @@ export function describeMissingFrames(
     });
   return [
     ...[...unknownKinds].map((kind) => `The protocol has no message "${kind}". It has ${quoteList(kinds)}.`),
-    ...missing,
+    ...missingFrameMessages,
   ];
 }
 
@@ -146,24 +151,24 @@ function sampleOperationNames<Request>(
   wantedNames: ReadonlySet<string>,
 ): Set<string> | null {
   const random = new RandomStreams(1);
-  const lastIntentByKey = new Map<string, Intent>();
+  const lastIntentByKey = new Map<string, ClientOperation>();
   const names = new Set<string>();
-  let last: Intent | null = null;
+  let lastIntent: ClientOperation | null = null;
   let lastUniqueValue = 0;
   for (let i = 0; i < MAX_SAMPLES && [...wantedNames].some((name) => !names.has(name)); i++) {
     try {
-      last = workload.begin({
-        draw: (bound) => random.below(CONCERN.client, 0, bound),
+      lastIntent = workload.begin({
+        draw: (bound) => random.nextInt(STREAM_IDS.client, 0, bound),
         fresh: () => ++lastUniqueValue,
         known: (key) => lastIntentByKey.get(key) ?? null,
-        last: () => last,
+        last: () => lastIntent,
       });
     } catch {
       // The workload needs real responses from the protocol.
       return null;
     }
-    lastIntentByKey.set(last.key, last);
-    names.add(last.f);
+    lastIntentByKey.set(lastIntent.key, lastIntent);
+    names.add(lastIntent.f);
   }
   return names;
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { addResponses, type ResponseCounts, warnAboutResponses } from './responses.ts';
+import { addResponses, getResponseWarnings, type ResponseCounts } from './responses.ts';
 
 it('sums responses by route and status, and groups all routes beyond the first hundred', () => {
   let total: ResponseCounts = {};
@@ -9,8 +9,8 @@ it('sums responses by route and status, and groups all routes beyond the first h
 });
 
 it('warns only if all responses were errors', () => {
-  expect(warnAboutResponses({ 'GET /a': { 404: 3 }, 'GET /b': { 401: 1 } })).toEqual([
+  expect(getResponseWarnings({ 'GET /a': { 404: 3 }, 'GET /b': { 401: 1 } })).toEqual([
     expect.stringContaining('every response had the status 401 or 404'),
   ]);
-  expect([warnAboutResponses({}), warnAboutResponses({ 'GET /a': { 302: 1, 404: 3 } })]).toEqual([[], []]);
+  expect([getResponseWarnings({}), getResponseWarnings({ 'GET /a': { 302: 1, 404: 3 } })]).toEqual([[], []]);
 });

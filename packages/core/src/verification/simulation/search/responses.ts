@@ -20,7 +20,7 @@ export function addResponses(a: ResponseCounts, b: ResponseCounts): ResponseCoun
 }
 
 /** Returns a warning if all responses that clients received were errors. */
-export function warnAboutResponses(responses: ResponseCounts): string[] {
+export function getResponseWarnings(responses: ResponseCounts): string[] {
   const statuses = [...new Set(Object.values(responses).flatMap((counts) => Object.keys(counts)))].sort();
   if (statuses.length === 0 || statuses.some((status) => Number(status) < FIRST_ERROR_STATUS)) return [];
   return [

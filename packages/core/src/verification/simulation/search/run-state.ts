@@ -31,45 +31,47 @@ export interface StageProgress {
   /** During `probing`, the number of successful operations when the stage began. */
   okBefore: number;
   /** During `settling`, the index of the `eventually` property that must hold next. */
-  owed: number;
+  propertyIndex: number;
   /** Whether the extra fault from the scenario's `afterwards` has already been injected. */
-  again: boolean;
+  hadExtraFault: boolean;
 }
 
 /** Returns the next stage. `propertyCount` is the scenario's number of `eventually` properties. */
 export function nextStage(
-  { stage, owed }: StageProgress,
+  { stage, propertyIndex }: StageProgress,
   propertyCount: number,
-): { readonly stage: Stage; readonly owed: number } {
+): { readonly stage: Stage; readonly propertyIndex: number } {
   switch (stage) {
     case 'trouble':
-      return { stage: 'probing', owed: 0 };
+      return { stage: 'probing', propertyIndex: 0 };
     case 'probing':
-      return { stage: 'answering', owed: 0 };
+      return { stage: 'answering', propertyIndex: 0 };
     case 'answering':
-      return { stage: propertyCount === 0 ? 'over' : 'settling', owed: 0 };
+      return { stage: propertyCount === 0 ? 'over' : 'settling', propertyIndex: 0 };
     case 'settling':
-      return owed + 1 < propertyCount ? { stage: 'settling', owed: owed + 1 } : { stage: 'over', owed: 0 };
+      return propertyIndex + 1 < propertyCount
+        ? { stage: 'settling', propertyIndex: propertyIndex + 1 }
+        : { stage: 'over', propertyIndex: 0 };
     case 'over':
-      return { stage: 'over', owed: 0 };
+      return { stage: 'over', propertyIndex: 0 };
     default:
       return unreachable(stage);
   }
 }
 
-export type RunState = ReturnType<typeof newRunState>;
+export type RunState = ReturnType<typeof createRunState>;
 
 /** Creates a run's bookkeeping, which is saved as JSON along with the simulation. */
-export function newRunState(faultPhaseUs: number) {
+export function createRunState(faultPhaseUs: number) {
   return {
     /** The run's progress through its stages. */
-    course: {
+    progress: {
       stage: 'trouble',
-      owed: 0,
+      propertyIndex: 0,
       okBefore: 0,
       limitUs: faultPhaseUs,
       endUs: faultPhaseUs,
-      again: false,
+      hadExtraFault: false,
     } as StageProgress,
     hashes: [] as number[],
     faultTimes: [] as { atUs: number; fault: Fault }[],
@@ -86,15 +88,15 @@ export function newRunState(faultPhaseUs: number) {
     violation: null as TracedViolation | null,
     healedAtUs: null as number | null,
     /** When the fault phase ended, or null while it lasts. */
-    calmSinceUs: null as number | null,
+    faultsEndedAtUs: null as number | null,
     /** The latest invocation of each client. */
-    begun: [] as Invocation[],
+    invocations: [] as Invocation[],
     /** Operations that timed out since the run began, or since the latest `probing` stage. */
-    givenUp: [] as TimedOut[],
+    timedOut: [] as TimedOutOperation[],
     /** See `RunReport.unanswered`. */
     unanswered: [] as string[],
     /** Members that left an operation unanswered and have not been sent another operation yet. */
-    silent: [] as number[],
+    silentMembers: [] as number[],
   };
 }
 
@@ -138,7 +140,7 @@ export interface Invocation {
 }
 
 /** An operation that timed out at its client. `request` is the ID of the request that had no response. */
-export interface TimedOut extends Invocation {
+export interface TimedOutOperation extends Invocation {
   readonly request: number;
 }
 
@@ -148,22 +150,22 @@ export interface TimedOut extends Invocation {
  */
 export function findUnanswered<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  timedOutOperations: readonly TimedOut[],
+  timedOutOperations: readonly TimedOutOperation[],
   sinceUs: number,
-): TimedOut | null {
-  if (simulation.protocol.answersAll !== true || simulation.excused.size > 0) return null;
-  const timedOut = timedOutOperations.find(({ atUs, request }) => atUs >= sinceUs && simulation.isOpen(request));
+): TimedOutOperation | null {
+  if (simulation.protocol.answersAll !== true || simulation.damagedMembers.size > 0) return null;
+  const timedOut = timedOutOperations.find(({ atUs, request }) => atUs >= sinceUs && simulation.isPending(request));
   return timedOut !== undefined && simulation.ids.every((id) => simulation.member(id).alive) ? timedOut : null;
 }
 
 /** Returns the members that have not responded to one of these timed-out operations, possibly because of a fault. */
 export function findSilentMembers<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  timedOutOperations: readonly TimedOut[],
+  timedOutOperations: readonly TimedOutOperation[],
 ): number[] {
   if (simulation.protocol.answersAll !== true) return [];
   return [
-    ...new Set(timedOutOperations.filter(({ request }) => simulation.isOpen(request)).map(({ member }) => member)),
+    ...new Set(timedOutOperations.filter(({ request }) => simulation.isPending(request)).map(({ member }) => member)),
   ];
 }
 

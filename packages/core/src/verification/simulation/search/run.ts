@@ -8,44 +8,45 @@
 import { checkArgument, INTEGER } from '../../../base/argument-checks.ts';
 import { defined, unreachable } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import { scaled } from '../../../base/random.ts';
+import { scaleRandom } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import { SPEC } from '../argument-kinds.ts';
 import { requireBoolean, Violation } from '../errors.ts';
-import { applyFault, budgetFor, type Fault, Nemesis } from '../faults/index.ts';
-import { createScene, recoverAll } from '../faults/nemesis.ts';
-import { type Draw, isFault } from '../faults/source.ts';
+import { applyFault, defaultFaultBudget, type Fault, Nemesis } from '../faults/index.ts';
+import { createFaultContext, planRecovery } from '../faults/nemesis.ts';
+import { isFault, type RandomInt } from '../faults/source.ts';
 import { omitUndefined } from '../optional-fields.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { Simulation } from '../simulation.ts';
 import { Clients, type ScriptedOperation } from '../workloads/index.ts';
-import { CONCERN } from '../world/random-streams.ts';
+import { STREAM_IDS } from '../world/random-streams.ts';
 import { HistoryChecks } from './history-checks.ts';
 import { checkTraceFits, TracePlayer } from './replay.ts';
+import { DEFAULTS, EXTRA_FAULT_ONE_IN, GRACE_FACTOR, LIVENESS_FACTOR } from './run-settings.ts';
 import {
+  createRunState,
   describeMissingResponse,
   findSilentMembers,
   findUnanswered,
   LiveView,
-  newRunState,
   nextStage,
   type RunReport,
   type RunState,
   type StageProgress,
-  type TimedOut,
+  type TimedOutOperation,
 } from './run-state.ts';
-import { milliseconds, type Spec, seconds } from './spec.ts';
+import type { Spec } from './spec.ts';
 import { buildTrace, type ScriptStep, type Trace, type TracedViolation } from './trace.ts';
 import {
-  checkedSource,
-  checkedWorkload,
   requireInvariantResult,
   requireStringOrNull,
   resolveProtocol,
+  validatingSource,
+  validatingWorkload,
 } from './user-functions.ts';
 
 /** Number of events between two hashes in a report. The hashes are used to compare runs. */
-export const HASH_EVERY = 1_000;
+export const EVENTS_PER_HASH = 1_000;
 
 /** Options of one run. */
 export interface RunOptions {
@@ -56,27 +57,6 @@ export interface RunOptions {
   /** Called at each fault, including the repairs at the end. */
   readonly onFault?: (atUs: number, fault: Fault) => void;
 }
-
-const DEFAULTS = {
-  clients: 3,
-  thinkUs: milliseconds(20),
-  timeoutUs: milliseconds(600),
-  troubleUs: seconds(4),
-  paceUs: milliseconds(100),
-} as const;
-
-/** About 1 in N seeds gets the extra fault from `Scenario.afterwards`, once the members are idle. */
-const EXTRA_FAULT_ONE_IN = 4;
-/**
- * The liveness deadline, in multiples of `paceUs`. It applies separately to two waits after the fault phase: for
- * operations to succeed again, and then for pending operations to get their responses.
- */
-const PROGRESS_PACES = 60;
-/**
- * Grace period after the fault phase, in multiples of `paceUs`. During this period, members may still leave an
- * operation unanswered, because they are starting up, are electing a leader, or have lost a message.
- */
-const RECOVERY_PACES = 10;
 
 /** Runs one seed or one trace of a scenario. A `Violation` is returned in the report, never thrown. */
 export function runOnce<Types extends ProtocolTypes>(
@@ -129,11 +109,11 @@ export class Run<Types extends ProtocolTypes> {
       seed,
       ...omitUndefined({ latency, diskSpeed, mayStop, rules: spec.rules ?? undefined }),
     });
-    this.#state = newRunState(this.#settings.troubleUs);
+    this.#state = createRunState(this.#settings.troubleUs);
     this.#view = this.#createView();
     this.#checks = new HistoryChecks(spec.checks, spec.workload?.model ?? '', () => this.simulation.nowUs);
-    this.clients = this.#newClients();
-    this.#nemesis = this.#trace === null ? this.#newNemesis() : null;
+    this.clients = this.#createClients();
+    this.#nemesis = this.#trace === null ? this.#createNemesis() : null;
     if (this.#trace !== null) this.#playBack(this.#trace);
     else this.clients?.begin();
   }
@@ -145,8 +125,8 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /** Whether the run has ended, with or without a violation. */
-  get over(): boolean {
-    return this.#state.course.stage === 'over';
+  get hasEnded(): boolean {
+    return this.#state.progress.stage === 'over';
   }
 
   get spec(): Spec<Types> {
@@ -165,7 +145,7 @@ export class Run<Types extends ProtocolTypes> {
 
   /** The indexes of the history events that made a check fail. */
   get culprits(): readonly number[] {
-    return this.#checks.culprits;
+    return this.#checks.offendingEventIndexes;
   }
 
   get violation(): TracedViolation | null {
@@ -191,14 +171,14 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   #catchViolation(action: () => boolean): boolean {
-    if (this.over) return false;
+    if (this.hasEnded) return false;
     try {
       return action();
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
       const { rule, sentence, atUs, details } = error;
       this.#state.violation = { rule, sentence, atUs, ...(details && { details }) };
-      this.#state.course.stage = 'over';
+      this.#state.progress.stage = 'over';
       return false;
     }
   }
@@ -237,7 +217,7 @@ export class Run<Types extends ProtocolTypes> {
     this.#state = savedState;
     this.#view = this.#createView();
     this.simulation.loadFrom(reader);
-    this.#checks.restart(unknown);
+    this.#checks.reset(unknown);
     this.#lastUnsettledTurn = -1;
     reader.end();
   }
@@ -263,8 +243,8 @@ export class Run<Types extends ProtocolTypes> {
     this.clients?.stop();
     this.#state.scripting = this.#trace !== null && !this.#isTraceComplete;
     this.#state.healedAtUs ??= simulation.nowUs;
-    this.#state.calmSinceUs = simulation.nowUs;
-    for (const fault of [{ type: 'heal', all: true } as const, ...recoverAll(simulation)]) {
+    this.#state.faultsEndedAtUs = simulation.nowUs;
+    for (const fault of [{ type: 'heal', all: true } as const, ...planRecovery(simulation)]) {
       this.#options.onFault?.(simulation.nowUs, fault);
       this.#state.faultTimes.push({ atUs: simulation.nowUs, fault });
       this.#recordStep({ atUs: simulation.nowUs, do: 'fault', fault });
@@ -275,23 +255,23 @@ export class Run<Types extends ProtocolTypes> {
 
   /** Advances through all completed stages, then processes one event. */
   #advance(): boolean {
-    while (this.#isStageDone()) this.#enter(this.#nextStage());
-    if (this.over) return false;
+    while (this.#isStageDone()) this.#enterStage(this.#nextStage());
+    if (this.hasEnded) return false;
     const { simulation } = this;
     const { events } = simulation;
-    if (!simulation.stepBy(this.#state.course.endUs)) this.#onStageTimeout();
+    if (!simulation.stepBy(this.#state.progress.endUs)) this.#onStageTimeout();
     else if (simulation.events !== events) this.#afterEvent();
     return true;
   }
 
-  #nextStage(): Pick<StageProgress, 'stage' | 'owed'> {
-    const next = nextStage(this.#state.course, this.#spec.eventually.length);
+  #nextStage(): Pick<StageProgress, 'stage' | 'propertyIndex'> {
+    const next = nextStage(this.#state.progress, this.#spec.eventually.length);
     if (this.#isTraceComplete) return next;
     // Members that have just recovered may have dropped requests, so they are probed once more.
-    const current = this.#state.course.stage;
-    if (current === 'answering' && this.#findUnanswered(0) !== null) return { stage: 'probing', owed: 0 };
+    const current = this.#state.progress.stage;
+    if (current === 'answering' && this.#findUnanswered(0) !== null) return { stage: 'probing', propertyIndex: 0 };
     const isLast = current === 'settling' && next.stage === 'over';
-    return isLast && this.#maybeInjectExtraFault() ? { stage: 'probing', owed: 0 } : next;
+    return isLast && this.#maybeInjectExtraFault() ? { stage: 'probing', propertyIndex: 0 } : next;
   }
 
   /**
@@ -300,40 +280,41 @@ export class Run<Types extends ProtocolTypes> {
    */
   #maybeInjectExtraFault(): boolean {
     const { simulation } = this;
-    const source = this.#spec.afterwards === null ? null : checkedSource(this.#spec.afterwards);
+    const source = this.#spec.afterwards === null ? null : validatingSource(this.#spec.afterwards);
     let drawCount = 0;
-    const draw: Draw = (bound) => scaled(simulation.random.word(CONCERN.afterwards, 0, drawCount++), bound);
-    if (source === null || this.#state.course.again || draw(EXTRA_FAULT_ONE_IN) !== 0) return false;
-    this.#state.course.again = true;
+    const draw: RandomInt = (bound) =>
+      scaleRandom(simulation.random.uint32At(STREAM_IDS.afterwards, 0, drawCount++), bound);
+    if (source === null || this.#state.progress.hadExtraFault || draw(EXTRA_FAULT_ONE_IN) !== 0) return false;
+    this.#state.progress.hadExtraFault = true;
     const running = simulation.status().filter((status) => status !== null);
     const isSpare = (id: number) => this.#describeMissingMajority(running.filter((other) => other.id !== id)) === null;
     const mayLoseLogTail = (id: number) => simulation.protocolRun.mayLoseEnd?.(id) ?? true;
     const ids = running.map(({ id }) => id).filter((id) => isSpare(id) && mayLoseLogTail(id));
     if (ids.length === 0) return false;
-    const scene = { ...createScene(simulation, this.#settings.paceUs), ids };
-    const faults = source.plan(scene, draw).flatMap(({ act }) => (isFault(act) ? [act] : []));
+    const context = { ...createFaultContext(simulation, this.#settings.paceUs), ids };
+    const faults = source.plan(context, draw).flatMap(({ act }) => (isFault(act) ? [act] : []));
     for (const fault of faults) this.inject(fault);
     return faults.length > 0;
   }
 
   /** Whether the current stage has reached its goal. */
   #isStageDone(): boolean {
-    switch (this.#state.course.stage) {
+    switch (this.#state.progress.stage) {
       case 'trouble':
       case 'over':
         return false;
       case 'probing':
-        return this.#isTraceComplete || (this.#hasProgress() && this.#state.silent.length === 0);
+        return this.#isTraceComplete || (this.#hasProgress() && this.#state.silentMembers.length === 0);
       case 'answering':
-        return this.clients?.waiting !== true && this.#findUnanswered(RECOVERY_PACES) === null;
+        return this.clients?.waiting !== true && this.#findUnanswered(GRACE_FACTOR) === null;
       case 'settling': {
-        const property = this.#spec.eventually[this.#state.course.owed];
+        const property = this.#spec.eventually[this.#state.progress.propertyIndex];
         if (property === undefined) return true;
         if (property.holds === null) return this.#isSettled();
         return requireBoolean(`\`holds\` of "${property.name}"`, property.holds(this.#view));
       }
       default:
-        return unreachable(this.#state.course.stage);
+        return unreachable(this.#state.progress.stage);
     }
   }
 
@@ -342,31 +323,31 @@ export class Run<Types extends ProtocolTypes> {
     const { turns } = this.simulation;
     if (turns === this.#lastUnsettledTurn) return false;
     this.#lastUnsettledTurn = turns;
-    return this.#whyUnsettled() === null;
+    return this.#explainUnsettled() === null;
   }
 
   /** Enters a stage. After the fault phase, running members must make progress while a majority runs (zoo rule D7). */
-  #enter({ stage, owed }: Pick<StageProgress, 'stage' | 'owed'>): void {
-    const course = this.#state.course;
-    const isReprobing = course.stage === 'answering' && stage === 'probing';
-    course.stage = stage;
-    course.owed = owed;
+  #enterStage({ stage, propertyIndex }: Pick<StageProgress, 'stage' | 'propertyIndex'>): void {
+    const progress = this.#state.progress;
+    const isReprobing = progress.stage === 'answering' && stage === 'probing';
+    progress.stage = stage;
+    progress.propertyIndex = propertyIndex;
     this.#lastUnsettledTurn = -1;
     switch (stage) {
       case 'trouble':
         return;
       case 'probing':
         if (!isReprobing) this.#heal();
-        this.#state.silent = findSilentMembers(this.simulation, this.#state.givenUp);
-        this.#state.givenUp = [];
-        course.okBefore = this.#state.operations.ok;
+        this.#state.silentMembers = findSilentMembers(this.simulation, this.#state.timedOut);
+        this.#state.timedOut = [];
+        progress.okBefore = this.#state.operations.ok;
         if (!this.#isTraceComplete) this.clients?.begin('prober');
-        return this.#setDeadline(this.#settings.paceUs * PROGRESS_PACES);
+        return this.#setDeadline(this.#settings.paceUs * LIVENESS_FACTOR);
       case 'answering':
         this.clients?.stop();
-        return this.#setDeadline(this.#settings.paceUs * PROGRESS_PACES);
+        return this.#setDeadline(this.#settings.paceUs * LIVENESS_FACTOR);
       case 'settling':
-        return this.#setDeadline(this.#spec.eventually[owed]?.withinUs ?? 0);
+        return this.#setDeadline(this.#spec.eventually[propertyIndex]?.withinUs ?? 0);
       case 'over':
         // Check once more, because the last fault may not have been followed by an event.
         this.#checkInvariants();
@@ -379,44 +360,44 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   #setDeadline(limitUs: number): void {
-    this.#state.course.limitUs = limitUs;
-    this.#state.course.endUs = this.simulation.nowUs + limitUs;
+    this.#state.progress.limitUs = limitUs;
+    this.#state.progress.endUs = this.simulation.nowUs + limitUs;
   }
 
   /** Handles a stage whose deadline has passed. */
   #onStageTimeout(): void {
-    if (this.#isTraceComplete) return this.#enter(this.#nextStage());
-    switch (this.#state.course.stage) {
+    if (this.#isTraceComplete) return this.#enterStage(this.#nextStage());
+    switch (this.#state.progress.stage) {
       case 'trouble':
-        return this.#enter(nextStage(this.#state.course, this.#spec.eventually.length));
+        return this.#enterStage(nextStage(this.#state.progress, this.#spec.eventually.length));
       case 'probing':
-        if (this.#hasProgress()) return this.#enter(this.#nextStage());
+        if (this.#hasProgress()) return this.#enterStage(this.#nextStage());
         return this.#failLiveness('no operation succeeded', this.#findUnanswered(0) ?? this.#describeLastResponse());
       case 'answering':
-        return this.#failLiveness('a client got no answer', this.#findUnanswered(RECOVERY_PACES));
+        return this.#failLiveness('a client got no answer', this.#findUnanswered(GRACE_FACTOR));
       case 'settling': {
-        const property = defined(this.#spec.eventually[this.#state.course.owed], 'the property exists');
+        const property = defined(this.#spec.eventually[this.#state.progress.propertyIndex], 'the property exists');
         return this.#failLiveness(
           `"${property.name}" did not come true`,
-          property.holds === null ? this.#whyUnsettled() : null,
+          property.holds === null ? this.#explainUnsettled() : null,
         );
       }
       case 'over':
         return;
       default:
-        unreachable(this.#state.course.stage);
+        unreachable(this.#state.progress.stage);
     }
   }
 
   #hasProgress(): boolean {
-    return this.clients === null || this.#state.operations.ok >= this.#state.course.okBefore + 3;
+    return this.clients === null || this.#state.operations.ok >= this.#state.progress.okBefore + 3;
   }
 
   /** Returns an unanswered operation that began at least `graceFactor` × `paceUs` after the fault phase. */
-  #findUnanswered(healedPaces: number): TimedOut | null {
-    const { calmSinceUs, givenUp } = this.#state;
-    if (calmSinceUs === null || givenUp.length === 0) return null;
-    return findUnanswered(this.simulation, givenUp, calmSinceUs + healedPaces * this.#settings.paceUs);
+  #findUnanswered(graceFactor: number): TimedOutOperation | null {
+    const { faultsEndedAtUs, timedOut } = this.#state;
+    if (faultsEndedAtUs === null || timedOut.length === 0) return null;
+    return findUnanswered(this.simulation, timedOut, faultsEndedAtUs + graceFactor * this.#settings.paceUs);
   }
 
   #describeLastResponse(): string | null {
@@ -428,7 +409,7 @@ export class Run<Types extends ProtocolTypes> {
     const { simulation } = this;
     const { events } = simulation;
     // Count events rather than steps, because a replay has different timers than the recorded run.
-    if (events % HASH_EVERY === 0) this.#state.hashes.push(Number.parseInt(simulation.hash.slice(0, 12), 16));
+    if (events % EVENTS_PER_HASH === 0) this.#state.hashes.push(Number.parseInt(simulation.hash.slice(0, 12), 16));
     if (events % 64 === 0) this.#recordCoverage();
     this.#checkInvariants();
   }
@@ -455,11 +436,11 @@ export class Run<Types extends ProtocolTypes> {
     }
   }
 
-  #whyUnsettled(): string | null {
+  #explainUnsettled(): string | null {
     const { simulation } = this;
     const running = simulation.status().filter((status) => status !== null);
-    const missing = this.#describeMissingMajority(running);
-    if (missing !== null) return missing;
+    const problem = this.#describeMissingMajority(running);
+    if (problem !== null) return problem;
     return requireStringOrNull(
       '`settled`',
       simulation.protocolRun.settled(running, (id) => simulation.member(id).stateBytes()),
@@ -479,40 +460,41 @@ export class Run<Types extends ProtocolTypes> {
     return running.length * 2 <= size ? `only ${running.length} of ${size} members run` : null;
   }
 
-  #failLiveness(problem: string, cause: TimedOut | string | null): never {
-    const when = `within ${this.#state.course.limitUs / 1_000} ms after the faults ended`;
+  #failLiveness(problem: string, cause: TimedOutOperation | string | null): never {
+    const when = `within ${this.#state.progress.limitUs / 1_000} ms after the faults ended`;
     const reason = typeof cause === 'string' || cause === null ? cause : describeMissingResponse(cause);
     const sentence = reason === null ? `${problem} ${when}` : `${problem} ${when}: ${reason}`;
     throw new Violation('Liveness', sentence, this.simulation.nowUs);
   }
 
-  #newClients(): Clients<Types> | null {
+  #createClients(): Clients<Types> | null {
     const { workload } = this.#spec;
     if (workload === null) return null;
     const { clients, thinkUs, timeoutUs } = this.#settings;
     return new Clients(this.simulation, {
       clients,
-      workload: checkedWorkload(workload),
+      workload: validatingWorkload(workload),
       thinkUs,
       timeoutUs,
       onOperation: (operation) => this.#onOperation(operation),
       onGivenUp: (client, request) => {
-        const invocation = this.#state.begun[client];
-        if (invocation !== undefined) this.#state.givenUp.push({ ...invocation, request });
+        const invocation = this.#state.invocations[client];
+        if (invocation !== undefined) this.#state.timedOut.push({ ...invocation, request });
       },
-      onUnanswered: (client) => this.#state.unanswered.push(this.#state.begun[client]?.name ?? ''),
+      onUnanswered: (client) => this.#state.unanswered.push(this.#state.invocations[client]?.name ?? ''),
       onEvent: (event) => this.#onEvent(event),
     });
   }
 
-  #newNemesis(): Nemesis<Types> {
+  #createNemesis(): Nemesis<Types> {
     const { sources, swarm } = this.#spec.faults;
     const { paceUs, troubleUs } = this.#settings;
     return new Nemesis(this.simulation, {
-      sources: sources.map(checkedSource),
+      sources: sources.map(validatingSource),
       swarm,
       paceUs,
-      budget: this.#spec.options.budget ?? budgetFor(this.simulation.size, this.simulation.protocol.damagedMembers),
+      budget:
+        this.#spec.options.budget ?? defaultFaultBudget(this.simulation.size, this.simulation.protocol.damagedMembers),
       untilUs: troubleUs,
       onFault: (fault) => this.#onFault(fault),
     });
@@ -541,8 +523,8 @@ export class Run<Types extends ProtocolTypes> {
     const { client, member, f, key, timeoutUs } = operation;
     // The random timeout distinguishes otherwise equal operations, even after shrinking has moved them.
     const name = `${client} ${f} ${timeoutUs}`;
-    this.#state.begun[client] = { atUs: this.simulation.nowUs, member, f, key, name };
-    this.#state.silent = this.#state.silent.filter((id) => id !== member);
+    this.#state.invocations[client] = { atUs: this.simulation.nowUs, member, f, key, name };
+    this.#state.silentMembers = this.#state.silentMembers.filter((id) => id !== member);
     this.#recordStep({ atUs: this.simulation.nowUs, do: 'operation', operation });
   }
 
@@ -554,7 +536,7 @@ export class Run<Types extends ProtocolTypes> {
     }
     this.#state.underway--;
     this.#state.operations[event.type]++;
-    const [silentMember] = this.#state.silent;
+    const [silentMember] = this.#state.silentMembers;
     if (silentMember !== undefined) this.clients?.moveTo(silentMember);
   }
 
@@ -574,7 +556,7 @@ export class Run<Types extends ProtocolTypes> {
       seed: simulation.seed,
       members: simulation.size,
       sources: this.#nemesis?.sources ?? [],
-      struck: this.#nemesis?.struck ?? [],
+      struck: this.#nemesis?.firedSources ?? [],
       hash: simulation.hash,
       hashes: this.#state.hashes,
       events: simulation.events,
@@ -594,7 +576,12 @@ export class Run<Types extends ProtocolTypes> {
       healedAtUs: this.#state.healedAtUs,
       trace: this.#isRecorded ? buildTrace(simulation, this.#state, plan) : null,
       unplayed:
-        (this.over && violation === null ? this.#tracePlayer?.describeUnplayed(this.#spec.workload) : null) ?? [],
+        (this.hasEnded && violation === null ? this.#tracePlayer?.describeUnplayed(this.#spec.workload) : null) ?? [],
     };
+  }
+
+  /** @deprecated Use `hasEnded`. */
+  get over(): boolean {
+    return this.hasEnded;
   }
 }

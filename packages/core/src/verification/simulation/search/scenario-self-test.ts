@@ -4,7 +4,7 @@ import type { ProtocolTypes } from '../protocol.ts';
 import { Timeline } from '../timeline.ts';
 import { EventOrderSketch, type Evidence, listCheckedProperties } from './evidence.ts';
 import { NO_MUTATIONS, tryMutations } from './history-checks.ts';
-import { HASH_EVERY, Run } from './run.ts';
+import { EVENTS_PER_HASH, Run } from './run.ts';
 import type { RunReport } from './run-state.ts';
 import type { FoundViolation } from './search.ts';
 import type { Spec } from './spec.ts';
@@ -42,12 +42,12 @@ export function* runWithSelfTests<Types extends ProtocolTypes>(
   seed: number,
   priorEvidence: Evidence | undefined,
 ): Trials<Types, SelfTestedRun> {
-  let orders = new EventOrderSketch({ kindOf: () => 0, members: 0 }, []);
+  let sketch = new EventOrderSketch({ kindOf: () => 0, members: 0 }, []);
   const run = yield {
     begin: () => {
       const newRun = new Run(spec, seed);
-      orders = new EventOrderSketch(newRun.simulation.protocol, priorEvidence?.orders ?? []);
-      newRun.simulation.trace = (queued) => orders.record(queued);
+      sketch = new EventOrderSketch(newRun.simulation.protocol, priorEvidence?.orders ?? []);
+      newRun.simulation.trace = (queued) => sketch.record(queued);
       return newRun;
     },
   };
@@ -55,22 +55,22 @@ export function* runWithSelfTests<Types extends ProtocolTypes>(
   const report = run.report();
   const { violation, unknown, history } = report;
   const isSelfTest = isSelfTestSeed(seed);
-  const judged = listCheckedProperties(spec, protocol);
+  const checkedProperties = listCheckedProperties(spec, protocol);
   // Always rerun a failing seed, because a violation can be explained only if it is reproducible.
   const difference = isSelfTest || violation !== null ? yield* rerunAndCompare(spec, report) : null;
   const isValid = violation === null && unknown === null;
   return {
     report,
     scenarioErrors: [
-      ...(judged.length === 0 ? [createScenarioError(seed, 'Checks', NO_CHECKS_MESSAGE)] : []),
+      ...(checkedProperties.length === 0 ? [createScenarioError(seed, 'Checks', NO_CHECKS_MESSAGE)] : []),
       ...(difference === null ? [] : [createScenarioError(seed, DETERMINISM, difference)]),
     ],
     evidence: {
-      judged,
+      judged: checkedProperties,
       ...(protocol.blindSpots?.length ? { blindSpots: protocol.blindSpots } : {}),
       alterations: isSelfTest && isValid ? tryMutations(spec, seed, history, run.finalStates()) : NO_MUTATIONS,
       seeds: [seed, seed],
-      orders: orders.sample(seed),
+      orders: sketch.sample(seed),
     },
   };
 }
@@ -88,48 +88,50 @@ function createScenarioError(seed: number, rule: string, sentence: string): Foun
 }
 
 /** Rerunning the beginning of a long run is enough, because nondeterminism soon changes the events. */
-const RERUN_EVENTS = 2 * HASH_EVERY;
+const RERUN_EVENTS = 2 * EVENTS_PER_HASH;
 
-const DIVERGED = 'it diverged';
+const DIVERGED_MESSAGE = 'it diverged';
 /** The hint for asynchronous members, whose clocks and random numbers are simulated. */
 const ASYNC_CAUSES_HINT = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
 
 /** Reruns the seed. Returns how the second run differs from `firstReport`, or null if it does not. */
 export function* rerunAndCompare<Types extends ProtocolTypes>(
   spec: Spec<Types>,
-  first: RunReport,
+  firstReport: RunReport,
 ): Trials<Types, string | null> {
-  const run = yield { begin: () => new Run(spec, first.seed), events: RERUN_EVENTS };
-  const second = run.report();
-  const change = describeHistoryChange(first, second);
-  const isSameRun = run.over ? second.hash === first.hash : second.hashes.every((hash, i) => hash === first.hashes[i]);
-  if (isSameRun && change === null) return null;
+  const run = yield { begin: () => new Run(spec, firstReport.seed), events: RERUN_EVENTS };
+  const secondReport = run.report();
+  const historyChange = describeHistoryChange(firstReport, secondReport);
+  const isSameRun = run.hasEnded
+    ? secondReport.hash === firstReport.hash
+    : secondReport.hashes.every((hash, i) => hash === firstReport.hashes[i]);
+  if (isSameRun && historyChange === null) return null;
   const { canBeSaved = true } = run.simulation.protocol;
   const explanation = canBeSaved
-    ? explainDivergence(spec, first.seed, change)
-    : `${change ?? DIVERGED}\n  ${ASYNC_CAUSES_HINT}`;
+    ? explainDivergence(spec, firstReport.seed, historyChange)
+    : `${historyChange ?? DIVERGED_MESSAGE}\n  ${ASYNC_CAUSES_HINT}`;
   return `the same seed gave a different run: ${explanation}`;
 }
 
 /** Compares the client histories, which the hashes of a run do not cover. */
-function describeHistoryChange({ history }: RunReport, second: RunReport): string | null {
-  const index = second.history.findIndex((event, i) => JSON.stringify(event) !== JSON.stringify(history[i]));
-  const [firstEvent, secondEvent] = [history[index], second.history[index]];
+function describeHistoryChange({ history }: RunReport, secondReport: RunReport): string | null {
+  const index = secondReport.history.findIndex((event, i) => JSON.stringify(event) !== JSON.stringify(history[i]));
+  const [firstEvent, secondEvent] = [history[index], secondReport.history[index]];
   if (secondEvent === undefined) return null;
   const operation = secondEvent.key === '' ? secondEvent.f : `${secondEvent.f} ${secondEvent.key}`;
-  const [before, after] = [firstEvent?.value, secondEvent.value].map((value) => JSON.stringify(value));
-  if (before === after || firstEvent?.type !== 'ok') return `a client's operation "${operation}" diverged`;
-  return `the operation "${operation}" was answered ${before}, and then ${after}`;
+  const [firstValue, secondValue] = [firstEvent?.value, secondEvent.value].map((value) => JSON.stringify(value));
+  if (firstValue === secondValue || firstEvent?.type !== 'ok') return `a client's operation "${operation}" diverged`;
+  return `the operation "${operation}" was answered ${firstValue}, and then ${secondValue}`;
 }
 
 /** Runs the seed twice more, to find the first differing event and any calls of nondeterministic functions. */
 function explainDivergence<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,
-  change: string | null,
+  historyChange: string | null,
 ): string {
   const [a, b] = [0, 1].map(() => new Timeline(() => new Run(spec, seed))) as [Timeline<Types>, Timeline<Types>];
-  let difference = change ?? DIVERGED;
+  let difference = historyChange ?? DIVERGED_MESSAGE;
   const calls = findNondeterministicCalls(() => {
     difference = firstDivergence(a, b)?.sentence ?? difference;
   });
@@ -144,7 +146,7 @@ type Callable = (...args: never[]) => unknown;
 type Scope = Record<string, unknown>;
 
 /** Nondeterministic functions, grouped by the object that has them. `''` is the global scope. */
-const NONDETERMINISTIC: readonly (readonly [object: string, names: readonly string[]])[] = [
+const NONDETERMINISTIC_FUNCTIONS: readonly (readonly [object: string, names: readonly string[]])[] = [
   ['Math', ['random']],
   ['Date', ['now']],
   ['performance', ['now']],
@@ -162,7 +164,7 @@ export function findNondeterministicCalls(body: () => void): readonly string[] {
     if (!locations.has(name)) locations.set(name, findCallSite(new Error().stack ?? ''));
   };
   const undoActions: (() => void)[] = [];
-  for (const [object, names] of NONDETERMINISTIC) {
+  for (const [object, names] of NONDETERMINISTIC_FUNCTIONS) {
     const scope = (object === '' ? globalThis : (globalThis as unknown as Scope)[object]) as Scope | undefined;
     for (const name of names) {
       const original = scope?.[name];

@@ -5,9 +5,9 @@ import { raft } from '../../protocols/raft/protocol.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { crash, pause } from '../faults/index.ts';
 import type { ParticipantTypes, Self } from '../participants/index.ts';
-import { type BroadcastMessage, Recorder, recorders } from '../participants/recorder.test-support.ts';
+import { type BroadcastMessage, createRecorderProtocol, Recorder } from '../participants/recorder.test-support.ts';
 import type { Json } from '../protocol.ts';
-import { direct } from '../workloads/index.ts';
+import { directWorkload } from '../workloads/index.ts';
 import { check } from './check.ts';
 import { type Scenario, scenario, swarm } from './scenario.ts';
 import { addReports, unreachedConditions } from './search.ts';
@@ -17,37 +17,47 @@ import { parseTrace } from './trace.ts';
 /**
  * Workloads for the `Recorder` test members. On `tell` a member broadcasts and responds; on `stay` it never responds.
  */
-const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
-const unansweredWorkload = direct('silent', 'none', ({ fresh }) => ({ f: 'stay', key: 'k', value: fresh() }));
+const broadcasts = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const unansweredWorkload = directWorkload('silent', 'none', ({ fresh }) => ({
+  f: 'stay',
+  key: 'k',
+  value: fresh(),
+}));
 
 class TickingRecorder extends Recorder {
-  readonly #tick: () => void;
+  readonly #scheduleTick: () => void;
 
   constructor(self: Self<BroadcastMessage>) {
     super(self);
-    this.#tick = () => self.setTimer('tick', milliseconds(10));
+    this.#scheduleTick = () => self.setTimer('tick', milliseconds(10));
   }
 
   override onStart(stored: Readonly<Record<string, Json>>): void {
     super.onStart(stored);
-    this.#tick();
+    this.#scheduleTick();
   }
 
   override onTimer(): void {
-    this.#tick();
+    this.#scheduleTick();
   }
 }
 
 function shortScenario(options: Partial<ScenarioOptions<ParticipantTypes>> = {}): Scenario<ParticipantTypes> {
   const faultPhaseUs = milliseconds(200);
-  const merged = { name: 'quick', replicas: recorders(3), paceUs: milliseconds(10), faultPhaseUs, ...options };
+  const merged = {
+    name: 'quick',
+    replicas: createRecorderProtocol(3),
+    paceUs: milliseconds(10),
+    faultPhaseUs,
+    ...options,
+  };
   return scenario(merged).always({ name: 'Anything', holds: () => true });
 }
 
 describe('a scenario', () => {
   it('is immutable: each method returns a new one', () => {
     const base = shortScenario();
-    const before = JSON.stringify(base.spec);
+    const originalSpec = JSON.stringify(base.spec);
     const derived = [
       base.workload(broadcasts),
       base.faults(crash()),
@@ -58,7 +68,7 @@ describe('a scenario', () => {
       base.check(check('five', () => ({ result: 'valid', sentence: '' }))),
     ];
     expect(new Set([base, ...derived]).size).toBe(derived.length + 1);
-    expect(JSON.stringify(base.spec)).toBe(before);
+    expect(JSON.stringify(base.spec)).toBe(originalSpec);
     const changedFields = derived.map(({ spec }) =>
       Object.keys(spec).filter((field) => spec[field as keyof typeof spec] !== base.spec[field as keyof typeof spec]),
     );
@@ -89,7 +99,7 @@ describe('a scenario', () => {
   });
 
   it('can be explored only if its protocol supports it', () => {
-    const { explore: _, ...unexplorableProtocol } = recorders(2);
+    const { explore: _, ...unexplorableProtocol } = createRecorderProtocol(2);
     expect(() => scenario({ replicas: unexplorableProtocol }).explore()).toThrow(
       expect.objectContaining({ code: 'NotExplorable' }),
     );
@@ -100,7 +110,7 @@ describe('a scenario', () => {
     if (trace === null) throw new Error('expected the recorded run to have a trace');
     const expectedError = { code: 'TraceDoesNotFit' };
     expect(() =>
-      shortScenario({ replicas: recorders(4) })
+      shortScenario({ replicas: createRecorderProtocol(4) })
         .workload(broadcasts)
         .replay(trace),
     ).toThrow(expect.objectContaining(expectedError));
@@ -123,7 +133,7 @@ describe('the invariants of a scenario', () => {
 
   it('a participant invariant is skipped if `always` selects only other invariants', () => {
     const always = [{ name: 'Nobody lives', holds: () => 'somebody lives' }];
-    const failingScenario = shortScenario({ replicas: recorders(1, { always }) }).workload(broadcasts);
+    const failingScenario = shortScenario({ replicas: createRecorderProtocol(1, { always }) }).workload(broadcasts);
     expect(failingScenario.record(1).violation).toMatchObject({ rule: 'Nobody lives', sentence: 'somebody lives' });
     expect(failingScenario.always({ rule: 'Nobody lives' }).record(1).violation?.rule).toBe('Nobody lives');
     expect(failingScenario.always({ rule: 'Another' }).record(1).violation).toBeNull();
@@ -156,13 +166,13 @@ describe('a campaign', () => {
   });
 
   it('counts events, with the same totals when separate seed ranges are merged (D5)', () => {
-    const underTest = shortScenario().workload(broadcasts).faults(swarm(crash(), pause()));
-    const whole = underTest.run({ seeds: 10 });
-    expect(addReports(underTest.run({ seeds: 4 }), underTest.run({ seeds: 6, from: 5 }))).toEqual(whole);
-    expect(whole.seeds).toBe(10);
-    expect(whole.operations.ok).toBeGreaterThan(100);
-    expect(whole.faults.crash).toBeGreaterThan(0);
-    expect(whole.frames.sent).toBeGreaterThan(100);
+    const faultyScenario = shortScenario().workload(broadcasts).faults(swarm(crash(), pause()));
+    const fullReport = faultyScenario.run({ seeds: 10 });
+    expect(addReports(faultyScenario.run({ seeds: 4 }), faultyScenario.run({ seeds: 6, from: 5 }))).toEqual(fullReport);
+    expect(fullReport.seeds).toBe(10);
+    expect(fullReport.operations.ok).toBeGreaterThan(100);
+    expect(fullReport.faults.crash).toBeGreaterThan(0);
+    expect(fullReport.frames.sent).toBeGreaterThan(100);
   });
 
   it('ends when onSeed returns false', () => {
@@ -193,7 +203,9 @@ describe('after the faults have ended', () => {
 
   it('an `eventually` property must hold before its deadline (D7)', () => {
     // These members have a periodic timer, because predicates are evaluated only after events.
-    const tickingScenario = shortScenario({ replicas: recorders(3, { create: (self) => new TickingRecorder(self) }) });
+    const tickingScenario = shortScenario({
+      replicas: createRecorderProtocol(3, { create: (self) => new TickingRecorder(self) }),
+    });
     const holdsAfter = (ms: number) => (view: { readonly simulation: { readonly nowUs: number } }) =>
       view.simulation.nowUs >= milliseconds(ms);
     const withinUs = milliseconds(500);
@@ -203,8 +215,10 @@ describe('after the faults have ended', () => {
   });
 
   it('members that never settle cause a violation that says what is missing (D7)', () => {
-    const unsettled = recorders(3, { settled: (states) => `${states.length} members are restless` });
-    const report = shortScenario({ replicas: unsettled })
+    const neverSettlingProtocol = createRecorderProtocol(3, {
+      settled: (states) => `${states.length} members are restless`,
+    });
+    const report = shortScenario({ replicas: neverSettlingProtocol })
       .eventually('rest', { withinUs: seconds(1) })
       .record(1);
     expect(report.violation?.sentence).toBe(
@@ -242,7 +256,11 @@ describe("clients' history", () => {
   });
 
   it('is well-formed under faults, and never records a read as `info` (D6)', () => {
-    const reads = direct('reads', 'none', ({ draw }) => ({ f: draw(2) === 0 ? 'read' : 'stay', key: '', value: null }));
+    const reads = directWorkload('reads', 'none', ({ draw }) => ({
+      f: draw(2) === 0 ? 'read' : 'stay',
+      key: '',
+      value: null,
+    }));
     const { history } = shortScenario({ timeoutUs: milliseconds(30) })
       .workload(reads)
       .faults(crash(), pause())

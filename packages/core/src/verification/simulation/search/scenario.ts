@@ -5,18 +5,18 @@
  */
 
 import {
+  BOOLEAN,
   COUNT,
   checkArgument,
   createValidator,
-  FLAG,
   FUNCTION,
   fields,
   INTEGER,
   listOf,
+  looseFields,
   NON_NEGATIVE,
   OBJECT,
   objectWith,
-  openFields,
   orNull,
   POSITIVE,
   STRING,
@@ -45,7 +45,7 @@ import {
 } from './spec.ts';
 import { generateVariations, type Trace } from './trace.ts';
 
-const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
+const OPTIONS_VALIDATOR = fields<ScenarioOptions<ProtocolTypes>>(
   {
     name: STRING,
     replicas: orFunction(PROTOCOL),
@@ -59,14 +59,14 @@ const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
     latency: OBJECT,
     diskSpeed: OBJECT,
     budget: OBJECT,
-    mayStop: FLAG,
+    mayStop: BOOLEAN,
   },
   'replicas',
 );
 const FAULT_OR_SWARM: Validator = (value, name) => ('swarm' in Object(value) ? null : FAULT_SOURCE(value, name));
-const CUSTOM_INVARIANT = openFields({ name: STRING, holds: FUNCTION }, 'name', 'holds');
+const CUSTOM_INVARIANT = looseFields({ name: STRING, holds: FUNCTION }, 'name', 'holds');
 const INVARIANT: Validator = (value, name) => ('rule' in Object(value) ? null : CUSTOM_INVARIANT(value, name));
-const DEADLINE = fields<Omit<Eventually<ProtocolTypes>, 'name'>>(
+const EVENTUALLY_OPTIONS = fields<Omit<Eventually<ProtocolTypes>, 'name'>>(
   {
     withinUs: createValidator((value) => typeof value === 'number' && value > 0, 'a number of microseconds above 0'),
     holds: orNull(FUNCTION),
@@ -74,7 +74,7 @@ const DEADLINE = fields<Omit<Eventually<ProtocolTypes>, 'name'>>(
   'withinUs',
 );
 const CHECK = objectWith('a check, such as linearizable()', 'begin');
-const BOUNDS = openFields({
+const BOUNDS = looseFields({
   depth: NON_NEGATIVE,
   maxStates: NON_NEGATIVE,
   timeouts: COUNT,
@@ -122,14 +122,14 @@ export class Scenario<Types extends ProtocolTypes> {
   /** Sets the workload that generates the clients' operations. */
   workload(workload: Workload<Types['request']>): Scenario<Types> {
     checkArgument(WORKLOAD, workload, 'workload', '.workload(kv.registers())');
-    return this.#with({ workload });
+    return this.#withSpec({ workload });
   }
 
   /** Sets the faults to inject. Each seed uses all of them, or with `swarm(...)` a random subset. */
   faults(...faults: readonly (FaultSource | Swarm)[]): Scenario<Types> {
     checkArgument(listOf(FAULT_OR_SWARM), faults, 'faults', '.faults(partition(), crash())');
     const sources = faults.flatMap((fault) => ('swarm' in fault ? fault.swarm : [fault]));
-    return this.#with({ faults: { sources, swarm: faults.some((fault) => 'swarm' in fault) } });
+    return this.#withSpec({ faults: { sources, swarm: faults.some((fault) => 'swarm' in fault) } });
   }
 
   /**
@@ -139,7 +139,7 @@ export class Scenario<Types extends ProtocolTypes> {
    */
   afterwards(source: FaultSource): Scenario<Types> {
     checkArgument(FAULT_SOURCE, source, 'fault', '.afterwards(crash())');
-    return this.#with({ afterwards: source });
+    return this.#withSpec({ afterwards: source });
   }
 
   /**
@@ -156,7 +156,7 @@ export class Scenario<Types extends ProtocolTypes> {
     const builtInNames = invariants.flatMap((invariant) => ('rule' in invariant ? [invariant.rule] : []));
     const custom = invariants.flatMap((invariant) => ('rule' in invariant ? [] : [invariant]));
     const { rules, always } = this.spec;
-    return this.#with({
+    return this.#withSpec({
       rules: builtInNames.length === 0 ? rules : new Set([...(rules ?? []), ...builtInNames]),
       always: [...always, ...custom],
     });
@@ -170,7 +170,7 @@ export class Scenario<Types extends ProtocolTypes> {
     const usage = ".sometimes('the leader changes', raft.leaderChanged)";
     checkArgument(STRING, name, 'name', usage);
     checkArgument(FUNCTION, predicate, 'predicate', usage);
-    return this.#with({ sometimes: [...this.spec.sometimes, { name, seen: predicate }] });
+    return this.#withSpec({ sometimes: [...this.spec.sometimes, { name, seen: predicate }] });
   }
 
   /**
@@ -183,15 +183,15 @@ export class Scenario<Types extends ProtocolTypes> {
   ): Scenario<Types> {
     const usage = ".eventually('all members agree', { withinUs: seconds(10) })";
     checkArgument(STRING, name, 'name', usage);
-    checkArgument(DEADLINE, options, 'options', usage);
+    checkArgument(EVENTUALLY_OPTIONS, options, 'options', usage);
     const { withinUs, holds = null } = options;
-    return this.#with({ eventually: [...this.spec.eventually, { name, withinUs, holds }] });
+    return this.#withSpec({ eventually: [...this.spec.eventually, { name, withinUs, holds }] });
   }
 
   /** Adds checks of the clients' history, such as `linearizable()`. */
   check(...checks: readonly Check[]): Scenario<Types> {
     checkArgument(listOf(CHECK), checks, 'checks', '.check(linearizable())');
-    return this.#with({ checks: [...this.spec.checks, ...checks] });
+    return this.#withSpec({ checks: [...this.spec.checks, ...checks] });
   }
 
   /** Runs seeds sequentially in this thread. `polder hunt` spreads seeds over several threads. */
@@ -209,7 +209,7 @@ export class Scenario<Types extends ProtocolTypes> {
   timeline(seed: number, options: TimelineOptions & RunOptions = {}): Timeline<Types> {
     const usage = 'scenario.timeline(7)';
     checkArgument(INTEGER, seed, 'seed', usage);
-    checkArgument(openFields({ trace: TRACE, checkpointEvents: POSITIVE }), options, 'options', usage);
+    checkArgument(looseFields({ trace: TRACE, checkpointEvents: POSITIVE }), options, 'options', usage);
     return new Timeline(() => new Run(this.spec, seed, options), options);
   }
 
@@ -221,7 +221,7 @@ export class Scenario<Types extends ProtocolTypes> {
   replay(trace: Trace, options: ReplayOptions = {}): RunReport {
     const usage = 'scenario.replay(parseTrace(text))';
     checkArgument(TRACE, trace, 'trace', usage);
-    checkArgument(openFields({ variations: COUNT }), options, 'options', usage);
+    checkArgument(looseFields({ variations: COUNT }), options, 'options', usage);
     const { variations = 0 } = options;
     const report = runOnce(this.spec, trace.seed, { trace });
     if (report.violation !== null || trace.violation === null) return report;
@@ -257,7 +257,7 @@ export class Scenario<Types extends ProtocolTypes> {
     return protocol.explore(bounds);
   }
 
-  #with(change: Partial<Spec<Types>>): Scenario<Types> {
+  #withSpec(change: Partial<Spec<Types>>): Scenario<Types> {
     return new Scenario({ ...this.spec, ...change });
   }
 }
@@ -268,14 +268,14 @@ export class Scenario<Types extends ProtocolTypes> {
  */
 export function scenario<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Scenario<Types> {
   checkArgument(
-    OPTIONS,
+    OPTIONS_VALIDATOR,
     options,
     'options',
-    "scenario({ replicas: await program('server.js', options) }).workload(direct(…)).faults(crash())",
+    "scenario({ replicas: await program('server.js', options) }).workload(directWorkload(…)).faults(crash())",
   );
   return new Scenario(createSpec(options));
 }
 
-function orFunction(other: Validator): Validator {
-  return (value, name) => (typeof value === 'function' ? null : other(value, name));
+function orFunction(validator: Validator): Validator {
+  return (value, name) => (typeof value === 'function' ? null : validator(value, name));
 }

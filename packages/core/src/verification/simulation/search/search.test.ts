@@ -3,8 +3,8 @@ import {
   addReports,
   check,
   crash,
-  direct,
-  idleFaults,
+  directWorkload,
+  findUnfiredFaultSources,
   leaderChurn,
   leaderReturns,
   network,
@@ -20,7 +20,7 @@ const replicas = participants({
   messages: [],
   create: (self) => ({ state: {}, onStart: () => {}, onMessage: () => {}, onOperation: (id) => self.ok(id, 1) }),
 });
-const workload = direct('asks', 'none', () => ({ f: 'ask', key: '', value: null }));
+const workload = directWorkload('asks', 'none', () => ({ f: 'ask', key: '', value: null }));
 const echoScenario = scenario({ replicas, faultPhaseUs: 1_000_000, thinkUs: 200_000 }).workload(workload);
 const acceptAll = check('Anything', () => ({ result: 'valid', sentence: '' }));
 const rejectAll = check('Never', () => ({ result: 'invalid', sentence: 'it is wrong' }));
@@ -28,19 +28,19 @@ const rejectAll = check('Never', () => ({ result: 'invalid', sentence: 'it is wr
 test('a multi-seed report lists the fault sources that never injected a fault, not counting repairs', () => {
   const faultyScenario = echoScenario.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(acceptAll);
   const report = faultyScenario.run({ seeds: 12 });
-  expect(idleFaults(report)).toEqual(['partition', 'leader churn', 'leader returns']);
+  expect(findUnfiredFaultSources(report)).toEqual(['partition', 'leader churn', 'leader returns']);
   expect(addReports(faultyScenario.run({ seeds: 5 }), faultyScenario.run({ from: 6, seeds: 7 })).struck).toEqual(
     report.struck,
   );
   // For each fault source, `struck` counts the seeds in which it injected a fault. Reports from older versions lack
   // this field.
   const { struck: _, ...legacyReport } = report;
-  expect(idleFaults(addReports(report, legacyReport))).toEqual([]);
+  expect(findUnfiredFaultSources(addReports(report, legacyReport))).toEqual([]);
 });
 
 test('a slow network counts as a fault, although it drops no frames', () => {
   const slowScenario = echoScenario.faults(network.slow()).check(acceptAll);
-  expect(idleFaults(slowScenario.run({ seeds: 2 }))).toEqual([]);
+  expect(findUnfiredFaultSources(slowScenario.run({ seeds: 2 }))).toEqual([]);
 });
 
 test('a fault that waits for a crash point is attributed to its source', () => {

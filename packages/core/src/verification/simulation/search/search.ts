@@ -1,6 +1,6 @@
 /** Runs many seeds of one scenario sequentially. Seeds are independent, so reports on separate ranges can be merged. */
 
-import { checkArgument, FUNCTION, INTEGER, listOf, NON_NEGATIVE, openFields } from '../../../base/argument-checks.ts';
+import { checkArgument, FUNCTION, INTEGER, listOf, looseFields, NON_NEGATIVE } from '../../../base/argument-checks.ts';
 import { REPORT } from '../argument-kinds.ts';
 import { describeViolation } from '../errors.ts';
 import type { FaultType } from '../faults/index.ts';
@@ -14,7 +14,7 @@ import { DETERMINISM, runWithSelfTests, type Trials } from './scenario-self-test
 import type { Spec } from './spec.ts';
 import type { TracedViolation } from './trace.ts';
 
-const OPTIONS = openFields({ seeds: NON_NEGATIVE, from: INTEGER, onSeed: FUNCTION }, 'seeds');
+const OPTIONS_VALIDATOR = looseFields({ seeds: NON_NEGATIVE, from: INTEGER, onSeed: FUNCTION }, 'seeds');
 
 /** Options of a campaign: one scenario run with many seeds. */
 export interface CampaignOptions {
@@ -75,7 +75,7 @@ export function unreachedConditions(report: CampaignReport): string[] {
  * Returns the fault sources that never injected a fault, such as `leaderChurn` in a protocol without leaders. The
  * campaign proves nothing about these faults.
  */
-export function idleFaults(report: CampaignReport): string[] {
+export function findUnfiredFaultSources(report: CampaignReport): string[] {
   checkArgument(REPORT, report, 'report', 'idleFaults(scenario.run({ seeds: 100 }))');
   const { struck = {} } = report;
   return Object.keys(struck).filter((name) => struck[name] === 0);
@@ -135,13 +135,13 @@ export function* campaign<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   options: CampaignOptions,
 ): Trials<Types, CampaignReport> {
-  checkArgument(OPTIONS, options, 'options', 'scenario.run({ seeds: 100 })');
+  checkArgument(OPTIONS_VALIDATOR, options, 'options', 'scenario.run({ seeds: 100 })');
   const { seeds, from = 1, onSeed } = options;
   let total = emptyReport(spec);
   try {
     for (let seed = from; seed < from + seeds; seed++) {
       const { report, scenarioErrors, evidence } = yield* runWithSelfTests(spec, seed, total.evidence);
-      const seedReport = reportOf(spec, report);
+      const seedReport = toCampaignReport(spec, report);
       total = addReports(total, { ...seedReport, violations: [...seedReport.violations, ...scenarioErrors], evidence });
       if (onSeed?.(report) === false) break;
     }
@@ -164,7 +164,7 @@ function withViolations(error: unknown, violations: readonly FoundViolation[]): 
 }
 
 /** Turns the report of one run into a campaign report. */
-export function reportOf<Types extends ProtocolTypes>(spec: Spec<Types>, run: RunReport): CampaignReport {
+export function toCampaignReport<Types extends ProtocolTypes>(spec: Spec<Types>, run: RunReport): CampaignReport {
   return {
     scenario: spec.name,
     seeds: 1,
@@ -196,7 +196,7 @@ export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport
       firstUndecided,
       responses: (a.responses ?? b.responses) && addResponses(a.responses ?? {}, b.responses ?? {}),
       evidence: evidence ?? a.evidence ?? b.evidence,
-      struck: a.struck && b.struck && sum(a.struck, b.struck),
+      struck: a.struck && b.struck && sumCounts(a.struck, b.struck),
     }),
     scenario: a.scenario,
     seeds: a.seeds + b.seeds,
@@ -207,16 +207,16 @@ export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport
     undecided: a.undecided + b.undecided,
     events: a.events + b.events,
     simulatedUs: a.simulatedUs + b.simulatedUs,
-    counts: sum(a.counts, b.counts),
-    faults: sum(a.faults, b.faults),
-    operations: sum(a.operations, b.operations),
-    frames: sum(a.frames, b.frames),
+    counts: sumCounts(a.counts, b.counts),
+    faults: sumCounts(a.faults, b.faults),
+    operations: sumCounts(a.operations, b.operations),
+    frames: sumCounts(a.frames, b.frames),
     stopped: a.stopped + b.stopped,
-    sometimes: sum(a.sometimes, b.sometimes),
+    sometimes: sumCounts(a.sometimes, b.sometimes),
   };
 }
 
-function sum<T extends Readonly<Partial<Record<string, number>>>>(a: T, b: T): T {
+function sumCounts<T extends Readonly<Partial<Record<string, number>>>>(a: T, b: T): T {
   const total: Record<string, number> = {};
   for (const part of [a, b]) {
     for (const [name, count] of Object.entries(part)) total[name] = (total[name] ?? 0) + (count ?? 0);

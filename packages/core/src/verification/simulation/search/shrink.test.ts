@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { crash, type FaultType, network, partition, pause } from '../faults/index.ts';
 import type { ParticipantTypes } from '../participants/index.ts';
-import { recorders } from '../participants/recorder.test-support.ts';
-import { direct } from '../workloads/index.ts';
-import { readsAndWrites, registerScenario } from './register.test-support.ts';
+import { createRecorderProtocol } from '../participants/recorder.test-support.ts';
+import { directWorkload } from '../workloads/index.ts';
+import { createRegisterScenario, readsAndWrites } from './register.test-support.ts';
 import { type Scenario, scenario } from './scenario.ts';
 import { milliseconds, type View } from './spec.ts';
 import type { Trace } from './trace.ts';
@@ -11,15 +11,15 @@ import type { Trace } from './trace.ts';
 type RunView = View<ParticipantTypes>;
 
 /** Returns a scenario with many faults and one invariant, which is violated as soon as `isViolated` returns true. */
-function withInvariant(name: string, isViolated: (view: RunView) => boolean): Scenario<ParticipantTypes> {
+function scenarioWithInvariant(name: string, isViolated: (view: RunView) => boolean): Scenario<ParticipantTypes> {
   return scenario({
     name: 'promising',
-    replicas: (_, members = 4) => recorders(members),
+    replicas: (_, members = 4) => createRecorderProtocol(members),
     paceUs: milliseconds(20),
     faultPhaseUs: milliseconds(600),
     timeoutUs: milliseconds(50),
   })
-    .workload(direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
+    .workload(directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
     .faults(partition(), crash(), pause(), network.lossy())
     .always({ name, holds: (view) => !isViolated(view) || `${name} is broken` });
 }
@@ -43,7 +43,7 @@ const listStepKinds = (trace: Trace): string[] =>
 
 describe('shrinking', () => {
   it('keeps only the necessary fault, with the fewest members and the shortest time', () => {
-    const failingScenario = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
+    const failingScenario = scenarioWithInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
     const trace = findFailingTrace(failingScenario);
     expect(trace.script.length).toBeGreaterThan(10);
     const shrinkResult = failingScenario.shrink(trace);
@@ -60,20 +60,23 @@ describe('shrinking', () => {
   });
 
   it('keeps two faults if both are needed, and an operation if it is needed', () => {
-    const twoFaultScenario = withInvariant('Not both', (view) => hasFault(view, 'pause') && hasFault(view, 'crash'));
+    const twoFaultScenario = scenarioWithInvariant(
+      'Not both',
+      (view) => hasFault(view, 'pause') && hasFault(view, 'crash'),
+    );
     expect(listStepKinds(twoFaultScenario.shrink(findFailingTrace(twoFaultScenario)).trace)).toEqual([
       'crash',
       'pause',
     ]);
     // A client whose member is paused or dies never learns the outcome.
-    const unknownOutcomeScenario = withInvariant('No doubt', ({ operations }) => operations.info > 0);
+    const unknownOutcomeScenario = scenarioWithInvariant('No doubt', ({ operations }) => operations.info > 0);
     const { trace } = unknownOutcomeScenario.shrink(findFailingTrace(unknownOutcomeScenario));
     expect(trace.script).toHaveLength(2);
     expect(listStepKinds(trace)).toContain('tell');
   });
 
   it('keeps only the one frame loss that the violation needs', () => {
-    const failingScenario = withInvariant(
+    const failingScenario = scenarioWithInvariant(
       'Paused or lossy',
       (view) => hasFault(view, 'pause') && view.simulation.network.counts.lost > 0,
     );
@@ -85,26 +88,26 @@ describe('shrinking', () => {
   });
 
   it('removes steps that only shift the indexes of frames', () => {
-    const { violations } = registerScenario().run({ seeds: 30, from: 1 });
+    const { violations } = createRegisterScenario().run({ seeds: 30, from: 1 });
     expect(violations.length).toBeGreaterThan(1);
     for (const { seed } of violations.slice(0, 3)) {
-      const { trace } = registerScenario().shrink(registerScenario().record(seed).trace as Trace);
+      const { trace } = createRegisterScenario().shrink(createRegisterScenario().record(seed).trace as Trace);
       expect(trace.script.length, `seed ${seed}`).toBeLessThanOrEqual(6);
     }
   });
 
   it('produces a trace that still reproduces the violation if the workload changes', () => {
-    const { violations } = registerScenario().run({ seeds: 30 });
+    const { violations } = createRegisterScenario().run({ seeds: 30 });
     for (const { seed } of violations.slice(0, 3)) {
-      const { trace, report } = registerScenario().shrink(registerScenario().record(seed).trace as Trace);
+      const { trace, report } = createRegisterScenario().shrink(createRegisterScenario().record(seed).trace as Trace);
       const invocations = report.history.filter(({ type }) => type === 'invoke');
       expect(invocations.length, `seed ${seed}`).toBe(trace.script.filter((step) => step.do === 'operation').length);
-      expect(registerScenario().workload(readsAndWrites(9)).replay(trace).violation).toEqual(trace.violation);
+      expect(createRegisterScenario().workload(readsAndWrites(9)).replay(trace).violation).toEqual(trace.violation);
     }
   });
 
   it('preserves the violated invariant, even if a smaller trace violates another one', () => {
-    const failingScenario = withInvariant(
+    const failingScenario = scenarioWithInvariant(
       'Not both',
       (view) => hasFault(view, 'pause') && hasFault(view, 'crash'),
     ).always({
@@ -118,7 +121,7 @@ describe('shrinking', () => {
   });
 
   it('reports its progress, and says that the result is not minimal if it was stopped early', () => {
-    const failingScenario = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
+    const failingScenario = scenarioWithInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
     const sizes: number[] = [];
     const shrinkResult = failingScenario.shrink(findFailingTrace(failingScenario), {
       maxRuns: 4,
@@ -133,7 +136,7 @@ describe('shrinking', () => {
   });
 
   it('rejects a trace without a violation', () => {
-    const failingScenario = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
+    const failingScenario = scenarioWithInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
     const trace = { ...findFailingTrace(failingScenario), script: [] };
     expect(() => failingScenario.shrink(trace)).toThrow(expect.objectContaining({ code: 'NothingToShrink' }));
   });

@@ -3,7 +3,7 @@
  * members and time. Each candidate is replayed, and kept if it violates the same invariant.
  */
 import { PolderError } from '../../../base/error.ts';
-import { budgetFor, FAULTS } from '../faults/index.ts';
+import { defaultFaultBudget, FAULTS } from '../faults/index.ts';
 import type { RunReport } from './run-state.ts';
 import { generateVariations, type ScriptStep, type Trace, type TracedFrame } from './trace.ts';
 
@@ -11,7 +11,7 @@ import { generateVariations, type ScriptStep, type Trace, type TracedFrame } fro
  * Number of timing variations to try per candidate. `perRemovedGroup` applies to a candidate without one group of
  * operations, and `lastQuarterOnly` to the candidate that keeps only the last quarter of the operations.
  */
-const VARIATIONS = { group: 8, allButLastQuarter: 30 } as const;
+const VARIATION_COUNTS = { perRemovedGroup: 8, lastQuarterOnly: 30 } as const;
 /** The maximum number of events over all variations of one candidate, so that only short runs get many variations. */
 const MAX_VARIATION_EVENTS = 1_000;
 
@@ -90,19 +90,19 @@ export function shrink(replay: (trace: Trace) => RunReport, trace: Trace, option
 
 class Shrinker {
   readonly #options: ShrinkOptions;
-  readonly #rule: string | undefined;
-  readonly #unanswered: ReadonlySet<string>;
-  #best: Trace;
-  #report: RunReport;
-  #runs = 0;
-  #stopped = false;
+  readonly #violatedRule: string | undefined;
+  readonly #originalTimeouts: ReadonlySet<string>;
+  #bestTrace: Trace;
+  #bestReport: RunReport;
+  #runCount = 0;
+  #isStopped = false;
 
   constructor(trace: Trace, report: RunReport, options: ShrinkOptions) {
     this.#options = options;
-    this.#rule = report.violation?.rule;
-    this.#unanswered = new Set(report.unanswered);
-    this.#report = report;
-    this.#best = toPlayedTrace(trace, report);
+    this.#violatedRule = report.violation?.rule;
+    this.#originalTimeouts = new Set(report.unanswered);
+    this.#bestReport = report;
+    this.#bestTrace = toPlayedTrace(trace, report);
   }
 
   *shrink(): ShrinkSearch<ShrinkResult> {
@@ -110,19 +110,19 @@ class Shrinker {
     yield* this.#shortenTime();
     let previousSize: string;
     do {
-      previousSize = sizeSignature(this.#best);
+      previousSize = sizeSignature(this.#bestTrace);
       yield* this.#reduceFrames();
       yield* this.#reduceScript('fault');
       yield* this.#reduceScript('operation');
       yield* this.#reduceMembers();
       yield* this.#shortenTime();
       yield* this.#closeGaps();
-    } while (sizeSignature(this.#best) !== previousSize && !this.#isExhausted);
-    return { trace: this.#best, report: this.#report, runs: this.#runs, minimal: !this.#isExhausted };
+    } while (sizeSignature(this.#bestTrace) !== previousSize && !this.#shouldStop);
+    return { trace: this.#bestTrace, report: this.#bestReport, runs: this.#runCount, minimal: !this.#shouldStop };
   }
 
-  get #isExhausted(): boolean {
-    return this.#stopped || this.#runs >= (this.#options.maxRuns ?? 2_000);
+  get #shouldStop(): boolean {
+    return this.#isStopped || this.#runCount >= (this.#options.maxRuns ?? 2_000);
   }
 
   /**
@@ -131,14 +131,14 @@ class Shrinker {
    * than the original bug.
    */
   #hasNewTimeout({ unanswered = [] }: RunReport): boolean {
-    return unanswered.some((name) => !this.#unanswered.has(name));
+    return unanswered.some((name) => !this.#originalTimeouts.has(name));
   }
 
   /** Runs a candidate. If it violates the same invariant, it becomes the best trace so far. */
-  *#try(candidate: Trace): ShrinkSearch<boolean> {
-    this.#stopped ||= this.#options.isOver?.() === true;
-    if (this.#isExhausted) return false;
-    this.#runs++;
+  *#tryCandidate(candidate: Trace): ShrinkSearch<boolean> {
+    this.#isStopped ||= this.#options.isOver?.() === true;
+    if (this.#shouldStop) return false;
+    this.#runCount++;
     let report: RunReport;
     try {
       report = yield candidate;
@@ -148,19 +148,19 @@ class Shrinker {
       this.#options.onError(error);
       return false;
     }
-    if (report.violation?.rule !== this.#rule || this.#hasNewTimeout(report)) return false;
-    this.#best = toPlayedTrace(candidate, report);
-    this.#report = report;
-    const { script, frames } = this.#best;
-    const count = (kind: ScriptStep['do']): number => script.filter((step) => step.do === kind).length;
+    if (report.violation?.rule !== this.#violatedRule || this.#hasNewTimeout(report)) return false;
+    this.#bestTrace = toPlayedTrace(candidate, report);
+    this.#bestReport = report;
+    const { script, frames } = this.#bestTrace;
+    const countSteps = (kind: ScriptStep['do']): number => script.filter((step) => step.do === kind).length;
     const progress = {
-      runs: this.#runs,
-      operations: count('operation'),
-      faults: count('fault'),
+      runs: this.#runCount,
+      operations: countSteps('operation'),
+      faults: countSteps('fault'),
       frames: frames.length,
-      best: this.#best,
+      best: this.#bestTrace,
     };
-    if (this.#options.onProgress?.(progress) === false) this.#stopped = true;
+    if (this.#options.onProgress?.(progress) === false) this.#isStopped = true;
     return true;
   }
 
@@ -169,11 +169,11 @@ class Shrinker {
    * of all later operations, so without jitter, many unrelated operations would seem necessary for a timing-sensitive
    * violation.
    */
-  *#tryWithJitter(candidate: Trace, variationsMax: number): ShrinkSearch<boolean> {
-    if (yield* this.#try(candidate)) return true;
-    const affordableVariations = Math.floor(MAX_VARIATION_EVENTS / Math.max(1, this.#report.events));
-    for (const variation of generateVariations(candidate, Math.min(affordableVariations, variationsMax))) {
-      if (yield* this.#try(variation)) return true;
+  *#tryWithJitter(candidate: Trace, maxVariations: number): ShrinkSearch<boolean> {
+    if (yield* this.#tryCandidate(candidate)) return true;
+    const affordableVariations = Math.floor(MAX_VARIATION_EVENTS / Math.max(1, this.#bestReport.events));
+    for (const variation of generateVariations(candidate, Math.min(affordableVariations, maxVariations))) {
+      if (yield* this.#tryCandidate(variation)) return true;
     }
     return false;
   }
@@ -183,27 +183,30 @@ class Shrinker {
    * a liveness violation stays unchanged, because that violation appears only while clients keep sending.
    */
   *#completeTrace(): ShrinkSearch<void> {
-    const { trace } = this.#report;
-    if (this.#best.complete !== true && trace !== null) yield* this.#try(trace);
+    const { trace } = this.#bestReport;
+    if (this.#bestTrace.complete !== true && trace !== null) yield* this.#tryCandidate(trace);
   }
 
   *#reduceFrames(): ShrinkSearch<void> {
     yield* this.#reduce(
-      () => this.#best.frames,
-      (frames: readonly TracedFrame[]) => ({ ...this.#best, frames }),
+      () => this.#bestTrace.frames,
+      (frames: readonly TracedFrame[]) => ({ ...this.#bestTrace, frames }),
     );
   }
 
   *#reduceScript(kind: ScriptStep['do']): ShrinkSearch<void> {
-    const steps = (): ScriptStep[] => this.#best.script.filter((step) => step.do === kind);
-    const withSteps = (kept: readonly ScriptStep[]): Trace => {
-      const keptSteps = new Set(kept);
-      return { ...this.#best, script: this.#best.script.filter((step) => step.do !== kind || keptSteps.has(step)) };
+    const getSteps = (): ScriptStep[] => this.#bestTrace.script.filter((step) => step.do === kind);
+    const withSteps = (stepsToKeep: readonly ScriptStep[]): Trace => {
+      const keptSteps = new Set(stepsToKeep);
+      return {
+        ...this.#bestTrace,
+        script: this.#bestTrace.script.filter((step) => step.do !== kind || keptSteps.has(step)),
+      };
     };
-    if (kind === 'fault') return yield* this.#reduce(steps, withSteps);
-    const lastQuarter = steps().slice(-(steps().length >> 2));
-    if (lastQuarter.length > 1) yield* this.#tryWithJitter(withSteps(lastQuarter), VARIATIONS.allButLastQuarter);
-    yield* this.#reduce(steps, withSteps, VARIATIONS.group);
+    if (kind === 'fault') return yield* this.#reduce(getSteps, withSteps);
+    const lastQuarter = getSteps().slice(-(getSteps().length >> 2));
+    if (lastQuarter.length > 1) yield* this.#tryWithJitter(withSteps(lastQuarter), VARIATION_COUNTS.lastQuarterOnly);
+    yield* this.#reduce(getSteps, withSteps, VARIATION_COUNTS.perRemovedGroup);
   }
 
   /**
@@ -211,18 +214,18 @@ class Shrinker {
    * least likely to matter.
    */
   *#reduce<Item>(
-    items: () => readonly Item[],
+    getItems: () => readonly Item[],
     withItems: (items: readonly Item[]) => Trace,
-    variationsMax = 0,
+    maxVariations = 0,
   ): ShrinkSearch<void> {
-    if (items().length === 0 || (yield* this.#try(withItems([])))) return;
-    for (let size = items().length >> 1; size >= 1; size = size >> 1) {
-      for (let end = items().length; end > 0 && !this.#isExhausted; end -= size) {
-        const currentItems = items();
+    if (getItems().length === 0 || (yield* this.#tryCandidate(withItems([])))) return;
+    for (let size = getItems().length >> 1; size >= 1; size = size >> 1) {
+      for (let end = getItems().length; end > 0 && !this.#shouldStop; end -= size) {
+        const currentItems = getItems();
         const start = Math.max(0, end - size);
         yield* this.#tryWithJitter(
           withItems([...currentItems.slice(0, start), ...currentItems.slice(end)]),
-          variationsMax,
+          maxVariations,
         );
       }
     }
@@ -230,43 +233,60 @@ class Shrinker {
 
   /** Removes members from the highest ID down, with every step and frame that names them. */
   *#reduceMembers(): ShrinkSearch<void> {
-    while (this.#best.members > 1) {
-      const removed = this.#best.members;
-      const members = removed - 1;
-      const script = this.#best.script.map((step) => removeMember(step, removed)).filter((step) => step !== null);
-      const frames = this.#best.frames.filter((frame) => frame.from !== removed && frame.to !== removed);
+    while (this.#bestTrace.members > 1) {
+      const removedId = this.#bestTrace.members;
+      const members = removedId - 1;
+      const script = this.#bestTrace.script
+        .map((step) => removeMember(step, removedId))
+        .filter((step) => step !== null);
+      const frames = this.#bestTrace.frames.filter((frame) => frame.from !== removedId && frame.to !== removedId);
       // A smaller cluster tolerates less disk damage, and a violation beyond the fault budget proves nothing.
-      if (getDamagedMembers(script).size > budgetFor(members).damagedMembers) return;
-      if (!(yield* this.#try({ ...this.#best, members, script, frames }))) return;
+      if (getDamagedMembers(script).size > defaultFaultBudget(members).damagedMembers) return;
+      if (!(yield* this.#tryCandidate({ ...this.#bestTrace, members, script, frames }))) return;
     }
   }
 
   /** Removes everything after the violation, and shortens the fault phase to what the script needs. */
   *#shortenTime(): ShrinkSearch<void> {
-    const { violation, script, troubleUs } = this.#best;
+    const { violation, script, troubleUs } = this.#bestTrace;
     const atUs = violation?.atUs ?? troubleUs;
     if (atUs < troubleUs) {
-      yield* this.#try({ ...this.#best, troubleUs: atUs + 1, script: script.filter((step) => step.atUs <= atUs) });
+      yield* this.#tryCandidate({
+        ...this.#bestTrace,
+        troubleUs: atUs + 1,
+        script: script.filter((step) => step.atUs <= atUs),
+      });
       return;
     }
     const lastUs = Math.max(1, ...script.map((step) => step.atUs));
     for (const shorterUs of [lastUs, lastUs + ((troubleUs - lastUs) >> 2), lastUs + ((troubleUs - lastUs) >> 1)]) {
-      if (shorterUs < this.#best.troubleUs && (yield* this.#try({ ...this.#best, troubleUs: shorterUs }))) return;
+      if (
+        shorterUs < this.#bestTrace.troubleUs &&
+        (yield* this.#tryCandidate({ ...this.#bestTrace, troubleUs: shorterUs }))
+      )
+        return;
     }
   }
 
   /** Repeatedly halves the time between consecutive steps, as long as the trace still fails. */
   *#closeGaps(): ShrinkSearch<void> {
-    for (let i = 0; i < this.#best.script.length && !this.#isExhausted; i++) {
+    for (let i = 0; i < this.#bestTrace.script.length && !this.#shouldStop; i++) {
       for (;;) {
-        const { script, troubleUs } = this.#best;
+        const { script, troubleUs } = this.#bestTrace;
         const previousUs = script[i - 1]?.atUs ?? 0;
         const gapUs = (script[i]?.atUs ?? 0) - previousUs;
         if (gapUs < 2_000) break;
         const shiftUs = gapUs >> 1;
         const shiftedScript = script.map((step, j) => (j < i ? step : { ...step, atUs: step.atUs - shiftUs }));
-        const frames = this.#best.frames.map((frame) => shiftFrameEarlier(frame, previousUs + gapUs, shiftUs));
-        if (!(yield* this.#try({ ...this.#best, script: shiftedScript, frames, troubleUs: troubleUs - shiftUs })))
+        const frames = this.#bestTrace.frames.map((frame) => shiftFrameEarlier(frame, previousUs + gapUs, shiftUs));
+        if (
+          !(yield* this.#tryCandidate({
+            ...this.#bestTrace,
+            script: shiftedScript,
+            frames,
+            troubleUs: troubleUs - shiftUs,
+          }))
+        )
           break;
       }
     }
@@ -274,9 +294,9 @@ class Shrinker {
 }
 
 /** Returns the trace as it was actually played, for example without frames that were never sent. */
-function toPlayedTrace(trace: Trace, { trace: played, violation, hashes }: RunReport): Trace {
-  if (played === null) return { ...trace, violation, hashes };
-  return trace.complete === true ? played : { ...trace, frames: played.frames, violation, hashes };
+function toPlayedTrace(trace: Trace, { trace: playedTrace, violation, hashes }: RunReport): Trace {
+  if (playedTrace === null) return { ...trace, violation, hashes };
+  return trace.complete === true ? playedTrace : { ...trace, frames: playedTrace.frames, violation, hashes };
 }
 
 /** Adjusts a frame's `sinceUs` after all steps at or after `stepUs` were moved earlier by `shiftUs`. */
@@ -286,12 +306,12 @@ function shiftFrameEarlier(frame: TracedFrame, stepUs: number, shiftUs: number):
 }
 
 function getDamagedMembers(script: readonly ScriptStep[]): Set<number> {
-  const damaged = new Set<number>();
+  const damagedMembers = new Set<number>();
   for (const step of script) {
     if (step.do !== 'fault' || FAULTS[step.fault.type].costs === 'nothing' || !('member' in step.fault)) continue;
-    damaged.add(step.fault.member);
+    damagedMembers.add(step.fault.member);
   }
-  return damaged;
+  return damagedMembers;
 }
 
 function sizeSignature({ script, frames, members, troubleUs }: Trace): string {
@@ -299,11 +319,11 @@ function sizeSignature({ script, frames, members, troubleUs }: Trace): string {
 }
 
 /** Returns the step for a cluster without the member `removedId`, or null if nothing of the step is left. */
-function removeMember(step: ScriptStep, removed: number): ScriptStep | null {
-  if (step.do === 'operation') return step.operation.member === removed ? null : step;
+function removeMember(step: ScriptStep, removedId: number): ScriptStep | null {
+  if (step.do === 'operation') return step.operation.member === removedId ? null : step;
   const { fault } = step;
-  if ('member' in fault) return fault.member === removed ? null : step;
+  if ('member' in fault) return fault.member === removedId ? null : step;
   if (fault.type !== 'partition') return step;
-  const links = fault.links.filter((link) => !link.includes(removed));
+  const links = fault.links.filter((link) => !link.includes(removedId));
   return links.length === 0 ? null : { ...step, fault: { ...fault, links } };
 }

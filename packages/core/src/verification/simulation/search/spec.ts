@@ -60,8 +60,8 @@ export interface View<Types extends ProtocolTypes> {
 }
 
 /** Returns a predicate for `sometimes`: the protocol has counted `name` at least once. */
-export function counted(name: string): (view: Pick<View<never>, 'counts'>) => boolean {
-  checkArgument(STRING, name, 'name', "counted('elections')");
+export function hasOccurred(name: string): (view: Pick<View<never>, 'counts'>) => boolean {
+  checkArgument(STRING, name, 'name', "hasOccurred('elections')");
   return ({ counts }) => (counts[name] ?? 0) > 0;
 }
 

@@ -13,7 +13,7 @@ import type { ProtocolTypes, ViolationDetails } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import type { ScriptedOperation } from '../workloads/index.ts';
 import type { FrameOverride } from '../world/frame-names.ts';
-import { CONCERN, RandomStreams } from '../world/random-streams.ts';
+import { RandomStreams, STREAM_IDS } from '../world/random-streams.ts';
 
 /**
  * The format versions that can be read. Version 2 added `complete` and `sinceUs`, which a version 1 reader would
@@ -70,10 +70,10 @@ export interface TracedViolation {
 /** Writes a trace as JSON, with one line for each step and each frame. */
 export function formatTrace(trace: Trace): string {
   checkArgument(TRACE, trace, 'trace', 'formatTrace(scenario.record(7).trace)');
-  const { script, frames, ...head } = trace;
+  const { script, frames, ...header } = trace;
   const formatLines = (items: readonly unknown[]): string =>
     items.map((item) => `    ${JSON.stringify(item)}`).join(',\n');
-  const headerJson = JSON.stringify(head, null, 2).slice(0, -2);
+  const headerJson = JSON.stringify(header, null, 2).slice(0, -2);
   return `${headerJson},\n  "script": [\n${formatLines(script)}\n  ],\n  "frames": [\n${formatLines(frames)}\n  ]\n}\n`;
 }
 
@@ -90,7 +90,7 @@ export function parseTrace(text: string): Trace {
   if (typeof parsed !== 'object' || parsed === null) throw malformedTraceError('is not an object');
   const trace = parsed as Partial<Record<keyof Trace, unknown>>;
   if (trace.polder !== 'trace') throw malformedTraceError('does not say "polder": "trace"');
-  if (!TRACE_VERSIONS.some((known) => known === trace.version)) {
+  if (!TRACE_VERSIONS.some((version) => version === trace.version)) {
     throw malformedTraceError(`has version ${String(trace.version)}, not 1 to ${TRACE_VERSIONS.length}`);
   }
   for (const field of ['seed', 'members', 'troubleUs'] as const) {
@@ -114,8 +114,8 @@ function validateStep(step: Partial<ScriptStep>): string | null {
   if (step.do === 'fault') return typeof step.fault?.type === 'string' ? null : 'it has no fault';
   if (step.do !== 'operation' || step.operation === undefined) return 'it is neither an operation nor a fault';
   const { operation } = step;
-  const missing = INTEGER_OPERATION_FIELDS.find((name) => !Number.isSafeInteger(operation[name]));
-  return missing === undefined ? null : `its operation has no ${missing}`;
+  const missingField = INTEGER_OPERATION_FIELDS.find((name) => !Number.isSafeInteger(operation[name]));
+  return missingField === undefined ? null : `its operation has no ${missingField}`;
 }
 
 function malformedTraceError(problem: string, cause?: unknown): PolderError {
@@ -135,19 +135,19 @@ interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
 export function buildTrace<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
   { scripting: isScriptComplete, frames, script, violation, hashes }: Recording,
-  plan: Pick<Trace, 'scenario' | 'edition' | 'troubleUs' | 'complete'>,
+  parameters: Pick<Trace, 'scenario' | 'edition' | 'troubleUs' | 'complete'>,
 ): Trace {
-  const { edition = 1 } = plan;
+  const { edition = 1 } = parameters;
   const kinds = simulation.protocol.frameKinds;
   return {
     polder: 'trace',
     version: edition === 1 ? 2 : 3,
-    scenario: plan.scenario,
+    scenario: parameters.scenario,
     ...(edition === 1 ? {} : { edition }),
     seed: simulation.seed,
     members: simulation.size,
-    troubleUs: isScriptComplete ? simulation.nowUs + 1 : plan.troubleUs,
-    complete: isScriptComplete || plan.complete === true,
+    troubleUs: isScriptComplete ? simulation.nowUs + 1 : parameters.troubleUs,
+    complete: isScriptComplete || parameters.complete === true,
     violation,
     hashes,
     script,
@@ -167,8 +167,8 @@ const MAX_JITTER_US = 100;
 export function* generateVariations(trace: Trace, count: number): Generator<Trace, void> {
   if (trace.script.some((step) => step.do === 'fault' && FAULTS[step.fault.type].costs === 'damage')) return;
   const random = new RandomStreams(1);
-  const stretch = (us: number): number => {
-    const factor = SCALE_PERMILLE.min + random.below(CONCERN.plan, 0, SCALE_PERMILLE.max - SCALE_PERMILLE.min);
+  const scaleRandomly = (us: number): number => {
+    const factor = SCALE_PERMILLE.min + random.nextInt(STREAM_IDS.plan, 0, SCALE_PERMILLE.max - SCALE_PERMILLE.min);
     return Math.round((us * factor) / 1_000);
   };
   const originalTimes = [...new Set([0, ...trace.script.map(({ atUs }) => atUs), trace.troubleUs])].sort(
@@ -178,20 +178,20 @@ export function* generateVariations(trace: Trace, count: number): Generator<Trac
     const jitteredTimes = new Map<number, number>();
     let [previousUs, nowUs] = [0, 0];
     for (const atUs of originalTimes) {
-      nowUs += stretch(atUs - previousUs) + random.below(CONCERN.plan, 1, MAX_JITTER_US);
+      nowUs += scaleRandomly(atUs - previousUs) + random.nextInt(STREAM_IDS.plan, 1, MAX_JITTER_US);
       jitteredTimes.set(atUs, nowUs);
       previousUs = atUs;
     }
     const mapTime = (us: number): number => {
-      const last = originalTimes.findLast((atUs) => atUs <= us) ?? 0;
-      return (jitteredTimes.get(last) ?? 0) + us - last;
+      const precedingStepUs = originalTimes.findLast((atUs) => atUs <= us) ?? 0;
+      return (jitteredTimes.get(precedingStepUs) ?? 0) + us - precedingStepUs;
     };
     yield {
       ...trace,
       troubleUs: mapTime(trace.troubleUs),
       script: trace.script.map((step) => ({ ...step, atUs: mapTime(step.atUs) })),
       frames: trace.frames.map(({ sinceUs = 0, delaysUs, ...frame }) => {
-        return { ...frame, sinceUs: mapTime(sinceUs), delaysUs: delaysUs.map(stretch) };
+        return { ...frame, sinceUs: mapTime(sinceUs), delaysUs: delaysUs.map(scaleRandomly) };
       }),
     };
   }

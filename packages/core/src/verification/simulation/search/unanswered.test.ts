@@ -1,33 +1,33 @@
 import { describe, expect, it } from 'vitest';
 import { crash, disk, partition, pause } from '../faults/index.ts';
 import type { ParticipantTypes } from '../participants/index.ts';
-import { Recorder, recorders } from '../participants/recorder.test-support.ts';
-import { direct, type Intent } from '../workloads/index.ts';
+import { createRecorderProtocol, Recorder } from '../participants/recorder.test-support.ts';
+import { type ClientOperation, directWorkload } from '../workloads/index.ts';
 import { type Scenario, scenario } from './scenario.ts';
 
-const reads = direct('reads', 'none', () => ({ f: 'time', key: 'x', value: null }));
+const readWorkload = directWorkload('reads', 'none', () => ({ f: 'time', key: 'x', value: null }));
 
 /** Returns a scenario whose members ignore operations whenever `shouldDrop` returns true. */
-function droppingScenario(shouldDrop: (member: number, nowUs: number) => boolean): Scenario<ParticipantTypes> {
-  const replicas = recorders(5, {
+function createDroppingScenario(shouldDrop: (member: number, nowUs: number) => boolean): Scenario<ParticipantTypes> {
+  const replicas = createRecorderProtocol(5, {
     create: (self) => {
       const recorder = new Recorder(self);
       const handleOperation = recorder.onOperation.bind(recorder);
       return Object.assign(recorder, {
-        onOperation: (id: number, operation: Intent) => {
+        onOperation: (id: number, operation: ClientOperation) => {
           if (!shouldDrop(self.member, self.nowUs())) handleOperation(id, operation);
         },
       });
     },
   });
   return scenario({ replicas })
-    .workload(reads)
+    .workload(readWorkload)
     .always({ name: 'Anything', holds: () => true });
 }
 
 describe('an operation that nobody answers', () => {
   it('causes a Liveness violation that names the member and the operation, in a run without faults', () => {
-    const [firstViolation] = droppingScenario((member) => member === 4).run({ seeds: 5 }).violations;
+    const [firstViolation] = createDroppingScenario((member) => member === 4).run({ seeds: 5 }).violations;
     expect(firstViolation?.rule).toBe('Liveness');
     expect(firstViolation?.sentence).toContain(
       'member 4 never answered the operation "time x". Answer every operation',
@@ -35,30 +35,30 @@ describe('an operation that nobody answers', () => {
   });
 
   it('is also detected in a scenario with faults', () => {
-    const { violations } = droppingScenario((member) => member === 4)
+    const { violations } = createDroppingScenario((member) => member === 4)
       .faults(crash(), partition())
       .run({ seeds: 10 });
     expect(violations[0]?.sentence).toContain('member 4 never answered');
   });
 
   it('is named in the violation if no operation succeeds', () => {
-    const { violation } = droppingScenario(() => true).record(1);
+    const { violation } = createDroppingScenario(() => true).record(1);
     expect(violation?.sentence).toMatch(/^no operation succeeded within .*: member \d never answered/);
   });
 
   it('is not reported if members reject every operation; the violation shows the last response', () => {
-    const replicas = recorders(3, {
+    const replicas = createRecorderProtocol(3, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.fail(id, 'no leader') }),
     });
-    const { violation } = scenario({ replicas }).workload(reads).record(1);
+    const { violation } = scenario({ replicas }).workload(readWorkload).record(1);
     expect(violation?.sentence).toMatch(/^no operation succeeded within .*: the last answer was "no leader"$/);
   });
 
   it('is tolerated while members recover, and after a member has lost its disk', () => {
     // The fault phase ends after 4 s. Member 4 needs another half second to recover.
-    const recoveringScenario = droppingScenario((member, nowUs) => member === 4 && nowUs < 4_500_000);
+    const recoveringScenario = createDroppingScenario((member, nowUs) => member === 4 && nowUs < 4_500_000);
     expect(recoveringScenario.faults(pause()).run({ seeds: 10 }).violations).toEqual([]);
-    const lostDiskScenario = droppingScenario((member) => member === 4).faults(disk.lost());
+    const lostDiskScenario = createDroppingScenario((member) => member === 4).faults(disk.lost());
     const reports = [1, 2, 3].map((seed) => lostDiskScenario.record(seed));
     expect(reports.every(({ faults }) => faults.wipe !== undefined)).toBe(true);
     expect(reports.map(({ violation }) => violation)).toEqual([null, null, null]);

@@ -1,33 +1,33 @@
 import { describe, expect, it } from 'vitest';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { kv } from '../../protocols/store/workloads/kv.ts';
-import { DUPLICATE_WRITE_TRACE, readsAndWrites, registerScenario } from './register.test-support.ts';
+import { createRegisterScenario, DUPLICATE_WRITE_TRACE, readsAndWrites } from './register.test-support.ts';
 import type { ScriptStep, Trace } from './trace.ts';
 
-const getReplayWarnings = (trace: Trace, scenario = registerScenario()): readonly string[] =>
+const getReplayWarnings = (trace: Trace, scenario = createRegisterScenario()): readonly string[] =>
   scenario.replay(trace).unplayed;
-const [first, ...others] = DUPLICATE_WRITE_TRACE.script as readonly [ScriptStep, ...ScriptStep[]];
+const [firstStep, ...laterSteps] = DUPLICATE_WRITE_TRACE.script as readonly [ScriptStep, ...ScriptStep[]];
 const [frame] = DUPLICATE_WRITE_TRACE.frames;
 
 describe('a replay that cannot play all of its trace', () => {
   it('reports messages that the protocol no longer has', () => {
-    expect(registerScenario().replay(DUPLICATE_WRITE_TRACE)).toMatchObject({
+    expect(createRegisterScenario().replay(DUPLICATE_WRITE_TRACE)).toMatchObject({
       violation: { rule: 'Linearizability' },
       unplayed: [],
     });
-    expect(registerScenario('request').replay(DUPLICATE_WRITE_TRACE)).toMatchObject({
+    expect(createRegisterScenario('request').replay(DUPLICATE_WRITE_TRACE)).toMatchObject({
       violation: null,
       unplayed: ['The protocol has no message "ask". It has "request", "have".'],
     });
   });
 
   it('reports frames that were not sent, or whose link was cut', () => {
-    const complete = { ...DUPLICATE_WRITE_TRACE, version: 2, complete: true } as const;
-    const lateFrameTrace = { ...complete, frames: [{ ...frame, sinceUs: 2_000, delaysUs: [] }] } as Trace;
+    const completeTrace = { ...DUPLICATE_WRITE_TRACE, version: 2, complete: true } as const;
+    const lateFrameTrace = { ...completeTrace, frames: [{ ...frame, sinceUs: 2_000, delaysUs: [] }] } as Trace;
     expect(getReplayWarnings(lateFrameTrace)).toEqual(['Member 2 did not send "ask" number 1 after 2 ms to member 1.']);
     const links = [[2, 1]] as const;
-    const cut: ScriptStep = { atUs: 500, do: 'fault', fault: { type: 'partition', shape: 'one-way', links } };
-    expect(getReplayWarnings({ ...complete, script: [cut, first, ...others] })).toEqual([
+    const partitionStep: ScriptStep = { atUs: 500, do: 'fault', fault: { type: 'partition', shape: 'one-way', links } };
+    expect(getReplayWarnings({ ...completeTrace, script: [partitionStep, firstStep, ...laterSteps] })).toEqual([
       'The link from member 2 to 1 was cut when "ask" number 1 was sent.',
     ]);
   });
@@ -35,7 +35,7 @@ describe('a replay that cannot play all of its trace', () => {
   it('reports operations that the workload no longer generates', () => {
     const trace = { ...DUPLICATE_WRITE_TRACE, frames: [] };
     expect(getReplayWarnings(trace)).toEqual([]);
-    const readOnlyScenario = registerScenario().workload({
+    const readOnlyScenario = createRegisterScenario().workload({
       ...readsAndWrites(2),
       begin: () => ({ f: 'read', key: 'x', value: null }),
     });

@@ -2,25 +2,25 @@ import { describe, expect, it } from 'vitest';
 import type { ParticipantTypes, Self } from '../participants/index.ts';
 import {
   type BroadcastMessage,
+  createRecorderProtocol,
   Recorder,
   type RecorderState,
-  recorders,
 } from '../participants/recorder.test-support.ts';
-import { direct, done, type Intent, type Workload } from '../workloads/index.ts';
+import { type ClientOperation, directWorkload, done, type Workload } from '../workloads/index.ts';
 import { type Check, check } from './check.ts';
 import { type Scenario, scenario } from './scenario.ts';
 import { milliseconds } from './spec.ts';
 
 type TestScenario = Scenario<ParticipantTypes>;
 
-const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const broadcasts = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const settings = { paceUs: milliseconds(10), faultPhaseUs: milliseconds(200) };
 
 function shortScenario(
-  options: Parameters<typeof recorders>[1] = {},
+  options: Parameters<typeof createRecorderProtocol>[1] = {},
   workload: TestScenario['spec']['workload'] = broadcasts,
 ): TestScenario {
-  const withoutWorkload = scenario({ ...settings, replicas: recorders(3, options) });
+  const withoutWorkload = scenario({ ...settings, replicas: createRecorderProtocol(3, options) });
   return workload === null ? withoutWorkload : withoutWorkload.workload(workload);
 }
 
@@ -67,14 +67,18 @@ const cases: readonly (readonly [
     (returnValue) => shortScenario({ settled: () => returnValue }).eventually('Mine', { withinUs: 1_000 }),
     [null],
   ],
-  ['`leads`', (returnValue) => shortScenario({ leads: () => returnValue }).sometimes('Mine', leads), [true, false]],
-  ['`replicas`', (returnValue) => scenario({ ...settings, replicas: () => returnValue }), [recorders(1)]],
+  [
+    '`leads`',
+    (returnValue) => shortScenario({ leads: () => returnValue }).sometimes('Mine', readMemberStatus),
+    [true, false],
+  ],
+  ['`replicas`', (returnValue) => scenario({ ...settings, replicas: () => returnValue }), [createRecorderProtocol(1)]],
   [
     'The workload "mine"',
     (returnValue) =>
       shortScenario(
         {},
-        direct('mine', 'none', () => returnValue),
+        directWorkload('mine', 'none', () => returnValue),
       ),
     [{ f: 'time', key: '', value: null }],
   ],
@@ -91,7 +95,8 @@ const cases: readonly (readonly [
 ];
 
 const VALID = { result: 'valid', sentence: '' } as const;
-const leads = (view: { readonly simulation: { status(): unknown } }): boolean => view.simulation.status() !== null;
+const readMemberStatus = (view: { readonly simulation: { status(): unknown } }): boolean =>
+  view.simulation.status() !== null;
 
 describe('a user-supplied function of a scenario', () => {
   it.each(cases)('is named in the error when it returns an invalid value: %s', (name, build, validValues) => {
@@ -126,11 +131,15 @@ describe('a user-supplied function of a scenario', () => {
 describe('what a workload returns', () => {
   it('operation values are copied, so that later mutations do not change the history', () => {
     const sharedList: number[] = [];
-    const growingWorkload: Workload<ParticipantTypes['request']> = direct('growing', 'none', ({ fresh, known }) => {
-      sharedList.push(fresh());
-      (known('')?.value as number[] | undefined)?.push(-1);
-      return { f: 'tell', key: '', value: sharedList };
-    });
+    const growingWorkload: Workload<ParticipantTypes['request']> = directWorkload(
+      'growing',
+      'none',
+      ({ fresh, known }) => {
+        sharedList.push(fresh());
+        (known('')?.value as number[] | undefined)?.push(-1);
+        return { f: 'tell', key: '', value: sharedList };
+      },
+    );
     const { history } = shortScenario({}, growingWorkload).record(1);
     const invokedLengths = history
       .filter(({ type }) => type === 'invoke')
@@ -143,22 +152,22 @@ describe('what a workload returns', () => {
 describe('a check', () => {
   it('sees the final states of the members, null for those that are down', () => {
     const stateCounts: unknown[] = [];
-    const durability = check<RecorderState>('Nothing is lost', (history, _, states) => {
+    const durabilityCheck = check<RecorderState>('Nothing is lost', (history, _, states) => {
       stateCounts.push(states.length);
       const acknowledgedValues = history.filter(({ type }) => type === 'ok').map(({ value }) => JSON.stringify(value));
-      const lost = acknowledgedValues.find((value) => !states.some((state) => state?.heard.includes(value)));
-      return lost === undefined ? VALID : { result: 'invalid', sentence: `${lost} is nowhere` };
+      const lostValue = acknowledgedValues.find((value) => !states.some((state) => state?.callbackLog.includes(value)));
+      return lostValue === undefined ? VALID : { result: 'invalid', sentence: `${lostValue} is nowhere` };
     });
     const createScenario = (keepsValues: boolean): TestScenario => {
       const create = (self: Self<BroadcastMessage>): Recorder => {
         const recorder = new Recorder(self);
-        const onOperation = (id: number, { value }: Intent): void => {
-          if (keepsValues) recorder.state.heard.push(JSON.stringify(value));
+        const onOperation = (id: number, { value }: ClientOperation): void => {
+          if (keepsValues) recorder.state.callbackLog.push(JSON.stringify(value));
           self.ok(id, value);
         };
         return Object.assign(recorder, { onOperation });
       };
-      return shortScenario({ create }).check(durability);
+      return shortScenario({ create }).check(durabilityCheck);
     };
     expect(createScenario(true).run({ seeds: 2 }).violations).toEqual([]);
     expect([...new Set(stateCounts)]).toEqual([3]);

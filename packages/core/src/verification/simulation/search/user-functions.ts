@@ -4,7 +4,7 @@ import { rejectReturnValue, requirePlainJson } from '../errors.ts';
 import type { FaultSource } from '../faults/index.ts';
 import { deepCopy } from '../json-codecs.ts';
 import type { Json, Protocol, ProtocolTypes } from '../protocol.ts';
-import type { Intent, Workload } from '../workloads/index.ts';
+import type { ClientOperation, Workload } from '../workloads/index.ts';
 import type { CheckResult, HistoryChecker } from './check.ts';
 import type { Spec } from './spec.ts';
 import type { Trace } from './trace.ts';
@@ -45,20 +45,20 @@ export function requireProtocol<Types extends ProtocolTypes>(returnValue: Protoc
  * Wraps a workload so that its return values are validated. Values are copied in both directions, because the history
  * must not change when the workload mutates its own objects.
  */
-export function checkedWorkload<Request>(workload: Workload<Request>): Workload<Request> {
+export function validatingWorkload<Request>(workload: Workload<Request>): Workload<Request> {
   const { name, model, unrecorded } = workload;
   return {
     name,
     model,
     ...(unrecorded === undefined ? {} : { unrecorded }),
     begin: ({ draw, fresh, known, last }) => {
-      const choice = {
+      const context = {
         draw,
         fresh,
-        known: (key: string) => copyWithValue(known(key)),
-        last: () => copyWithValue(last()),
+        known: (key: string) => cloneOperation(known(key)),
+        last: () => cloneOperation(last()),
       };
-      const returnValue = workload.begin(choice);
+      const returnValue = workload.begin(context);
       const { f, key, value } = asRecord(returnValue);
       if (typeof f !== 'string' || typeof key !== 'string') {
         rejectReturnValue(
@@ -68,7 +68,7 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
         );
       }
       requirePlainJson(value, 'value', `The workload "${name}" invokes "${f}" with`);
-      return { f, key, value: deepCopy(value) } as Intent;
+      return { f, key, value: deepCopy(value) } as ClientOperation;
     },
     next: (intent, answers) => {
       const step = workload.next(intent, answers);
@@ -80,17 +80,17 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
   };
 }
 
-function copyWithValue<Known extends { readonly value: Json } | null>(known: Known): Known {
-  return known === null ? known : { ...known, value: deepCopy(known.value) };
+function cloneOperation<Operation extends { readonly value: Json } | null>(operation: Operation): Operation {
+  return operation === null ? operation : { ...operation, value: deepCopy(operation.value) };
 }
 
 const EXPECTED_STEP = `{ type: 'ask', request, changes: true | false }, or done(value, 'ok' | 'fail' | 'info')`;
 
 /** Wraps a fault source so that the result of `plan` is validated. */
-export function checkedSource(source: FaultSource): FaultSource {
+export function validatingSource(source: FaultSource): FaultSource {
   const { name, weight } = source;
-  const plan: FaultSource['plan'] = (scene, draw) => {
-    const steps: unknown = source.plan(scene, draw);
+  const plan: FaultSource['plan'] = (context, draw) => {
+    const steps: unknown = source.plan(context, draw);
     if (Array.isArray(steps) && steps.every(isPlannedStep)) return steps;
     return rejectReturnValue(`\`plan\` of the fault "${name}"`, steps, 'a list of steps { afterUs, act }');
   };
@@ -118,14 +118,14 @@ export function resolveProtocol<Types extends ProtocolTypes>(
   const { replicas } = spec.options;
   const { edition = 1 } = trace ?? spec.options;
   if (edition > (spec.options.edition ?? 1)) {
-    const sentence = `the trace was recorded with edition ${edition} of scenario "${spec.name}", which is newer than this one`;
-    throw new PolderError('TraceDoesNotFit', `${sentence}. Replay it with the version that recorded it`);
+    const problem = `the trace was recorded with edition ${edition} of scenario "${spec.name}", which is newer than this one`;
+    throw new PolderError('TraceDoesNotFit', `${problem}. Replay it with the version that recorded it`);
   }
   const protocol = requireProtocol(typeof replicas === 'function' ? replicas(seed, trace?.members, edition) : replicas);
   if (trace !== null && trace.members !== protocol.members) {
-    const sentence = `the trace has ${trace.members} members, scenario "${spec.name}" has ${protocol.members}`;
+    const problem = `the trace has ${trace.members} members, scenario "${spec.name}" has ${protocol.members}`;
     const advice = `let \`replicas\` be a function (seed, members = ${protocol.members}), and set \`name\` to "${spec.name}"`;
-    throw new PolderError('TraceDoesNotFit', `${sentence}. If only the member count has changed, ${advice}`);
+    throw new PolderError('TraceDoesNotFit', `${problem}. If only the member count has changed, ${advice}`);
   }
   return protocol;
 }

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { Fault } from '../faults/index.ts';
-import { recorders } from '../participants/recorder.test-support.ts';
-import { direct } from '../workloads/index.ts';
+import { createRecorderProtocol } from '../participants/recorder.test-support.ts';
+import { directWorkload } from '../workloads/index.ts';
 import { scenario } from './scenario.ts';
 import { generateVariations, type Trace } from './trace.ts';
 
 const RULE = 'Nobody is paused late';
 
 /** A scenario whose invariant is violated only if the run lasts longer than 30 ms. */
-const lateFailureScenario = scenario({ name: 'late', replicas: recorders(3) })
-  .workload(direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
+const lateFailureScenario = scenario({ name: 'late', replicas: createRecorderProtocol(3) })
+  .workload(directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
   .always({ name: RULE, holds: ({ simulation }) => simulation.nowUs < 30_000 || 'a member is paused' });
 
 function createTrace(...faults: readonly Fault[]): Trace {
@@ -47,10 +47,10 @@ describe('a replay with variations', () => {
     const variations = [...generateVariations(trace, 20)];
     expect(variations).toHaveLength(20);
     for (const { script, frames, troubleUs } of variations) {
-      const [first = 0, second = 0] = script.map(({ atUs }) => atUs);
-      expect(first).toBeLessThan(second);
-      expect(second).toBeLessThan(troubleUs);
-      expect(frames[0]?.sinceUs).toBe(first);
+      const [firstStepUs = 0, secondStepUs = 0] = script.map(({ atUs }) => atUs);
+      expect(firstStepUs).toBeLessThan(secondStepUs);
+      expect(secondStepUs).toBeLessThan(troubleUs);
+      expect(frames[0]?.sinceUs).toBe(firstStepUs);
     }
   });
 

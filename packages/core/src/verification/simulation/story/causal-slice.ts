@@ -3,7 +3,7 @@ import { plural } from '../../checkers/drawing/describe.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Check } from '../search/check.ts';
 import type { StoryMoment } from './format.ts';
-import { hasProgramActions, programSlice } from './program-slice.ts';
+import { hasProgramActions, sliceProgramStory } from './program-slice.ts';
 import type { StoryStep } from './step.ts';
 
 /**
@@ -13,59 +13,59 @@ import type { StoryStep } from './step.ts';
 export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   const violation = steps.find(({ event }) => event.type === 'violation');
   if (violation === undefined) return steps;
-  if (hasProgramActions(steps)) return programSlice(steps, violation, findSuccessfulProbes(steps));
-  const past = causalPast(steps, violation);
-  const idleStarts = findIdleStarts(steps, past);
+  if (hasProgramActions(steps)) return sliceProgramStory(steps, violation, findSuccessfulProbes(steps));
+  const causalPastIds = findCausalPast(steps, violation);
+  const irrelevantStarts = findIrrelevantStarts(steps, causalPastIds);
   const probes = findSuccessfulProbes(steps);
   const candidates = steps.filter(({ id, causes, asked }) => {
-    const isIdle = idleStarts.has(id) || causes.some((cause) => idleStarts.has(cause));
-    return !isIdle && !probes.has(asked);
+    const isStartupNoise = irrelevantStarts.has(id) || causes.some((cause) => irrelevantStarts.has(cause));
+    return !isStartupNoise && !probes.has(asked);
   });
-  return filterRelevant(steps, candidates, past);
+  return filterRelevant(steps, candidates, causalPastIds);
 }
 
 /** Returns the candidates that help to explain the violation. */
 function filterRelevant(
   steps: readonly StoryStep[],
   candidates: readonly StoryStep[],
-  past: ReadonlySet<number>,
+  causalPastIds: ReadonlySet<number>,
 ): readonly StoryStep[] {
-  const inputStepIds = new Set([...past].filter((id) => isInputStep(steps[id])));
+  const inputStepIds = new Set([...causalPastIds].filter((id) => isInputStep(steps[id])));
   const isEffect = ({ causes }: StoryStep): boolean => causes.some((cause) => inputStepIds.has(cause));
   const deliveredSendIds = new Set(
     steps.flatMap(({ event, causes }) => (event.type === 'received' ? causes.slice(0, 1) : [])),
   );
-  let partitions = 0;
+  let partitionCount = 0;
   return candidates.filter((step) => {
     const { id, event, causes } = step;
     switch (event.type) {
       case 'changed':
       case 'leads':
       case 'storing':
-        return past.has(id) || isEffect(step);
+        return causalPastIds.has(id) || isEffect(step);
       // A delivered message matters only if its effect does. A lost message may itself be the cause of the violation.
       case 'sent':
-        return past.has(id) || (isEffect(step) && !deliveredSendIds.has(id));
+        return causalPastIds.has(id) || (isEffect(step) && !deliveredSendIds.has(id));
       case 'missed':
-        return causes.some((sent) => past.has(sent) || isEffect(steps[sent] as StoryStep));
+        return causes.some((sendStepId) => causalPastIds.has(sendStepId) || isEffect(steps[sendStepId] as StoryStep));
       case 'started':
-        return past.has(id) || Object.keys(event.lost).length > 0;
+        return causalPastIds.has(id) || Object.keys(event.lost).length > 0;
       case 'fault':
-        if (event.fault.type === 'partition') partitions++;
+        if (event.fault.type === 'partition') partitionCount++;
         // Without a partition, a heal repairs nothing.
-        return event.fault.type !== 'heal' || partitions > 0;
+        return event.fault.type !== 'heal' || partitionCount > 0;
       case 'healed':
         return true;
       default:
-        return past.has(id);
+        return causalPastIds.has(id);
     }
   });
 }
 
 /** Returns the IDs of a step and of its causal past. */
-function causalPast(steps: readonly StoryStep[], end: StoryStep): Set<number> {
+function findCausalPast(steps: readonly StoryStep[], lastStep: StoryStep): Set<number> {
   const past = new Set<number>();
-  const stack = [end.id];
+  const stack = [lastStep.id];
   for (let id = stack.pop(); id !== undefined; id = stack.pop()) {
     if (past.has(id)) continue;
     past.add(id);
@@ -78,17 +78,17 @@ function causalPast(steps: readonly StoryStep[], end: StoryStep): Set<number> {
  * Returns the step ID of each member's first start, unless that start made the member the leader or sent a relevant
  * message.
  */
-function findIdleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>): ReadonlySet<number> {
-  const members = new Set<number>();
+function findIrrelevantStarts(steps: readonly StoryStep[], causalPastIds: ReadonlySet<number>): ReadonlySet<number> {
+  const startedMembers = new Set<number>();
   const initialStarts = new Set<number>();
   for (const { id, member, event } of steps) {
-    if (event.type !== 'started' || members.has(member)) continue;
-    members.add(member);
+    if (event.type !== 'started' || startedMembers.has(member)) continue;
+    startedMembers.add(member);
     initialStarts.add(id);
   }
   for (const { id, event, causes } of steps) {
-    const isEffective = event.type === 'leads' || (event.type === 'sent' && past.has(id));
-    if (isEffective) for (const cause of causes) initialStarts.delete(cause);
+    const isRelevantEffect = event.type === 'leads' || (event.type === 'sent' && causalPastIds.has(id));
+    if (isRelevantEffect) for (const cause of causes) initialStarts.delete(cause);
   }
   return initialStarts;
 }
@@ -98,9 +98,9 @@ function findIdleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>):
  * not help to explain a liveness violation.
  */
 function findSuccessfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
-  const last = steps.at(-1)?.event;
+  const lastEvent = steps.at(-1)?.event;
   const healIndex = steps.findIndex(({ event }) => event.type === 'healed');
-  if (last?.type !== 'violation' || last.rule !== 'Liveness' || healIndex < 0) return new Set();
+  if (lastEvent?.type !== 'violation' || lastEvent.rule !== 'Liveness' || healIndex < 0) return new Set();
   const successes = steps
     .slice(healIndex)
     .filter(({ event }) => event.type === 'answered' && event.completion === 'ok');
@@ -125,10 +125,10 @@ export function minimizeHistory(
   model: string,
 ): ReadonlySet<number> | null {
   const operations = groupByOperation(history);
-  const check = checks.find((each) => maskedVerdict(history, each, model) !== null);
+  const check = checks.find((each) => getMaskedError(history, each, model) !== null);
   if (check === undefined) return null;
   if (history.length > MAX_EVENTS) return new Set(operations.map(([invocation]) => invocation));
-  const originalVerdict = maskedVerdict(history, check, model);
+  const originalError = getMaskedError(history, check, model);
   let keptOperations = operations;
   // Try to remove chunks, and halve the chunk size in each pass.
   for (let size = keptOperations.length >> 1; size >= 1; size >>= 1) {
@@ -136,7 +136,7 @@ export function minimizeHistory(
       const candidate = [...keptOperations.slice(0, Math.max(0, end - size)), ...keptOperations.slice(end)];
       const positions = new Set(candidate.flat());
       const candidateHistory = history.filter((_, position) => positions.has(position));
-      if (maskedVerdict(candidateHistory, check, model) === originalVerdict) keptOperations = candidate;
+      if (getMaskedError(candidateHistory, check, model) === originalError) keptOperations = candidate;
     }
   }
   return new Set(keptOperations.map(([invocation]) => invocation));
@@ -147,9 +147,9 @@ export function minimizeHistory(
  * invocations.
  */
 export function findInvocations(history: readonly HistoryEvent[], indexes: readonly number[]): ReadonlySet<number> {
-  const wanted = new Set(indexes);
+  const wantedIndexes = new Set(indexes);
   const matchingOperations = groupByOperation(history).filter((positions) =>
-    positions.some((position) => wanted.has(history[position]?.index ?? -1)),
+    positions.some((position) => wantedIndexes.has(history[position]?.index ?? -1)),
   );
   return new Set(matchingOperations.map(([invocation]) => invocation));
 }
@@ -158,18 +158,18 @@ export function findInvocations(history: readonly HistoryEvent[], indexes: reado
  * Returns a check's error message for a history, with event numbers masked so that messages can be compared. Returns
  * null if the history is not invalid.
  */
-function maskedVerdict(history: readonly HistoryEvent[], check: Check, model: string): string | null {
+function getMaskedError(history: readonly HistoryEvent[], check: Check, model: string): string | null {
   const checker = check.begin(model);
-  let sentence: string | null = null;
+  let message: string | null = null;
   try {
-    for (const event of history) sentence ??= checker.add(event);
-    const judgement = sentence === null ? checker.judge() : null;
-    if (judgement?.result === 'invalid') sentence = judgement.sentence;
+    for (const event of history) message ??= checker.add(event);
+    const verdict = message === null ? checker.judge() : null;
+    if (verdict?.result === 'invalid') message = verdict.sentence;
   } catch {
     // A user's check may rely on operations that were left out, or on the members' states.
     return null;
   }
-  return sentence === null ? null : sentence.replace(/\bevents? \d+( to \d+)?/g, 'event');
+  return message === null ? null : message.replace(/\bevents? \d+( to \d+)?/g, 'event');
 }
 
 /** Returns the positions of each operation's events. */
@@ -191,7 +191,7 @@ function groupByOperation(history: readonly HistoryEvent[]): (readonly [number, 
 /** How many similar moments (lines of a story) are shown. Further repeats are only counted. */
 const MAX_REPEATS = 3;
 /** This many moments at the end are never collapsed. */
-const LAST_MOMENTS = 6;
+const ALWAYS_SHOWN_LAST_MOMENTS = 6;
 
 /** Collapses moments that differ from earlier ones only in their numbers. */
 export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
@@ -211,7 +211,7 @@ export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
     const pattern = moment.text.replace(/\d+/g, '#');
     const count = (countByPattern.get(pattern) ?? 0) + 1;
     countByPattern.set(pattern, count);
-    if (count > MAX_REPEATS && i < moments.length - LAST_MOMENTS) {
+    if (count > MAX_REPEATS && i < moments.length - ALWAYS_SHOWN_LAST_MOMENTS) {
       skipped.push(moment);
       continue;
     }

@@ -19,7 +19,7 @@ import { hasProgramActions } from './program-slice.ts';
 import type { StoryStep } from './step.ts';
 
 /** Draws these steps with one lane for each member, from 1 to `members`. */
-export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTimeDrawing {
+export function createDrawing(steps: readonly StoryStep[], members: number): SpaceTimeDrawing {
   const arrivalTimes = new Map<number, number[]>();
   for (const { atUs, event, causes } of steps) {
     const [sendStepId] = causes;
@@ -66,8 +66,8 @@ function getLanes({ member, event }: StoryStep): readonly number[] {
   const { links } = event.fault;
   const countCutLinks = (from: number): number => links.filter((link) => link[0] === from).length;
   const senders = [...new Set(links.map(([from]) => from))];
-  const maxCut = Math.max(...senders.map(countCutLinks));
-  return senders.filter((from) => countCutLinks(from) === maxCut).slice(0, 1);
+  const maxCutLinks = Math.max(...senders.map(countCutLinks));
+  return senders.filter((from) => countCutLinks(from) === maxCutLinks).slice(0, 1);
 }
 
 function nextState({ event }: StoryStep, previousState: MemberState): MemberState {
@@ -138,7 +138,7 @@ export function formatStory(steps: readonly StoryStep[], options: FormatStoryOpt
     ),
   );
   if (isProgram) return [...lines, ...formatListing(getMentionedLines(steps, maxMoments))].join('\n');
-  const diagram = drawSpaceTimeText({ ...drawingOf(steps, members), widthColumns: widthColumns - 2, maxMoments });
+  const diagram = drawSpaceTimeText({ ...createDrawing(steps, members), widthColumns: widthColumns - 2, maxMoments });
   return [
     ...lines,
     '',

@@ -21,12 +21,12 @@ type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
 type ActionOfType<Type extends ProgramAction['type']> = Extract<ProgramAction, { type: Type }>;
 
 /** A message that takes longer than this was delayed by something, such as a lost frame or a paused member. */
-const LATE_US = 20_000;
+const LATE_THRESHOLD_US = 20_000;
 const MAX_JSON_CHARACTERS = 400;
 
 interface Moment extends StoryMoment {
   /** The text without durations, used to detect recurring moments. Null if the moment is never collapsed. */
-  readonly pattern: string | null;
+  readonly dedupText: string | null;
   /** The members, source lines and HTTP statuses involved. Moments that differ in these are never merged. */
   readonly origin: string;
   readonly isFault: boolean;
@@ -52,20 +52,20 @@ function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Mo
   let visibleMoments =
     maxMoments === Number.POSITIVE_INFINITY
       ? allMoments
-      : collapseRecurring(allMoments, ({ pattern }, faults) => `${faults} ${pattern}`);
+      : collapseRecurring(allMoments, ({ dedupText }, faultCount) => `${faultCount} ${dedupText}`);
   if (visibleMoments.length > maxMoments)
-    visibleMoments = collapseRecurring(allMoments, ({ pattern }) => pattern ?? '');
-  if (visibleMoments.length > maxMoments) visibleMoments = collapseRecurring(allMoments, withoutValues);
+    visibleMoments = collapseRecurring(allMoments, ({ dedupText }) => dedupText ?? '');
+  if (visibleMoments.length > maxMoments) visibleMoments = collapseRecurring(allMoments, keyIgnoringValues);
   if (visibleMoments.length > maxMoments) {
-    const [first, last] = [
+    const [head, tail] = [
       visibleMoments.slice(0, maxMoments >> 2),
       visibleMoments.slice((maxMoments >> 2) - maxMoments),
     ];
     const text = `Until here, ${plural(visibleMoments.length - maxMoments, 'moment')} left out.`;
     visibleMoments = [
-      ...first,
-      { atUs: last[0]?.atUs ?? 0, text, pattern: null, origin: '', isFault: false, lines: [] },
-      ...last,
+      ...head,
+      { atUs: tail[0]?.atUs ?? 0, text, dedupText: null, origin: '', isFault: false, lines: [] },
+      ...tail,
     ];
   }
   return visibleMoments;
@@ -73,9 +73,9 @@ function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Mo
 
 /** Returns the source lines that the output of `narrateStory` mentions, sorted by file and line. */
 export function getMentionedLines(steps: readonly StoryStep[], maxMoments: number): SourceLine[] {
-  const mentioned = formatProgramSteps(steps, maxMoments).flatMap(({ lines }) => lines);
-  const distinct = [...new Map(mentioned.map((line) => [formatLocation(line), line])).values()];
-  return distinct.sort((a, b) => (a.file === b.file ? a.line - b.line : a.file < b.file ? -1 : 1));
+  const mentionedLines = formatProgramSteps(steps, maxMoments).flatMap(({ lines }) => lines);
+  const uniqueLines = [...new Map(mentionedLines.map((line) => [formatLocation(line), line])).values()];
+  return uniqueLines.sort((a, b) => (a.file === b.file ? a.line - b.line : a.file < b.file ? -1 : 1));
 }
 
 export function formatLocation({ file, line }: SourceLine): string {
@@ -97,10 +97,17 @@ function groupIntoMoments(steps: readonly StoryStep[]): Moment[] {
     const text = isProgramStep(first)
       ? formatActions(group)
       : (formatOtherStep(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
-    const pattern = isProgramStep(first) ? formatActions(group, () => '') : null;
+    const dedupText = isProgramStep(first) ? formatActions(group, () => '') : null;
     const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
     const origin = group.map(describeOrigin).join();
-    return { atUs: first.atUs, text, pattern, origin, lines, isFault: ['fault', 'healed'].includes(first.event.type) };
+    return {
+      atUs: first.atUs,
+      text,
+      dedupText,
+      origin,
+      lines,
+      isFault: ['fault', 'healed'].includes(first.event.type),
+    };
   });
 }
 
@@ -125,14 +132,14 @@ function isSameMoment(group: readonly [StoryStep, ...StoryStep[]], next: StorySt
   if (next.atUs !== first.atUs) return false;
   if (first.event.type === 'healed') return next.event.type === 'fault';
   if (!isProgramStep(first) || !isProgramStep(next) || next.member !== first.member) return false;
-  const actionEvent = group.find(({ event }) => event.type === 'did');
-  if (next.event.type !== 'did') return actionEvent?.event.type !== 'did' || !actionEvent.event.byClient;
-  if (isExpiry(next.event.deed)) return false;
-  return actionEvent === undefined ? !next.event.byClient : formatSubject(actionEvent) === formatSubject(next);
+  const actionStep = group.find(({ event }) => event.type === 'did');
+  if (next.event.type !== 'did') return actionStep?.event.type !== 'did' || !actionStep.event.byClient;
+  if (isTimerExpiry(next.event.deed)) return false;
+  return actionStep === undefined ? !next.event.byClient : formatSubject(actionStep) === formatSubject(next);
 }
 
-function isExpiry(deed: ProgramAction): boolean {
-  return deed.type === 'timer' && deed.action === 'expire';
+function isTimerExpiry(action: ProgramAction): boolean {
+  return action.type === 'timer' && action.action === 'expire';
 }
 
 function formatSubject({ member, event }: StoryStep): string {
@@ -158,9 +165,9 @@ function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) =>
     // several things.
     if (event.deed.type === 'request' && event.deed.action === 'receive') receivedRequestLine = event.deed.line;
     const callChain = formatCallChain(event.lines);
-    const isNew = callChain !== lastCallChain;
+    const isNewCallChain = callChain !== lastCallChain;
     lastCallChain = callChain;
-    return formatAction(event, receivedRequestLine, formatDelay) + (isNew ? callChain : '');
+    return formatAction(event, receivedRequestLine, formatDelay) + (isNewCallChain ? callChain : '');
   });
   const subject = steps.find(({ event }) => event.type === 'did') ?? (steps[0] as StoryStep);
   return `${formatSubject(subject)} ${formatList(parts)}.`;
@@ -203,11 +210,11 @@ function collapseRecurring(
   getKey: (moment: Moment, faultsBefore: number) => string,
 ): Moment[] {
   const groups = new Map<string, Moment[]>();
-  let faults = 0;
+  let faultCount = 0;
   const groupsInOrder = moments.map((moment) => {
-    if (moment.isFault) faults++;
-    if (moment.pattern === null) return [moment];
-    const key = getKey(moment, faults);
+    if (moment.isFault) faultCount++;
+    if (moment.dedupText === null) return [moment];
+    const key = getKey(moment, faultCount);
     const group = groups.get(key) ?? [];
     groups.set(key, group);
     group.push(moment);
@@ -218,17 +225,17 @@ function collapseRecurring(
     const [first, last] = [group[0], group.at(-1)] as [Moment, Moment];
     if (group.length <= 2) return moment;
     if (moment !== first && moment !== last) return [];
-    const isSame = group.every(({ pattern }) => pattern === first.pattern);
+    const areIdentical = group.every(({ dedupText }) => dedupText === first.dedupText);
     // Keep the last occurrence if it differs from the others, because it shows the latest values.
-    if (moment === last) return isSame ? [] : moment;
-    const repeatNote = `${isSame ? 'The same' : 'With other values'} ${group.length - 1} more times`;
+    if (moment === last) return areIdentical ? [] : moment;
+    const repeatNote = `${areIdentical ? 'The same' : 'With other values'} ${group.length - 1} more times`;
     return { ...moment, text: `${moment.text} ${repeatNote}, until ${formatMilliseconds(last.atUs)}.` };
   });
 }
 
 /** Returns a key that is equal for moments of one origin that differ only in data and numbers. */
-function withoutValues({ origin, pattern }: Moment): string {
-  return `${origin} ${pattern?.replace(/`[^`]*`|\d+/g, '')}`;
+function keyIgnoringValues({ origin, dedupText }: Moment): string {
+  return `${origin} ${dedupText?.replace(/`[^`]*`|\d+/g, '')}`;
 }
 
 function describeOrigin({ member, event }: StoryStep): string {
@@ -285,8 +292,8 @@ function formatAction(
   }
 }
 
-function formatFileAction({ action, data, offset, error, ...names }: ActionOfType<'file'>): string {
-  const [path, to] = [toPrintable(names.path), toPrintable(names.to ?? '')];
+function formatFileAction({ action, data, offset, error, ...paths }: ActionOfType<'file'>): string {
+  const [path, to] = [toPrintable(paths.path), toPrintable(paths.to ?? '')];
   if (error === 'ENOENT' && action === 'read') return `finds no file ${path}`;
   if (error !== undefined)
     return `fails to ${action === 'append' ? 'append to' : action} ${path} with ${toPrintable(error)}`;
@@ -305,29 +312,29 @@ function formatFileAction({ action, data, offset, error, ...names }: ActionOfTyp
 }
 
 function formatMessageAction(
-  deed: ActionOfType<'request' | 'response' | 'socket'>,
+  message: ActionOfType<'request' | 'response' | 'socket'>,
   { tookUs }: ActionEvent,
   receivedRequestLine: string | undefined,
   formatDelay: (us: number) => string,
 ): string {
-  const peer = toPrintable(deed.peer);
-  const data = deed.data === undefined || deed.data === '' ? '' : ` ${formatData(deed.data)}`;
-  const line = deed.type === 'socket' ? '' : toPrintable(deed.line);
-  const error = 'error' in deed && deed.error !== undefined ? toPrintable(deed.error) : null;
-  if (deed.action === 'close') return `${error === null ? 'closes' : `loses (${error})`} its connection to ${peer}`;
+  const peer = toPrintable(message.peer);
+  const data = message.data === undefined || message.data === '' ? '' : ` ${formatData(message.data)}`;
+  const line = message.type === 'socket' ? '' : toPrintable(message.line);
+  const error = 'error' in message && message.error !== undefined ? toPrintable(message.error) : null;
+  if (message.action === 'close') return `${error === null ? 'closes' : `loses (${error})`} its connection to ${peer}`;
   if (error !== null) return `gets no answer to ${line} from ${peer}: ${error}`;
-  const delayText = tookUs === null || tookUs < LATE_US ? null : formatDelay(tookUs);
-  const messageText = deed.type === 'response' ? `${deed.status}${data}` : `${line}${data}`.trim();
-  if (deed.action === 'receive') {
-    const receivePhrase = deed.type === 'response' ? `gets ${messageText} for ${line}` : `receives ${messageText}`;
+  const delayText = tookUs === null || tookUs < LATE_THRESHOLD_US ? null : formatDelay(tookUs);
+  const messageText = message.type === 'response' ? `${message.status}${data}` : `${line}${data}`.trim();
+  if (message.action === 'receive') {
+    const receivePhrase = message.type === 'response' ? `gets ${messageText} for ${line}` : `receives ${messageText}`;
     return `${receivePhrase} from ${peer}${delayText === null ? '' : ` (sent ${delayText} earlier)`}`;
   }
   const sendPhrase =
-    deed.type === 'response'
-      ? `answers ${deed.line === receivedRequestLine ? '' : `${line} `}with ${messageText}`
+    message.type === 'response'
+      ? `answers ${message.line === receivedRequestLine ? '' : `${line} `}with ${messageText}`
       : `sends ${messageText} to ${peer}`;
   if (tookUs === null)
-    return `${sendPhrase}, which ${deed.type === 'request' ? 'has not arrived by the end' : 'nobody receives'}`;
+    return `${sendPhrase}, which ${message.type === 'request' ? 'has not arrived by the end' : 'nobody receives'}`;
   return delayText === null ? sendPhrase : `${sendPhrase}, which arrives ${delayText} later`;
 }
 

@@ -3,7 +3,7 @@ import { formatDuration, labelOperation, toPrintable, truncate } from '../../che
 import { describeViolation } from '../errors.ts';
 import { describeFault, type Fault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
-import type { Intent } from '../workloads/index.ts';
+import type { ClientOperation } from '../workloads/index.ts';
 import { abridge } from './causal-slice.ts';
 import type { StateChange, StoryMessage, StoryStep } from './step.ts';
 
@@ -16,7 +16,7 @@ export interface StoryMoment {
 /** The kinds of a member's reactions to an input, in the order in which a sentence lists them. */
 const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
 /** A reaction within this time of a request is shown on the request's line. A later reaction gets its own line. */
-const SAME_LINE_US = 100;
+const SAME_LINE_WINDOW_US = 100;
 
 /**
  * Formats the steps of a protocol, as opposed to those of a Node program. Shortens the result to about `maxMoments`
@@ -30,25 +30,25 @@ export function formatProtocolSteps(
   if (moments.length <= maxMoments) return moments;
   const abridged = abridge(moments);
   if (abridged.length <= maxMoments) return abridged;
-  const last = abridged.slice(-maxMoments);
-  return [{ atUs: last[0]?.atUs ?? 0, text: 'Earlier moments are left out.' }, ...last];
+  const lastMoments = abridged.slice(-maxMoments);
+  return [{ atUs: lastMoments[0]?.atUs ?? 0, text: 'Earlier moments are left out.' }, ...lastMoments];
 }
 
 function formatAllMoments(steps: readonly StoryStep[]): StoryMoment[] {
   const moments: StoryMoment[] = [];
-  const lateUs = lateThresholdUs(steps);
+  const lateAfterUs = computeLateThresholdUs(steps);
   for (let start = 0; start < steps.length; ) {
     const first = steps[start] as StoryStep;
     let end = start + 1;
     while (end < steps.length && isSameMoment(first, steps[end] as StoryStep)) end++;
-    moments.push({ atUs: first.atUs, text: formatMoment(steps.slice(start, end), lateUs) });
+    moments.push({ atUs: first.atUs, text: formatMoment(steps.slice(start, end), lateAfterUs) });
     start = end;
   }
   return moments;
 }
 
 /** Returns the latency above which a message is described as late: five times the median. */
-function lateThresholdUs(steps: readonly StoryStep[]): number {
+function computeLateThresholdUs(steps: readonly StoryStep[]): number {
   const latenciesUs = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
   const medianUs = latenciesUs.sort((a, b) => a - b)[latenciesUs.length >> 1] ?? 0;
   return 5 * medianUs;
@@ -56,7 +56,7 @@ function lateThresholdUs(steps: readonly StoryStep[]): number {
 
 function isSameMoment(first: StoryStep, { atUs, member, event }: StoryStep): boolean {
   if (first.event.type === 'healed') return event.type === 'fault' && atUs === first.atUs;
-  const latestUs = first.atUs + (first.event.type === 'asked' ? SAME_LINE_US : 0);
+  const latestUs = first.atUs + (first.event.type === 'asked' ? SAME_LINE_WINDOW_US : 0);
   return isEffect(event.type) && member === first.member && atUs <= latestUs && first.event.type !== 'fault';
 }
 
@@ -64,12 +64,12 @@ function isEffect(type: StoryStep['event']['type']): boolean {
   return EFFECTS.some((effect) => effect === type);
 }
 
-function formatMoment(steps: readonly StoryStep[], lateUs: number): string {
+function formatMoment(steps: readonly StoryStep[], lateAfterUs: number): string {
   const [first, ...rest] = steps as [StoryStep, ...StoryStep[]];
   if (first.event.type === 'healed') return formatHeal(rest);
   const effects = isEffect(first.event.type) ? steps : rest;
-  const phrases = EFFECTS.flatMap((type) => effectPhrases(effects.filter(({ event }) => event.type === type)));
-  const opening = formatOpening(first, lateUs);
+  const phrases = EFFECTS.flatMap((type) => describeEffects(effects.filter(({ event }) => event.type === type)));
+  const opening = formatOpening(first, lateAfterUs);
   if (phrases.length === 0) return `${opening}.`;
   const subject = opening === '' || first.event.type === 'asked' ? `Member ${first.member}` : 'It';
   return `${opening === '' ? '' : `${opening}. `}${subject} ${formatList(phrases)}.`;
@@ -81,7 +81,7 @@ function formatHeal(repairs: readonly StoryStep[]): string {
 }
 
 /** Returns the first sentence of a moment without its full stop. Empty if the moment consists of effects only. */
-function formatOpening({ atUs, member, event }: StoryStep, lateUs: number): string {
+function formatOpening({ atUs, member, event }: StoryStep, lateAfterUs: number): string {
   switch (event.type) {
     case 'asked':
       return `Client p${event.client} asks member ${member}: ${formatOperation(event.operation)}`;
@@ -91,8 +91,9 @@ function formatOpening({ atUs, member, event }: StoryStep, lateUs: number): stri
       return `Client p${event.client} gives up "${formatOperation(event.operation)}": ${reason}${outcomeSuffix}`;
     }
     case 'received': {
-      const tookUs = atUs - event.sentUs;
-      const delaySuffix = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${formatDuration(tookUs)} earlier`;
+      const latencyUs = atUs - event.sentUs;
+      const delaySuffix =
+        latencyUs === 0 || latencyUs < lateAfterUs ? '' : `, sent ${formatDuration(latencyUs)} earlier`;
       return `Member ${member} receives ${formatMessage(event.message) || 'a message'} from member ${event.from}${delaySuffix}`;
     }
     case 'missed':
@@ -122,18 +123,18 @@ function formatOpening({ atUs, member, event }: StoryStep, lateUs: number): stri
 }
 
 /** Returns the verb phrases for a member's effects. All steps must have the same type. */
-function effectPhrases(steps: readonly StoryStep[]): string[] {
-  const phrases = new Map<string, number[]>();
+function describeEffects(steps: readonly StoryStep[]): string[] {
+  const receiversByPhrase = new Map<string, number[]>();
   for (const step of steps) {
     const { event } = step;
     if (event.type === 'changed') return describeChanges(event.changes);
-    const phrase = effectPhrase(step);
-    phrases.set(phrase, [...(phrases.get(phrase) ?? []), event.type === 'sent' ? event.to : 0]);
+    const phrase = describeEffect(step);
+    receiversByPhrase.set(phrase, [...(receiversByPhrase.get(phrase) ?? []), event.type === 'sent' ? event.to : 0]);
   }
-  return [...phrases].map(([phrase, to]) => phrase.replace('\u0000', () => formatMembers(to)));
+  return [...receiversByPhrase].map(([phrase, receivers]) => phrase.replace('\u0000', () => formatMembers(receivers)));
 }
 
-function effectPhrase({ atUs, event }: StoryStep): string {
+function describeEffect({ atUs, event }: StoryStep): string {
   switch (event.type) {
     case 'sent': {
       // `\u0000` is a placeholder for the receivers, which are merged for identical messages.
@@ -167,7 +168,10 @@ const MAX_VALUE_COLUMNS = 100;
 /** Longer words, such as tokens, are truncated. */
 const MAX_WORD_COLUMNS = 40;
 
-export function formatOperation({ f, key, value }: Intent, format: (value: Json) => string = formatValue): string {
+export function formatOperation(
+  { f, key, value }: ClientOperation,
+  format: (value: Json) => string = formatValue,
+): string {
   const operation = { f, key, value, process: 0, outcome: 'info', invokedAt: 0, completedAt: 0 } as const;
   // Objects are easier to read without quotation marks.
   if (isObject(value)) return `${toPrintable(f)} ${toPrintable(key)} ${format(omitEmptyFields(value))}`;
@@ -183,7 +187,7 @@ export function describeChanges(
   changes: readonly StateChange[],
   format: (value: Json) => string = formatValue,
 ): string[] {
-  const phrases = changes.map((change) => changePhrase(change, format));
+  const phrases = changes.map((change) => describeChange(change, format));
   const updates = phrases.filter(({ verb }) => verb === 'changes').map(({ object }) => object);
   const others = phrases.filter(({ verb }) => verb !== 'changes').map(({ verb, object }) => `${verb} ${object}`);
   return [...(updates.length === 0 ? [] : [`changes ${formatList(updates)}`]), ...others];
@@ -194,7 +198,7 @@ interface Phrase {
   readonly object: string;
 }
 
-function changePhrase({ field, before, after }: StateChange, format: (value: Json) => string): Phrase {
+function describeChange({ field, before, after }: StateChange, format: (value: Json) => string): Phrase {
   const name = field === '' ? 'its state' : toPrintable(field);
   if (Array.isArray(before) && Array.isArray(after)) {
     const [oldItems, newItems] = [before, after].map((list: readonly Json[]) =>
@@ -261,20 +265,20 @@ export function formatFault(fault: Fault): string {
 function formatPartition(links: readonly (readonly [number, number])[]): string {
   const isCut = (from: number, to: number): boolean => links.some(([a, b]) => a === from && b === to);
   const isMutual = ([from, to]: readonly [number, number]): boolean => isCut(to, from);
-  const mutual = groupLinks(links.filter((link) => isMutual(link)));
-  const phrases = mutual
+  const twoWayCuts = groupLinks(links.filter((link) => isMutual(link)));
+  const phrases = twoWayCuts
     .filter(
       ([senders, receivers], i) =>
-        !mutual.slice(0, i).some(([a, b]) => `${a}` === `${receivers}` && `${b}` === `${senders}`),
+        !twoWayCuts.slice(0, i).some(([a, b]) => `${a}` === `${receivers}` && `${b}` === `${senders}`),
     )
     .map(
       ([senders, receivers]) =>
         `${formatMembers(senders)} ${senders.length === 1 ? 'is' : 'are'} cut off from ${formatMembers(receivers)}`,
     );
-  const oneWay = groupLinks(links.filter((link) => !isMutual(link)));
+  const oneWayCuts = groupLinks(links.filter((link) => !isMutual(link)));
   return [
     ...phrases,
-    ...oneWay.map(
+    ...oneWayCuts.map(
       ([senders, receivers]) => `messages from ${formatMembers(senders)} no longer reach ${formatMembers(receivers)}`,
     ),
   ].join('; ');

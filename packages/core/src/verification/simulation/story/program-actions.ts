@@ -3,7 +3,7 @@
  * crash does to files.
  */
 import type { ProgramAction, SourceLine } from '../program-action.ts';
-import type { Intent } from '../workloads/index.ts';
+import type { ClientOperation } from '../workloads/index.ts';
 import type { StoryEvent } from './step.ts';
 
 type Data = string | Uint8Array;
@@ -30,16 +30,19 @@ interface ChangedFile {
 /** The actions of all members of one run. */
 export class ProgramActionLog {
   /** The keys and values of the latest operations, newest first. */
-  #recentWords: readonly (readonly string[])[] = [];
+  #recentKeysAndValues: readonly (readonly string[])[] = [];
   /** The most recent data for each member and file or request, used to find the first difference. */
   readonly #latestData = new Map<string, string>();
   readonly #changedFiles = new Map<number, Map<string, ChangedFile>>();
   /** What the changed files of a member contained just before its crash. */
   readonly #contentsBeforeCrash = new Map<number, ReadonlyMap<string, Uint8Array | null>>();
 
-  onOperation({ key, value }: Intent): void {
+  onOperation({ key, value }: ClientOperation): void {
     const words = JSON.stringify([key, value]).match(/[\p{L}\p{N}_-]+/gu) ?? [];
-    this.#recentWords = [words.filter((word) => word !== 'null'), ...this.#recentWords].slice(0, RECENT_OPERATIONS);
+    this.#recentKeysAndValues = [words.filter((word) => word !== 'null'), ...this.#recentKeysAndValues].slice(
+      0,
+      RECENT_OPERATIONS,
+    );
   }
 
   /** Returns the action with its data as a string that is short enough for a story. */
@@ -47,9 +50,9 @@ export class ProgramActionLog {
     if (action.type === 'file' && action.error === undefined) this.#onFile(member, action, lines);
     if (!('data' in action) || action.data === undefined) return action as ProgramAction;
     const fullText = action.type === 'file' ? decodeText(action.data) : toReadable(action.data);
-    const subject = `${member} ${action.type} ${'path' in action ? action.path : 'line' in action ? action.line : ''}`;
-    const data = this.#shorten(fullText, this.#latestData.get(subject));
-    this.#latestData.set(subject, fullText);
+    const dataKey = `${member} ${action.type} ${'path' in action ? action.path : 'line' in action ? action.line : ''}`;
+    const data = this.#shorten(fullText, this.#latestData.get(dataKey));
+    this.#latestData.set(dataKey, fullText);
     return { ...action, data };
   }
 
@@ -64,7 +67,7 @@ export class ProgramActionLog {
     const losses: StoryEvent[] = [];
     for (const [path, { lines, sync, isInternal }] of this.#changedFiles.get(member) ?? []) {
       const [oldBytes, newBytes] = [this.#contentsBeforeCrash.get(member)?.get(path) ?? null, readFile(path)];
-      if (!this.#contentsBeforeCrash.has(member) || isSame(oldBytes, newBytes)) continue;
+      if (!this.#contentsBeforeCrash.has(member) || areBytesEqual(oldBytes, newBytes)) continue;
       const formatBytes = (bytes: Uint8Array): string => (isInternal ? `[${bytes.length} bytes]` : decodeText(bytes));
       const [oldText, newText] = [oldBytes, newBytes].map((bytes) => (bytes === null ? undefined : formatBytes(bytes)));
       const before = oldText === undefined ? null : this.#shorten(oldText, newText);
@@ -98,12 +101,16 @@ export class ProgramActionLog {
    * Shortens a long string. Keeps both ends, the first difference from `comparedText`, and the values of recent
    * operations.
    */
-  #shorten(text: string, other: string | undefined): string {
+  #shorten(text: string, comparedText: string | undefined): string {
     if (text.length <= MAX_UNTRUNCATED_LENGTH) return text;
     let commonLength = 0;
-    while (other !== undefined && commonLength < text.length && text[commonLength] === other[commonLength])
+    while (
+      comparedText !== undefined &&
+      commonLength < text.length &&
+      text[commonLength] === comparedText[commonLength]
+    )
       commonLength++;
-    const wordPositions = this.#recentWords
+    const wordPositions = this.#recentKeysAndValues
       .flat()
       .map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
     const positions = [...new Set([commonLength, ...wordPositions])]
@@ -138,11 +145,11 @@ function toReadable(data: Data): string {
   const text = decodeText(data)
     .replace(/\p{Cc}\[[\d;]*m/gu, '')
     .replace(/\n +/g, ' ');
-  const unprintable = text.match(/[^\P{Cc}\n\r\t]|\ufffd/gu)?.length ?? 0;
-  return unprintable > 8 && unprintable * 3 > text.length ? `[${data.length} bytes]` : text;
+  const unprintableCount = text.match(/[^\P{Cc}\n\r\t]|\ufffd/gu)?.length ?? 0;
+  return unprintableCount > 8 && unprintableCount * 3 > text.length ? `[${data.length} bytes]` : text;
 }
 
-function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
+function areBytesEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
   if (a === null || b === null) return a === b;
   return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }

@@ -3,7 +3,7 @@
  * violation. In a step, `asked` is the ID of the client invocation that caused it, and a `did` event holds a program
  * action in `deed`.
  */
-import { withoutStartUp } from './start-up.ts';
+import { omitDatabaseSetup } from './start-up.ts';
 import type { StoryEvent, StoryStep } from './step.ts';
 
 type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
@@ -19,29 +19,35 @@ export function hasProgramActions(steps: readonly StoryStep[]): boolean {
  * Returns the causal slice. `ignoredOperations` are known to be irrelevant, and are given by the ID of their first
  * step.
  */
-export function programSlice(
+export function sliceProgramStory(
   steps: readonly StoryStep[],
   violation: StoryStep,
-  ignored: ReadonlySet<number>,
+  ignoredOperations: ReadonlySet<number>,
 ): readonly StoryStep[] {
-  const past = causalPast(steps, violation);
-  const operations = new Set([...past].map((id) => steps[id]?.asked ?? -1));
-  operations.delete(-1);
-  const moments = new Set([...past].map((id) => momentKey(steps[id] as StoryStep)));
-  const irrelevant = findIrrelevantOperations(steps, violation);
-  let partitions = 0;
+  const causalPastIds = findCausalPast(steps, violation);
+  const relevantOperations = new Set([...causalPastIds].map((id) => steps[id]?.asked ?? -1));
+  relevantOperations.delete(-1);
+  const relevantMoments = new Set([...causalPastIds].map((id) => momentKey(steps[id] as StoryStep)));
+  const irrelevantOperations = findIrrelevantOperations(steps, violation);
+  let partitionCount = 0;
   const keptSteps = steps.filter((step) => {
     const { id, asked, event } = step;
-    if (FRAME_EVENTS.includes(event.type) || ignored.has(asked) || irrelevant.has(asked) || isNoise(event))
+    if (
+      FRAME_EVENTS.includes(event.type) ||
+      ignoredOperations.has(asked) ||
+      irrelevantOperations.has(asked) ||
+      isNoise(event)
+    )
       return false;
     if (event.type === 'healed' || event.type === 'lost' || event.type === 'stopped') return true;
     if (event.type === 'did' && event.deed.type === 'exit') return true;
-    if (event.type !== 'fault') return past.has(id) || operations.has(asked) || moments.has(momentKey(step));
-    if (event.fault.type === 'partition') partitions++;
+    if (event.type !== 'fault')
+      return causalPastIds.has(id) || relevantOperations.has(asked) || relevantMoments.has(momentKey(step));
+    if (event.fault.type === 'partition') partitionCount++;
     // Without a partition, a heal repairs nothing.
-    return event.fault.type !== 'heal' || partitions > 0;
+    return event.fault.type !== 'heal' || partitionCount > 0;
   });
-  return withoutIdleHeal(withoutIdleTimers(withoutStartUp(keptSteps)));
+  return omitIrrelevantHeal(omitTimerNoise(omitDatabaseSetup(keptSteps)));
 }
 
 /**
@@ -50,13 +56,13 @@ export function programSlice(
  */
 function findIrrelevantOperations(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   if (!isHistoryViolation(steps, violation)) return new Set();
-  const isExact = violation.event.type === 'violation' && violation.event.isExact === true;
+  const hasBlamedOperations = violation.event.type === 'violation' && violation.event.isExact === true;
   const candidates = steps.filter(({ event }) =>
-    isExact ? event.type === 'asked' : event.type === 'answered' && event.completion === 'fail',
+    hasBlamedOperations ? event.type === 'asked' : event.type === 'answered' && event.completion === 'fail',
   );
   const irrelevant = new Set(candidates.map(({ asked }) => asked));
   for (const id of violation.causes) irrelevant.delete(steps[id]?.asked ?? -1);
-  for (const { asked, event } of isExact ? [] : steps)
+  for (const { asked, event } of hasBlamedOperations ? [] : steps)
     if (event.type === 'did' && !event.byClient) irrelevant.delete(asked);
   irrelevant.delete(-1);
   return irrelevant;
@@ -88,7 +94,7 @@ function momentKey({ member, atUs }: StoryStep): string {
  * Returns the causal past of the violation. A program may remember anything, so an action depends on its causes and on
  * everything that its member did before.
  */
-function causalPast(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
+function findCausalPast(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   const causeIds = new Set(violation.causes);
   const members = new Set(isHistoryViolation(steps, violation) ? [] : steps.map(({ member }) => member));
   const operations = new Set<number>();
@@ -97,8 +103,8 @@ function causalPast(steps: readonly StoryStep[], violation: StoryStep): Readonly
     const { member, causes, asked, event } = steps[id] as StoryStep;
     const isProgramStep =
       event.type === 'changed' || event.type === 'leads' || (event.type === 'did' && !event.byClient);
-    const isPast = causeIds.has(id) || operations.has(asked) || (isProgramStep && members.has(member));
-    if (!isPast || FRAME_EVENTS.includes(event.type)) continue;
+    const isInCausalPast = causeIds.has(id) || operations.has(asked) || (isProgramStep && members.has(member));
+    if (!isInCausalPast || FRAME_EVENTS.includes(event.type)) continue;
     past.add(id);
     if (isProgramStep) members.add(member);
     if (asked >= 0) operations.add(asked);
@@ -112,26 +118,28 @@ function causalPast(steps: readonly StoryStep[], violation: StoryStep): Readonly
  * timer that is still pending at a crash or at the end of the run, and concurrent timers set by the same source line,
  * which may interfere with each other.
  */
-function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
+function omitTimerNoise(steps: readonly StoryStep[]): readonly StoryStep[] {
   const getTimerKey = (member: number, { lines: [line] }: ActionEvent): string =>
     `${member} ${line?.file}:${line?.line}`;
   const incarnations = new Map<number, number>();
   const pendingTimers = new Map<string, number[]>();
-  const overlapping = new Set<string>();
+  const overlappingTimerKeys = new Set<string>();
   for (const { id, member, event } of steps) {
     if (event.type === 'fault' && event.fault.type === 'restart') incarnations.set(member, id);
     if (event.type !== 'did' || event.deed.type !== 'timer') continue;
     const key = `${incarnations.get(member)} ${getTimerKey(member, event)}`;
     const timerStepIds = pendingTimers.get(key) ?? [];
     pendingTimers.set(key, timerStepIds);
-    if (event.deed.action === 'expire' && timerStepIds.length > 1) overlapping.add(getTimerKey(member, event));
+    if (event.deed.action === 'expire' && timerStepIds.length > 1) overlappingTimerKeys.add(getTimerKey(member, event));
     if (event.deed.action === 'set') timerStepIds.push(id);
     else timerStepIds.shift();
   }
-  const pending = new Set([...pendingTimers.values()].flat());
+  const pendingStepIds = new Set([...pendingTimers.values()].flat());
   return steps.filter(({ id, member, event }) => {
     if (event.type !== 'did' || event.deed.type !== 'timer') return true;
-    return event.deed.action === 'expire' || pending.has(id) || overlapping.has(getTimerKey(member, event));
+    return (
+      event.deed.action === 'expire' || pendingStepIds.has(id) || overlappingTimerKeys.has(getTimerKey(member, event))
+    );
   });
 }
 
@@ -139,10 +147,10 @@ function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
  * Drops the step that marks the end of the fault phase, unless something is repaired then or the violation is about
  * liveness.
  */
-function withoutIdleHeal(steps: readonly StoryStep[]): readonly StoryStep[] {
+function omitIrrelevantHeal(steps: readonly StoryStep[]): readonly StoryStep[] {
   const healIndex = steps.findIndex(({ event }) => event.type === 'healed');
-  const last = steps.at(-1)?.event;
+  const lastEvent = steps.at(-1)?.event;
   const isHealRelevant =
-    steps[healIndex + 1]?.event.type === 'fault' || (last?.type === 'violation' && last.rule === 'Liveness');
+    steps[healIndex + 1]?.event.type === 'fault' || (lastEvent?.type === 'violation' && lastEvent.rule === 'Liveness');
   return isHealRelevant ? steps : steps.filter(({ event }) => event.type !== 'healed');
 }

@@ -13,8 +13,8 @@ import type { ActionReport } from '../program-action.ts';
 import type { Activity, Json, ProtocolTypes } from '../protocol.ts';
 import type { Run } from '../search/run.ts';
 import type { TracedViolation } from '../search/trace.ts';
-import type { Observer } from '../simulation.ts';
-import type { Intent } from '../workloads/index.ts';
+import type { Observer } from '../simulation-types.ts';
+import type { ClientOperation } from '../workloads/index.ts';
 import type { QueuedEvent, WorldEvent } from '../world/event-queue.ts';
 import { findInvocations, minimizeHistory } from './causal-slice.ts';
 import { ProgramActionLog } from './program-actions.ts';
@@ -46,7 +46,7 @@ interface MemberRecord {
   lastChangeStep: number;
   /** The member's last readable state, or undefined if it has just started. */
   state: Json | undefined;
-  leads: boolean;
+  isLeader: boolean;
   /** The values that the member has begun to write, each with its name and step. */
   pendingWrites: { readonly name: string; readonly value: Json; readonly step: number }[];
   /** Whether the current turn has reported callbacks. They identify exactly which event is being handled. */
@@ -59,7 +59,7 @@ interface InFlightMessage {
   readonly from: number;
   readonly to: number;
   /** The arrival times of the copies that are still in flight. */
-  readonly atUs: number[];
+  readonly arrivalsUs: number[];
 }
 
 /** Records the story of a run. Create it before the run's first step, and call `observe` before you read the steps. */
@@ -69,7 +69,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly #memberRecords: MemberRecord[];
   #inFlight: InFlightMessage[] = [];
   /** The arrival times of the message that was sent last. */
-  #arrivesUs: number[] = [];
+  #lastArrivalsUs: number[] = [];
   /**
    * Messages that a schedule's filter holds back. Each has the `arrivesUs` array of its step, which is filled in when
    * the message is released.
@@ -79,18 +79,18 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly #heldByPause = new Map<WorldEvent, number>();
   #currentEvent: QueuedEvent | null = null;
   #eventCount = 0;
-  #nextFault = 0;
-  #nextPosition = 0;
+  #faultIndex = 0;
+  #historyIndex = 0;
   #isHealed = false;
   /** For each client, the step of its latest invocation and that event's position in the history. */
   readonly #invocations = new Map<number, { readonly step: number; readonly position: number }>();
   /** The last step of each operation, by the position of its first event. */
-  readonly #operations = new Map<number, number>();
+  readonly #lastSteps = new Map<number, number>();
   readonly #actions = new ProgramActionLog();
   /** The step of each action, by its number. */
   readonly #actionSteps = new Map<number, number>();
   /** The step of the client's invocation, by request ID. */
-  readonly #requests = new Map<number, number>();
+  readonly #stepByRequest = new Map<number, number>();
   /** What each member's latest crash did to its files. The story shows this after the fault. */
   readonly #losses = new Map<number, readonly StoryEvent[]>();
 
@@ -120,31 +120,31 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
 
   onSent(from: number, to: number, frame: Uint8Array): void {
     this.#catchUp();
-    this.#takeInbox(from);
+    this.#drainInbox(from);
     const cut = this.#run.simulation.network.isBlocked(from, to);
     const message = this.#decodeMessage(frame);
-    this.#arrivesUs = [];
-    const step = this.#addEffect(from, { type: 'sent', to, message, arrivesUs: this.#arrivesUs, cut });
-    this.#inFlight = this.#inFlight.filter(({ atUs }) => atUs.length > 0);
-    this.#inFlight.push({ step, frame, from, to, atUs: [] });
+    this.#lastArrivalsUs = [];
+    const step = this.#addEffect(from, { type: 'sent', to, message, arrivesUs: this.#lastArrivalsUs, cut });
+    this.#inFlight = this.#inFlight.filter(({ arrivalsUs }) => arrivalsUs.length > 0);
+    this.#inFlight.push({ step, frame, from, to, arrivalsUs: [] });
   }
 
   onCopy(atUs: number): void {
-    this.#arrivesUs.push(atUs);
-    this.#inFlight.at(-1)?.atUs.push(atUs);
+    this.#lastArrivalsUs.push(atUs);
+    this.#inFlight.at(-1)?.arrivalsUs.push(atUs);
   }
 
   onHeld(): void {
     const message = this.#inFlight.pop() as InFlightMessage;
     const others = this.#heldByFilter.get(message.frame) ?? [];
-    this.#heldByFilter.set(message.frame, [...others, { message, arrivesUs: this.#arrivesUs }]);
+    this.#heldByFilter.set(message.frame, [...others, { message, arrivesUs: this.#lastArrivalsUs }]);
   }
 
   onReleased(frame: Uint8Array): void {
     const held = this.#heldByFilter.get(frame)?.shift();
     if (held === undefined) return;
     this.#inFlight.push(held.message);
-    this.#arrivesUs = held.arrivesUs;
+    this.#lastArrivalsUs = held.arrivesUs;
   }
 
   onActivity(member: number, activity: Activity | null): void {
@@ -165,9 +165,9 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   onCrash(member: number, isOver: boolean): void {
-    const contents = (path: string) => this.#run.simulation.member(member).world.files.contents(path);
-    if (isOver) this.#losses.set(member, this.#actions.findLosses(member, contents));
-    else this.#actions.beforeCrash(member, contents);
+    const readFile = (path: string) => this.#run.simulation.member(member).world.files.contents(path);
+    if (isOver) this.#losses.set(member, this.#actions.findLosses(member, readFile));
+    else this.#actions.beforeCrash(member, readFile);
   }
 
   #onAction(member: number, record: MemberRecord, report: ActionReport): void {
@@ -175,8 +175,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     this.#recordChanges(member);
     const { name, lines, byClient, isFollowed } = report;
     // `asked` is the step in which a client invoked the operation. A `did` event holds the program's action in `deed`.
-    const asked = this.#requests.get(report.operation) ?? -1;
-    const [after = -1, sent = -1] = [report.after, report.sent].map((number) => this.#actionSteps.get(number));
+    const asked = this.#stepByRequest.get(report.operation) ?? -1;
+    const [previous = -1, sent = -1] = [report.after, report.sent].map((number) => this.#actionSteps.get(number));
     const sendStep = this.steps[sent];
     let tookUs = isFollowed ? null : 0;
     if (sendStep?.event.type === 'did') {
@@ -185,7 +185,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     }
     const deed = this.#actions.add(member, report.deed, lines);
     const event = { type: 'did', name, deed, lines, ...this.#getClient(asked), byClient, tookUs, sent } as const;
-    const step = this.#add(member, [asked, after, sent], event);
+    const step = this.#addStep(member, [asked, previous, sent], event);
     // An SQL statement may directly follow an action of another operation, and must not be attributed to that
     // operation.
     if (deed.type === 'command') this.steps[step] = { ...(this.steps[step] as StoryStep), asked };
@@ -193,15 +193,15 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     record.triggers = [step];
   }
 
-  #getClient(asked: number): { readonly forClient?: number } {
-    const invocation = this.steps[asked]?.event;
+  #getClient(invocationStep: number): { readonly forClient?: number } {
+    const invocation = this.steps[invocationStep]?.event;
     return invocation?.type === 'asked' ? { forClient: invocation.client } : {};
   }
 
   #reattribute({ number, operation, lines }: Extract<Activity, { type: 'attributed' }>): void {
     const step = this.steps[this.#actionSteps.get(number) ?? -1];
     if (step?.event.type !== 'did') return;
-    const asked = this.#requests.get(operation) ?? -1;
+    const asked = this.#stepByRequest.get(operation) ?? -1;
     const { forClient: _, ...event } = step.event;
     const causes = asked < 0 ? [] : [asked];
     this.steps[step.id] = { ...step, asked, causes, event: { ...event, lines, ...this.#getClient(asked) } };
@@ -209,30 +209,32 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
 
   /** Returns the steps that led to the callback. */
   #onCallback(member: number, record: MemberRecord, name: string, args: readonly Json[]): readonly number[] {
-    const [first = null] = args;
-    const subjectName = typeof first === 'string' ? first : name;
+    const [firstArg = null] = args;
+    const subjectName = typeof firstArg === 'string' ? firstArg : name;
     switch (name) {
       case 'onStart':
-        return [this.#recordStart(member, record, deepCopy(first))];
+        return [this.#recordStart(member, record, deepCopy(firstArg))];
       case 'onOperation': {
         // An earlier callback of this turn may have emptied the inbox.
-        const asked =
-          takeArrival(record, ({ type }) => type === 'request')?.cause ?? this.#requests.get(Number(first)) ?? -1;
-        this.#requests.set(Number(first), asked);
-        return [asked];
+        const invocationStep =
+          takeArrival(record, ({ type }) => type === 'request')?.cause ??
+          this.#stepByRequest.get(Number(firstArg)) ??
+          -1;
+        this.#stepByRequest.set(Number(firstArg), invocationStep);
+        return [invocationStep];
       }
       case 'onMessage': {
-        const arrival = takeArrival(record, (event) => event.type === 'frame' && event.from === first);
+        const arrival = takeArrival(record, (event) => event.type === 'frame' && event.from === firstArg);
         return arrival === undefined ? [] : [this.#recordReceived(member, arrival)];
       }
       case 'onStored': {
-        const index = record.pendingWrites.findIndex((write) => write.name === first);
+        const index = record.pendingWrites.findIndex((write) => write.name === firstArg);
         const [write] = index < 0 ? [] : record.pendingWrites.splice(index, 1);
         const event = { type: 'stored', name: subjectName, value: write?.value ?? null } as const;
-        return [this.#add(member, write === undefined ? [] : [write.step], event)];
+        return [this.#addStep(member, write === undefined ? [] : [write.step], event)];
       }
       default:
-        return [this.#add(member, [], { type: 'timer', name: subjectName }, record.lastChangeStep)];
+        return [this.#addStep(member, [], { type: 'timer', name: subjectName }, record.lastChangeStep)];
     }
   }
 
@@ -243,7 +245,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const lost = Object.fromEntries(record.pendingWrites.filter(isLost).map(({ name, value }) => [name, value]));
     const causes = [...record.triggers, ...record.pendingWrites.map(({ step }) => step)];
     record.pendingWrites = [];
-    return this.#add(member, causes, { type: 'started', stored, lost });
+    return this.#addStep(member, causes, { type: 'started', stored, lost });
   }
 
   /** Finishes the current event: queues an arrival for the member's next turn, or records a turn's state changes. */
@@ -254,15 +256,15 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const record = this.#getRecord(event.member);
     if (event.type === 'turn') {
       if (paused) return;
-      this.#takeInbox(event.member);
+      this.#drainInbox(event.member);
       if (record.hasCallbacks) this.#dropInbox(record);
       if (alive) return this.#recordChanges(event.member);
       const reason = simulation.stopped.get(event.member)?.message;
       if (reason !== undefined) this.#addEffect(event.member, { type: 'stopped', reason });
-      return this.#resetTrack(event.member);
+      return this.#resetRecord(event.member);
     }
     const cause = this.#findCause(event, timeUs);
-    if (event.type === 'request') this.#requests.set(event.id, cause);
+    if (event.type === 'request') this.#stepByRequest.set(event.id, cause);
     const isAccepted = simulation.events > this.#eventCount;
     if (isAccepted && paused) this.#heldByPause.set(event, cause);
     else if (isAccepted) record.inbox.push({ event, cause });
@@ -270,24 +272,24 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   #findCause(event: WorldEvent, timeUs: number): number {
-    const held = this.#heldByPause.get(event);
+    const heldCause = this.#heldByPause.get(event);
     this.#heldByPause.delete(event);
-    if (held !== undefined) return held;
+    if (heldCause !== undefined) return heldCause;
     if (event.type === 'request') {
       return this.#invocations.get(this.#run.clients?.processOf(event.id) ?? -1)?.step ?? -1;
     }
     if (event.type !== 'frame') return -1;
-    const arrivesNow = ({ from, to, atUs }: InFlightMessage): boolean =>
-      from === event.from && to === event.member && atUs.includes(timeUs);
+    const arrivesNow = ({ from, to, arrivalsUs }: InFlightMessage): boolean =>
+      from === event.from && to === event.member && arrivalsUs.includes(timeUs);
     // A corrupted frame is a different object, so this falls back to the link and the arrival time.
     const message =
       this.#inFlight.find((each) => each.frame === event.frame && arrivesNow(each)) ?? this.#inFlight.find(arrivesNow);
-    message?.atUs.splice(message.atUs.indexOf(timeUs), 1);
+    message?.arrivalsUs.splice(message.arrivalsUs.indexOf(timeUs), 1);
     return message?.step ?? -1;
   }
 
   /** Records the arrivals that a member handles in its turn, unless callbacks report them more precisely. */
-  #takeInbox(member: number): void {
+  #drainInbox(member: number): void {
     const record = this.#getRecord(member);
     const arrivals = record.inbox;
     if (arrivals.length === 0 || record.hasCallbacks) return;
@@ -309,17 +311,17 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   #recordReceived(member: number, { event, cause }: Arrival): number {
-    const sent = this.steps[cause];
-    const message = sent?.event.type === 'sent' ? sent.event.message : { kind: '', content: null };
+    const sendStep = this.steps[cause];
+    const message = sendStep?.event.type === 'sent' ? sendStep.event.message : { kind: '', content: null };
     const from = event.type === 'frame' ? event.from : 0;
-    const received = { type: 'received', from, message, sentUs: sent?.atUs ?? 0 } as const;
+    const received = { type: 'received', from, message, sentUs: sendStep?.atUs ?? 0 } as const;
     const { state, lastChangeStep } = this.#getRecord(member);
-    return this.#add(member, [cause], received, state === null ? lastChangeStep : -1);
+    return this.#addStep(member, [cause], received, state === null ? lastChangeStep : -1);
   }
 
   #recordMissed(event: Extract<WorldEvent, { type: 'frame' }>, cause: number): void {
     const { from, member, frame } = event;
-    this.#add(member, [cause], { type: 'missed', from, message: this.#decodeMessage(frame) });
+    this.#addStep(member, [cause], { type: 'missed', from, message: this.#decodeMessage(frame) });
   }
 
   /** Records how the member's state has changed since the last call. */
@@ -335,8 +337,9 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const leads = status.leads === true;
     const { term } = (state ?? {}) as { readonly term?: Json };
     const termField = leads && typeof term === 'number' ? { term } : {};
-    if (leads !== record.leads) record.lastChangeStep = this.#addEffect(member, { type: 'leads', leads, ...termField });
-    record.leads = leads;
+    if (leads !== record.isLeader)
+      record.lastChangeStep = this.#addEffect(member, { type: 'leads', leads, ...termField });
+    record.isLeader = leads;
   }
 
   // ── Faults and clients, which the run itself records ────────────────────────────────────────────────────────────
@@ -346,19 +349,19 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     // The end of the fault phase starts with a `heal`. Earlier faults may have the same timestamp.
     const healIndex = isHealed && !this.#isHealed ? faultTimes.findLastIndex(({ fault }) => fault.type === 'heal') : -1;
     this.#isHealed = isHealed;
-    for (; this.#nextFault < faultTimes.length; this.#nextFault++) {
-      const { fault } = faultTimes[this.#nextFault] as (typeof faultTimes)[number];
-      if (this.#nextFault === healIndex) this.#add(0, [], { type: 'healed' });
+    for (; this.#faultIndex < faultTimes.length; this.#faultIndex++) {
+      const { fault } = faultTimes[this.#faultIndex] as (typeof faultTimes)[number];
+      if (this.#faultIndex === healIndex) this.#addStep(0, [], { type: 'healed' });
       const member = 'member' in fault ? fault.member : 0;
-      const step = this.#add(member, [], { type: 'fault', fault });
-      if (fault.type === 'crash' || fault.type === 'wipe') this.#resetTrack(member);
+      const step = this.#addStep(member, [], { type: 'fault', fault });
+      if (fault.type === 'crash' || fault.type === 'wipe') this.#resetRecord(member);
       if (member !== 0) this.#getRecord(member).triggers = [step];
-      for (const loss of this.#losses.get(member) ?? []) this.#add(member, [step], loss);
+      for (const loss of this.#losses.get(member) ?? []) this.#addStep(member, [step], loss);
       this.#losses.delete(member);
     }
     const history = clients?.history ?? [];
-    while (this.#nextPosition < history.length) {
-      const position = this.#nextPosition++;
+    while (this.#historyIndex < history.length) {
+      const position = this.#historyIndex++;
       this.#onHistory(history[position] as HistoryEvent, position);
     }
   }
@@ -367,11 +370,11 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const client = process;
     const member = this.#run.clients?.memberOf(process) ?? 0;
     if (type === 'invoke') {
-      const operation = { f, key, value } as Intent;
+      const operation = { f, key, value } as ClientOperation;
       this.#actions.onOperation(operation);
-      const step = this.#add(member, [], { type: 'asked', client, operation });
+      const step = this.#addStep(member, [], { type: 'asked', client, operation });
       this.#invocations.set(client, { step, position });
-      this.#operations.set(position, step);
+      this.#lastSteps.set(position, step);
       return;
     }
     const { step: invocationStep, position: invocationPosition } = this.#invocations.get(client) ?? {
@@ -379,25 +382,25 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       position: -1,
     };
     const invocation = this.steps[invocationStep]?.event;
-    const operation = invocation?.type === 'asked' ? invocation.operation : ({ f, key, value } as Intent);
+    const operation = invocation?.type === 'asked' ? invocation.operation : ({ f, key, value } as ClientOperation);
     const isAlive = this.#run.simulation.member(member).alive;
     if (isAlive && this.#currentEvent?.event.type !== 'timer') {
-      this.#takeInbox(member);
+      this.#drainInbox(member);
       const { triggers, lastChangeStep } = this.#getRecord(member);
       const answered = { type: 'answered', client, operation, completion: type, value: value as Json } as const;
-      this.#operations.set(
+      this.#lastSteps.set(
         invocationPosition,
-        this.#add(member, [invocationStep, ...triggers], answered, lastChangeStep),
+        this.#addStep(member, [invocationStep, ...triggers], answered, lastChangeStep),
       );
       return;
     }
     const reason = isAlive ? 'timeout' : 'down';
     const unanswered = { type: 'unanswered', client, operation, reason, completion: type } as const;
-    this.#operations.set(invocationPosition, this.#add(member, [invocationStep], unanswered));
+    this.#lastSteps.set(invocationPosition, this.#addStep(member, [invocationStep], unanswered));
   }
 
   /** Resets a member's volatile state after a crash or a stop. */
-  #resetTrack(member: number): void {
+  #resetRecord(member: number): void {
     const { pendingWrites } = this.#getRecord(member);
     this.#memberRecords[member - 1] = { ...newMemberRecord(), pendingWrites };
   }
@@ -412,7 +415,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const culpritSteps = this.#findCulpritSteps();
     const causes = culpritSteps ?? [...triggers, ...this.#memberRecords.map(({ lastChangeStep }) => lastChangeStep)];
     const isExact = (this.#run.culprits ?? []).length > 0;
-    this.#add(0, causes, { type: 'violation', rule, sentence, ...(isExact && { isExact }) });
+    this.#addStep(0, causes, { type: 'violation', rule, sentence, ...(isExact && { isExact }) });
   }
 
   /**
@@ -426,7 +429,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
         ? findInvocations(history, culprits)
         : minimizeHistory(history, spec.checks, spec.workload?.model ?? '');
     if (culpritPositions === null) return null;
-    return [...this.#operations].flatMap(([position, step]) => (culpritPositions.has(position) ? step : []));
+    return [...this.#lastSteps].flatMap(([position, step]) => (culpritPositions.has(position) ? step : []));
   }
 
   // ── Steps ───────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -434,11 +437,11 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   /** Adds a step caused by whatever the member is handling now. */
   #addEffect(member: number, event: StoryEvent): number {
     const { triggers, lastChangeStep } = this.#getRecord(member);
-    return this.#add(member, triggers, event, lastChangeStep);
+    return this.#addStep(member, triggers, event, lastChangeStep);
   }
 
   /** Adds a step. `triggers` caused it, and it may also depend on the state change `lastChangeStep`. */
-  #add(member: number, triggers: readonly number[], event: StoryEvent, lastChangeStep = -1): number {
+  #addStep(member: number, triggers: readonly number[], event: StoryEvent, lastChangeStep = -1): number {
     const id = this.steps.length;
     const causes = [...new Set([...triggers, lastChangeStep])].filter((cause) => cause >= 0);
     const origins = event.type === 'violation' ? [] : triggers.map((trigger) => this.steps[trigger]?.asked ?? -1);
@@ -472,7 +475,7 @@ function newMemberRecord(): MemberRecord {
     triggers: [],
     lastChangeStep: -1,
     state: undefined,
-    leads: false,
+    isLeader: false,
     pendingWrites: [],
     hasCallbacks: false,
   };

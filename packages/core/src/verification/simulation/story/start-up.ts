@@ -5,12 +5,12 @@
 import type { StoryStep } from './step.ts';
 
 const SCHEMA_OR_SETTING = /^\s*(?:alter|comment|create|drop|grant|pragma|revoke|set|show)\b/i;
-const CATALOG =
+const CATALOG_ACCESS =
   /\b(?:information_schema|pg_catalog|sqlite_master|sqlite_schema)\b|\bfrom\s+"?pg_|migrations|SequelizeMeta/i;
 /** Matches a query that reads no table, such as one for the server's version or a migration lock. */
-const WITHOUT_TABLE =
+const TABLELESS_QUERY =
   /^\s*select\s+(?:\*\s+from\s+)?(?:1\b|version\(|current_\w+\(|pg_(?:try_)?advisory_(?:un)?lock\()/i;
-const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
+const TRANSACTION_CONTROL = /^\s*(?:begin|start transaction|commit)\b/i;
 
 /**
  * Removes the setup statements that precede the first ordinary statement. If the story has client requests, only their
@@ -19,19 +19,19 @@ const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
  * Nothing is removed if there is no ordinary statement, or if the setup may have caused the failure: a setup statement
  * failed, or the same row was inserted twice.
  */
-export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[] {
+export function omitDatabaseSetup(steps: readonly StoryStep[]): readonly StoryStep[] {
   const isOrdinaryStatement = (step: StoryStep): boolean => getStatement(step) !== null && !isSetupStatement(step);
   const hasRequests = steps.some(({ event }) => event.type === 'asked');
   const firstOrdinaryIndex = steps.findIndex((step) => isOrdinaryStatement(step) && (step.asked >= 0 || !hasRequests));
   if (firstOrdinaryIndex < 0) return steps;
   // The transaction of the first ordinary statement began after this commit.
-  const lastCommit = steps
+  const lastCommitIndex = steps
     .slice(0, firstOrdinaryIndex)
     .findLastIndex((step) => /^\s*commit\b/i.test(getStatement(step) ?? ''));
   const isOmitted = (step: StoryStep, index: number): boolean => {
     if (index >= firstOrdinaryIndex || step.asked >= 0 || !isSetupStatement(step)) return false;
     const statement = getStatement(step) ?? '';
-    if (TRANSACTION.test(statement)) return index <= lastCommit;
+    if (TRANSACTION_CONTROL.test(statement)) return index <= lastCommitIndex;
     // Keep a transaction's settings, such as its isolation level, because they help to explain a race.
     return !/^\s*set\s+(?:transaction|local)\b/i.test(statement);
   };
@@ -39,13 +39,13 @@ export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[
     (step, index) =>
       isOmitted(step, index) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
   );
-  return hasFailed || insertsTwice(steps.filter(isOmitted))
+  return hasFailed || hasDuplicateInsert(steps.filter(isOmitted))
     ? steps
     : steps.filter((step, index) => !isOmitted(step, index));
 }
 
 /** Whether an `INSERT` is repeated without a `DELETE` in between. */
-function insertsTwice(steps: readonly StoryStep[]): boolean {
+function hasDuplicateInsert(steps: readonly StoryStep[]): boolean {
   const inserts = new Set<string>();
   for (const statement of steps.flatMap((step) => getStatement(step) ?? [])) {
     if (inserts.has(statement)) return true;
@@ -63,6 +63,6 @@ function isSetupStatement(step: StoryStep): boolean {
   const statement = getStatement(step);
   return (
     statement !== null &&
-    [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((pattern) => pattern.test(statement))
+    [SCHEMA_OR_SETTING, CATALOG_ACCESS, TABLELESS_QUERY, TRANSACTION_CONTROL].some((pattern) => pattern.test(statement))
   );
 }

@@ -3,7 +3,7 @@
 import type { Fault } from '../faults/index.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Completion, Json } from '../protocol.ts';
-import type { Intent } from '../workloads/index.ts';
+import type { ClientOperation } from '../workloads/index.ts';
 
 /** A message between members. */
 export interface StoryMessage {
@@ -24,12 +24,12 @@ export interface StateChange {
 
 export type StoryEvent =
   /** A client invoked an operation at the member. `client` is its process ID in the history. */
-  | { readonly type: 'asked'; readonly client: number; readonly operation: Intent }
+  | { readonly type: 'asked'; readonly client: number; readonly operation: ClientOperation }
   /** The member answered a client. */
   | {
       readonly type: 'answered';
       readonly client: number;
-      readonly operation: Intent;
+      readonly operation: ClientOperation;
       readonly completion: Completion;
       readonly value: Json;
     }
@@ -37,7 +37,7 @@ export type StoryEvent =
   | {
       readonly type: 'unanswered';
       readonly client: number;
-      readonly operation: Intent;
+      readonly operation: ClientOperation;
       readonly reason: 'timeout' | 'down';
       /** `fail` if the operation definitely did not happen. */
       readonly completion: Completion;

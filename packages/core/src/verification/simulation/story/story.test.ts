@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { checkLinearizable } from '../../checkers/index.ts';
 import {
+  type ClientOperation,
   causalSlice,
-  direct,
+  directWorkload,
   formatStory,
   generalPaxos,
   generalPbft,
   generalRaft,
   generalRegisters,
-  type Intent,
   type Json,
   linearizable,
   type Participant,
@@ -44,7 +44,7 @@ class Register implements Participant<Message> {
     this.state.value = stored['value'] ?? null;
   }
 
-  onOperation(id: number, { f, value }: Intent): void {
+  onOperation(id: number, { f, value }: ClientOperation): void {
     if (this.#self.member === 1) this.#self.ok(id, this.#apply(f, value));
     else this.#self.send(1, { type: 'ask', id, f, value });
   }
@@ -62,7 +62,7 @@ class Register implements Participant<Message> {
   }
 }
 
-const register = scenario({
+const registerScenario = scenario({
   replicas: participants<Message>({
     name: 'register',
     members: 2,
@@ -71,16 +71,16 @@ const register = scenario({
     leads: () => false,
   }),
 })
-  .workload(direct('register', 'register', () => ({ f: 'read', key: 'x', value: null })))
+  .workload(directWorkload('register', 'register', () => ({ f: 'read', key: 'x', value: null })))
   .check(linearizable());
 
-function operation(atUs: number, client: number, member: number, f: string, value: Json): ScriptStep {
+function operationStep(atUs: number, client: number, member: number, f: string, value: Json): ScriptStep {
   return { atUs, do: 'operation', operation: { client, member, timeoutUs: 500_000, f, key: 'x', value } };
 }
 
 function createTrace(script: readonly ScriptStep[], frames: readonly TracedFrame[] = []): Trace {
-  const head = { polder: 'trace', version: 1, scenario: 'register', seed: 1, members: 2 } as const;
-  return { ...head, troubleUs: 60_000, violation: null, hashes: [], script, frames };
+  const header = { polder: 'trace', version: 1, scenario: 'register', seed: 1, members: 2 } as const;
+  return { ...header, troubleUs: 60_000, violation: null, hashes: [], script, frames };
 }
 
 function recordStory<Types extends ProtocolTypes>({ spec }: Scenario<Types>, options: RunOptions, seed = 1) {
@@ -95,7 +95,7 @@ const format = (steps: readonly StoryStep[]): string => formatStory(steps, { mem
 
 describe('a story (the report of a failed run)', () => {
   it('traces a request through messages, state changes and writes to its response', () => {
-    const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', 7)]) });
+    const { steps } = recordStory(registerScenario, { trace: createTrace([operationStep(5_000, 0, 2, 'write', 7)]) });
     const invocationId = steps.findIndex(({ event }) => event.type === 'asked');
     const operationSteps = steps.filter((step) => step.asked === invocationId);
     expect(operationSteps.map(({ member, event }) => [member, event.type])).toEqual([
@@ -125,8 +125,8 @@ describe('a story (the report of a failed run)', () => {
 
   it('shows the writes lost in a crash, and the messages that the crashed member missed', () => {
     const crash = { atUs: 5_020, do: 'fault', fault: { type: 'crash', member: 1, power: true } } as const;
-    const script = [operation(5_000, 0, 1, 'write', 7), crash, operation(6_000, 1, 2, 'read', null)];
-    const { steps } = recordStory(register, { trace: createTrace(script) });
+    const script = [operationStep(5_000, 0, 1, 'write', 7), crash, operationStep(6_000, 1, 2, 'read', null)];
+    const { steps } = recordStory(registerScenario, { trace: createTrace(script) });
     expect(steps.find(({ event }) => event.type === 'missed')).toMatchObject({ member: 1, event: { from: 2 } });
     const restartStep = steps.findLast(({ member, event }) => member === 1 && event.type === 'started');
     expect(restartStep?.event).toEqual({ type: 'started', stored: {}, lost: { value: 7 } });
@@ -134,13 +134,13 @@ describe('a story (the report of a failed run)', () => {
 
   it('can be sliced to the steps that led to the violation, which are enough to explain it', () => {
     const duplicatedFrame = { from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] };
-    const { steps, report } = recordStory(register, {
+    const { steps, report } = recordStory(registerScenario, {
       trace: createTrace(
         [
-          operation(1_000, 0, 2, 'write', 1),
-          operation(9_000, 1, 1, 'read', null),
-          operation(10_000, 1, 1, 'write', 2),
-          operation(40_000, 2, 1, 'read', null),
+          operationStep(1_000, 0, 2, 'write', 1),
+          operationStep(9_000, 1, 1, 'read', null),
+          operationStep(10_000, 1, 1, 'write', 2),
+          operationStep(40_000, 2, 1, 'read', null),
         ],
         [duplicatedFrame],
       ),
@@ -169,7 +169,9 @@ describe('a story (the report of a failed run)', () => {
 
   it('wraps long lines, and escapes control characters in user data', () => {
     const maliciousValue = `\u001b[31m${'long '.repeat(100)}\u202e`;
-    const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', maliciousValue)]) });
+    const { steps } = recordStory(registerScenario, {
+      trace: createTrace([operationStep(5_000, 0, 2, 'write', maliciousValue)]),
+    });
     const text = format(steps);
     expect(text).toContain('\\u{1b}[31m');
     expect(text).not.toContain('\u001b');
@@ -178,8 +180,8 @@ describe('a story (the report of a failed run)', () => {
   });
 
   it('omits the beginning of a long story, and collapses repeated steps', () => {
-    const script = Array.from({ length: 60 }, (_, i) => operation(5_000 + i * 500, 0, 1, 'read', null));
-    const text = format(recordStory(register, { trace: createTrace(script) }).steps);
+    const script = Array.from({ length: 60 }, (_, i) => operationStep(5_000 + i * 500, 0, 1, 'read', null));
+    const text = format(recordStory(registerScenario, { trace: createTrace(script) }).steps);
     expect(text).toMatch(/Until here, \d+ more moments like those before\./);
   });
 });
@@ -199,8 +201,8 @@ describe.each<[string, Scenario<ProtocolTypes>, string]>([
     expect(report.hash).toBe(new Run(shortScenario.spec, 4).play().hash);
     const messages = steps.flatMap(({ event }) => (event.type === 'received' ? [event.message] : []));
     expect(messages.filter(({ content }) => content !== null).length).toBeGreaterThan(messages.length / 4);
-    const fields = steps.flatMap(({ event }) => (event.type === 'changed' ? event.changes : []));
-    expect(fields.some((change) => change.field.startsWith(field))).toBe(true);
+    const changes = steps.flatMap(({ event }) => (event.type === 'changed' ? event.changes : []));
+    expect(changes.some((change) => change.field.startsWith(field))).toBe(true);
     expect(steps.every(({ id, causes }) => causes.every((cause) => cause < id))).toBe(true);
   });
 });

@@ -1,2 +1,9 @@
 export { Clients, type ClientsOptions, type ScriptedOperation } from './clients.ts';
-export { type Choice, direct, done, type Intent, type Step, type Workload } from './workload.ts';
+export {
+  type ClientOperation,
+  directWorkload,
+  done,
+  type Step,
+  type Workload,
+  type WorkloadContext,
+} from './workload.ts';

@@ -2,28 +2,28 @@ import { expect, it } from 'vitest';
 import { type Message, participants, type Self } from '../participants/index.ts';
 import type { RunReport } from '../search/run-state.ts';
 import { scenario } from '../search/scenario.ts';
-import { direct } from './workload.ts';
+import { directWorkload } from './workload.ts';
 
 /** Runs three members without faults. `redirect` returns the member to redirect to, or null to accept the operation. */
-function run(redirect: (member: number) => number | null): RunReport {
+function runWithRedirects(redirect: (member: number) => number | null): RunReport {
   const create = (self: Self<Message>) => ({
     state: null,
     onStart: () => {},
     onMessage: () => {},
     onOperation(id: number): void {
-      const other = redirect(self.member);
-      if (other === null) self.ok(id, self.member);
-      else self.fail(id, 'not the leader', other);
+      const redirectTarget = redirect(self.member);
+      if (redirectTarget === null) self.ok(id, self.member);
+      else self.fail(id, 'not the leader', redirectTarget);
     },
   });
   const replicas = participants({ name: 'led', members: 3, messages: [], create });
   return scenario({ replicas, faultPhaseUs: 500_000, paceUs: 1_000 })
-    .workload(direct('reads', 'none', () => ({ f: 'read', key: '', value: null })))
+    .workload(directWorkload('reads', 'none', () => ({ f: 'read', key: '', value: null })))
     .record(1);
 }
 
 it('clients follow a redirect without starting a new operation', () => {
-  const { operations, history } = run((member) => (member === 2 ? null : 2));
+  const { operations, history } = runWithRedirects((member) => (member === 2 ? null : 2));
   expect(operations.ok).toBeGreaterThan(50);
   // Only members that are still starting reject without a redirect.
   expect(operations.fail).toBeLessThanOrEqual(3);
@@ -32,7 +32,7 @@ it('clients follow a redirect without starting a new operation', () => {
 
 it('an operation fails if members redirect it in a loop, or reject it without a redirect', () => {
   for (const redirect of [(member: number) => 1 + (member % 3), () => 0]) {
-    const { operations, violation } = run(redirect);
+    const { operations, violation } = runWithRedirects(redirect);
     expect(operations).toMatchObject({ ok: 0, info: 0 });
     expect(operations.fail).toBeGreaterThan(50);
     expect(violation?.rule).toBe('Liveness');
@@ -40,5 +40,5 @@ it('an operation fails if members redirect it in a loop, or reject it without a 
 });
 
 it('a redirect cannot name a member that does not exist', () => {
-  expect(run(() => 4).violation).toMatchObject({ rule: 'No crash' });
+  expect(runWithRedirects(() => 4).violation).toMatchObject({ rule: 'No crash' });
 });

@@ -5,7 +5,7 @@ import type { Completion, Json } from '../protocol.ts';
  * An operation that a client wants to perform, as it appears in a history. As in Jepsen, `f` is the function name, such
  * as `read`.
  */
-export interface Intent {
+export interface ClientOperation {
   readonly f: string;
   readonly key: string;
   readonly value: Json;
@@ -21,7 +21,7 @@ export type Step<Request> =
   | { readonly type: 'done'; readonly completion: Completion; readonly value: Json };
 
 /** The helpers that a workload can use to choose an operation. */
-export interface Choice {
+export interface WorkloadContext {
   /** Returns a random integer from 0 to `bound` - 1. */
   readonly draw: (bound: number) => number;
   /** Returns a number that no other operation of the run gets. */
@@ -40,12 +40,12 @@ export interface Workload<Request> {
   /** Names of operations that are left out of the history, because no checker model supports them. */
   readonly unrecorded?: ReadonlySet<string>;
   /** Chooses the client's next operation. */
-  begin(choice: Choice): Intent;
+  begin(choice: WorkloadContext): ClientOperation;
   /**
    * Given the responses so far, returns the operation's next request or its result. Only the last request may change
    * state.
    */
-  next(intent: Intent, answers: readonly Json[]): Step<Request>;
+  next(intent: ClientOperation, answers: readonly Json[]): Step<Request>;
 }
 
 /** Ends an operation with this value. */
@@ -60,13 +60,13 @@ export function done(
  * Creates a workload that sends each operation unchanged, as a single request. Use it for protocols that accept
  * operations directly.
  */
-export function direct(
+export function directWorkload(
   name: string,
   model: string,
-  begin: (choice: Choice) => Intent,
-  isRead: (intent: Intent) => boolean = (intent) => intent.f === 'read',
-): Workload<Intent> {
-  const usage = "direct('tickets', 'none', () => ({ f: 'take', key: '', value: null }))";
+  begin: (choice: WorkloadContext) => ClientOperation,
+  isRead: (intent: ClientOperation) => boolean = (intent) => intent.f === 'read',
+): Workload<ClientOperation> {
+  const usage = "directWorkload('tickets', 'none', () => ({ f: 'take', key: '', value: null }))";
   checkArgument(STRING, name, 'name', usage);
   checkArgument(STRING, model, 'model', usage);
   checkArgument(FUNCTION, begin, 'begin', usage);

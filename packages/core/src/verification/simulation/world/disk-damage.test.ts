@@ -121,7 +121,7 @@ describe('a disk with injected failures pending', () => {
 
   it('cancels the failures when the fault phase ends', () => {
     const disk = createFaultyDisk();
-    disk.calm();
+    disk.clearFaults();
     expect(runOperations(disk)).toEqual([{ type: 'done' }, { type: 'done' }, { type: 'done' }, 'abcdefXYXY']);
   });
 });

@@ -1,12 +1,12 @@
 import { utf8 } from '../../../base/bytes.ts';
-import { draw, scaled } from '../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { DiskResult } from '../../../world/world.ts';
 import { type RandomBelow, SimulatedDisk } from './disk.ts';
 
 /** Returns a deterministic random source for the given seed and stream. */
 export function createSeededRandom(seed: number, streamId: number): RandomBelow {
   let n = 0;
-  return (bound) => scaled(draw(seed, streamId, 0, n++), bound);
+  return (bound) => scaleRandom(randomAt(seed, streamId, 0, n++), bound);
 }
 
 export function append(disk: SimulatedDisk, file: string, value: string): DiskResult {

@@ -49,19 +49,19 @@ export type DiskFile = Content;
  * `content` is null if the file was removed. A name that ends in a slash is a directory; renaming a directory also
  * renames everything in it.
  */
-interface NameChange {
+interface DirectoryChange {
   readonly file: string;
   readonly to: string | null;
   readonly content: Content | null;
 }
 
-interface Failure {
+interface InjectedFailure {
   readonly type: DiskOperation['type'];
   readonly code: string;
 }
 
-const FAILURE = record<Failure>({ type: string as Codec<Failure['type']>, code: string });
-const CHANGE = messages<Change>(['truncate', 'write', 'overwrite'], {
+const FAILURE_CODEC = record<InjectedFailure>({ type: string as Codec<InjectedFailure['type']>, code: string });
+const CHANGE_CODEC = messages<Change>(['truncate', 'write', 'overwrite'], {
   truncate: { length: varint },
   write: { offset: varint, bytes },
   overwrite: { offset: varint, bytes },
@@ -72,16 +72,16 @@ export type RandomBelow = (bound: number) => number;
 
 /** A simulated disk, which faults can damage. */
 export class SimulatedDisk extends Archivable {
-  #names = new Map<string, Content>();
-  #durableNames = new Map<string, Content>();
-  #nameChanges: NameChange[] = [];
-  #failures: Failure[] = [];
+  #directory = new Map<string, Content>();
+  #durableDirectory = new Map<string, Content>();
+  #directoryChanges: DirectoryChange[] = [];
+  #injectedFailures: InjectedFailure[] = [];
   /** By file name, the offset at which the next append lands instead of at the end. */
-  #misdirected = new Map<string, number>();
-  #full = false;
+  #misdirectedOffsets = new Map<string, number>();
+  #isFull = false;
   // The next two fields are not saved: only simulated user programs use them, and those runs are never saved.
-  #steps = { latest: 0, most: 0 };
-  #interruption: { readonly step: number; readonly power: boolean } | null = null;
+  #crashPointCounts = { latest: 0, most: 0 };
+  #armedCrash: { readonly step: number; readonly power: boolean } | null = null;
 
   /**
    * Applies an operation and returns its result. Call it when the operation completes, in order for each file. With
@@ -89,10 +89,10 @@ export class SimulatedDisk extends Archivable {
    */
   execute(operation: DiskOperation | Write, openFile?: DiskFile): DiskResult {
     const type = operation.type === 'write' ? 'append' : operation.type;
-    const failureIndex = this.#failures.findIndex((planned) => planned.type === type);
+    const failureIndex = this.#injectedFailures.findIndex((failure) => failure.type === type);
     if (failureIndex >= 0) {
-      const [planned] = this.#failures.splice(failureIndex, 1);
-      return this.#fail(operation, defined(planned, 'the failure was found').code, openFile);
+      const [failure] = this.#injectedFailures.splice(failureIndex, 1);
+      return this.#fail(operation, defined(failure, 'the failure was found').code, openFile);
     }
     switch (operation.type) {
       case 'append':
@@ -100,32 +100,32 @@ export class SimulatedDisk extends Archivable {
       case 'write':
         return this.#write(operation, openFile ?? this.#open(operation.file));
       case 'syncDirectory':
-        this.#durableNames = new Map(this.#names);
-        this.#nameChanges = [];
+        this.#durableDirectory = new Map(this.#directory);
+        this.#directoryChanges = [];
         return DONE;
       case 'list':
-        return { type: 'names', names: [...this.#names.keys()].sort() };
+        return { type: 'names', names: [...this.#directory.keys()].sort() };
       case 'rename':
       case 'remove':
-        return this.#unlink(operation.file, operation.type === 'rename' ? operation.to : null);
+        return this.#renameOrRemove(operation.file, operation.type === 'rename' ? operation.to : null);
       default:
         return this.#executeOnContent(operation, openFile);
     }
   }
 
   find(file: string): DiskFile | undefined {
-    return this.#names.get(file);
+    return this.#directory.get(file);
   }
 
   /** Returns all names, in no particular order. */
   names(): Iterable<string> {
-    return this.#names.keys();
+    return this.#directory.keys();
   }
 
   /** Creates a new file, or a hard link to an existing one. */
   link(file: string, content: DiskFile = new Content()): DiskFile {
-    this.#names.set(file, content);
-    this.#nameChanges.push({ file, to: null, content });
+    this.#directory.set(file, content);
+    this.#directoryChanges.push({ file, to: null, content });
     return content;
   }
 
@@ -134,14 +134,14 @@ export class SimulatedDisk extends Archivable {
     const content = new Content();
     content.append(bytes);
     content.sync();
-    this.#names.set(file, content);
-    this.#durableNames.set(file, content);
+    this.#directory.set(file, content);
+    this.#durableDirectory.set(file, content);
     return content;
   }
 
   /** Makes the next operation of this type fail with `code`, such as EIO or ENOSPC. */
   failNext(type: DiskOperation['type'], code: string): void {
-    this.#failures.push({ type, code });
+    this.#injectedFailures.push({ type, code });
   }
 
   /**
@@ -149,14 +149,14 @@ export class SimulatedDisk extends Archivable {
    * start at 0.
    */
   get steps(): { readonly latest: number; readonly most: number } {
-    return this.#steps;
+    return this.#crashPointCounts;
   }
 
   /**
    * Schedules a crash at crash point number `step` (1-based), in the next event that has at least `step` crash points.
    */
   interruptAt(step: number, power: boolean): void {
-    this.#interruption = { step, power };
+    this.#armedCrash = { step, power };
   }
 
   /**
@@ -164,27 +164,27 @@ export class SimulatedDisk extends Archivable {
    * the crash that the caller must perform at this point, or null.
    */
   onStep(step: number): { readonly power: boolean } | null {
-    const planned = this.#interruption;
-    this.#steps = { latest: step, most: Math.max(step, this.#steps.most) };
-    if (planned?.step !== step) return null;
-    this.#interruption = null;
-    return planned;
+    const armedCrash = this.#armedCrash;
+    this.#crashPointCounts = { latest: step, most: Math.max(step, this.#crashPointCounts.most) };
+    if (armedCrash?.step !== step) return null;
+    this.#armedCrash = null;
+    return armedCrash;
   }
 
   /** Makes appends fail with ENOSPC while `full` is set. */
   setFull(full: boolean): void {
-    this.#full = full;
+    this.#isFull = full;
   }
 
   /**
    * Cancels all injected failures that have not happened yet, and clears the disk-full condition. Existing damage
    * remains.
    */
-  calm(): void {
-    this.#interruption = null;
-    this.#failures = [];
-    this.#misdirected.clear();
-    this.#full = false;
+  clearFaults(): void {
+    this.#armedCrash = null;
+    this.#injectedFailures = [];
+    this.#misdirectedOffsets.clear();
+    this.#isFull = false;
   }
 
   /**
@@ -192,20 +192,20 @@ export class SimulatedDisk extends Archivable {
    * the file.
    */
   misdirectNext(file: string, offset: number): void {
-    this.#misdirected.set(file, offset);
+    this.#misdirectedOffsets.set(file, offset);
   }
 
   /** Flips one bit, even if it is durable, as bit rot does. */
   corrupt(file: string, offset: number, bit = 0): void {
-    defined(this.#names.get(file), 'only a file that exists can rot').flip(offset, bit);
+    defined(this.#directory.get(file), 'only a file that exists can rot').flip(offset, bit);
   }
 
   /**
    * Truncates a file by `bytes`, even if the data was synced. Returns false if there is no such file. The member must
    * be down.
    */
-  loseEnd(file: string, bytes: number): boolean {
-    const content = this.#names.get(file);
+  truncateTail(file: string, bytes: number): boolean {
+    const content = this.#directory.get(file);
     content?.truncate(Math.max(0, content.visible.length - bytes));
     content?.sync();
     return content !== undefined;
@@ -214,16 +214,16 @@ export class SimulatedDisk extends Archivable {
   /** Returns how many bytes of each existing file would survive a power loss. */
   durableSizes(): ReadonlyMap<string, number> {
     const sizes = new Map<string, number>();
-    for (const file of [...this.#names.keys()].sort()) {
-      const content = defined(this.#names.get(file), 'a listed name exists');
-      if (this.#durableNames.get(file) === content) sizes.set(file, content.durableBytes);
+    for (const file of [...this.#directory.keys()].sort()) {
+      const content = defined(this.#directory.get(file), 'a listed name exists');
+      if (this.#durableDirectory.get(file) === content) sizes.set(file, content.durableBytes);
     }
     return sizes;
   }
 
   /** Returns the bytes of a file as a reader sees them now. */
   contents(file: string): Uint8Array | null {
-    return this.#names.get(file)?.visible.slice() ?? null;
+    return this.#directory.get(file)?.visible.slice() ?? null;
   }
 
   /**
@@ -231,8 +231,8 @@ export class SimulatedDisk extends Archivable {
    * data.
    */
   crash(random: RandomBelow): void {
-    const names = this.#durableNames;
-    for (const { file, to, content } of this.#nameChanges) {
+    const names = this.#durableDirectory;
+    for (const { file, to, content } of this.#directoryChanges) {
       if (random(2) === 0) continue;
       if (content !== null && to === null) names.set(file, content);
       else names.delete(file);
@@ -245,11 +245,11 @@ export class SimulatedDisk extends Archivable {
       seen.add(content);
       content.crash(random);
     }
-    this.#names = new Map(names);
-    this.#durableNames = names;
-    this.#nameChanges = [];
-    this.#failures = [];
-    this.#misdirected.clear();
+    this.#directory = new Map(names);
+    this.#durableDirectory = names;
+    this.#directoryChanges = [];
+    this.#injectedFailures = [];
+    this.#misdirectedOffsets.clear();
   }
 
   archive(field: Archive): void {
@@ -262,13 +262,13 @@ export class SimulatedDisk extends Archivable {
       },
       decode: (reader) => (contents[reader.varint()] ??= new Content()),
     };
-    this.#names = field(map(string, contentByIndex), this.#names);
-    this.#durableNames = field(map(string, contentByIndex), this.#durableNames);
-    const change = record<NameChange>({ file: string, to: orNull(string), content: orNull(contentByIndex) });
-    this.#nameChanges = field(list(change), this.#nameChanges);
-    this.#failures = field(list(FAILURE), this.#failures);
-    this.#full = field(bool, this.#full);
-    this.#misdirected = field(map(string, varint), this.#misdirected);
+    this.#directory = field(map(string, contentByIndex), this.#directory);
+    this.#durableDirectory = field(map(string, contentByIndex), this.#durableDirectory);
+    const changeCodec = record<DirectoryChange>({ file: string, to: orNull(string), content: orNull(contentByIndex) });
+    this.#directoryChanges = field(list(changeCodec), this.#directoryChanges);
+    this.#injectedFailures = field(list(FAILURE_CODEC), this.#injectedFailures);
+    this.#isFull = field(bool, this.#isFull);
+    this.#misdirectedOffsets = field(map(string, varint), this.#misdirectedOffsets);
     for (const content of contents) content.archive(field);
   }
 
@@ -277,17 +277,17 @@ export class SimulatedDisk extends Archivable {
     const overlappingBytes = bytes.subarray(0, Math.max(0, length - offset));
     if (overlappingBytes.length > 0) content.overwrite(offset, overlappingBytes);
     if (overlappingBytes.length === bytes.length) return DONE;
-    if (offset > length && !this.#full) content.truncate(offset);
+    if (offset > length && !this.#isFull) content.truncate(offset);
     return this.#append(file, bytes.subarray(overlappingBytes.length), content);
   }
 
   #append(file: string, bytes: Uint8Array, openFile?: Content): DiskResult {
-    if (this.#full) return { type: 'error', code: 'ENOSPC', message: 'simulated: no space is left' };
+    if (this.#isFull) return { type: 'error', code: 'ENOSPC', message: 'simulated: no space is left' };
     const content = openFile ?? this.#open(file);
-    const offset = this.#misdirected.get(file);
+    const offset = this.#misdirectedOffsets.get(file);
     if (offset === undefined) content.append(bytes);
     else content.appendAt(offset, bytes);
-    this.#misdirected.delete(file);
+    this.#misdirectedOffsets.delete(file);
     return DONE;
   }
 
@@ -295,7 +295,7 @@ export class SimulatedDisk extends Archivable {
     operation: Extract<DiskOperation, { type: 'sync' | 'read' | 'size' | 'truncate' }>,
     openFile?: Content,
   ): DiskResult {
-    const content = openFile ?? this.#names.get(operation.file);
+    const content = openFile ?? this.#directory.get(operation.file);
     if (content === undefined) return notFoundError(operation.file);
     switch (operation.type) {
       case 'sync':
@@ -325,22 +325,32 @@ export class SimulatedDisk extends Archivable {
       const bytes = operation.bytes.subarray(0, operation.bytes.length >> 1);
       this.#write({ ...operation, bytes }, openFile ?? this.#open(operation.file));
     }
-    if (operation.type === 'sync') (openFile ?? this.#names.get(operation.file))?.loseChanges();
+    if (operation.type === 'sync') (openFile ?? this.#directory.get(operation.file))?.loseChanges();
     return { type: 'error', code, message: `simulated ${code} in ${operation.type}` };
   }
 
   #open(file: string): Content {
-    return this.#names.get(file) ?? this.link(file);
+    return this.#directory.get(file) ?? this.link(file);
   }
 
-  #unlink(file: string, to: string | null): DiskResult {
-    const content = this.#names.get(file);
+  #renameOrRemove(file: string, to: string | null): DiskResult {
+    const content = this.#directory.get(file);
     if (content === undefined) return notFoundError(file);
-    this.#names.delete(file);
-    if (to !== null) this.#names.set(to, content);
-    if (to !== null) moveDirectoryEntries(this.#names, file, to);
-    this.#nameChanges.push({ file, to, content: to === null ? null : content });
+    this.#directory.delete(file);
+    if (to !== null) this.#directory.set(to, content);
+    if (to !== null) moveDirectoryEntries(this.#directory, file, to);
+    this.#directoryChanges.push({ file, to, content: to === null ? null : content });
     return DONE;
+  }
+
+  /** @deprecated Use `truncateTail`. */
+  loseEnd(file: string, bytes: number): boolean {
+    return this.truncateTail(file, bytes);
+  }
+
+  /** @deprecated Use `clearFaults`. */
+  calm(): void {
+    this.clearFaults();
   }
 }
 
@@ -361,17 +371,17 @@ function notFoundError(file: string): DiskResult {
 class Content extends Archivable {
   readonly visible = new GrowableBytes();
   readonly #durable = new GrowableBytes();
-  #changes: Change[] = [];
+  #unsyncedChanges: Change[] = [];
 
   append(bytes: Uint8Array): void {
     const offset = this.visible.length;
     this.visible.write(offset, bytes);
-    this.#changes.push({ type: 'write', offset, bytes });
+    this.#unsyncedChanges.push({ type: 'write', offset, bytes });
   }
 
   overwrite(offset: number, bytes: Uint8Array): void {
     this.visible.write(offset, bytes);
-    this.#changes.push({ type: 'overwrite', offset, bytes });
+    this.#unsyncedChanges.push({ type: 'overwrite', offset, bytes });
   }
 
   get durableBytes(): number {
@@ -383,21 +393,21 @@ class Content extends Archivable {
     this.append(new Uint8Array(bytes.length));
     const overlappingBytes = bytes.slice(0, Math.max(0, this.visible.length - offset));
     this.visible.write(offset, overlappingBytes);
-    this.#changes.push({ type: 'write', offset, bytes: overlappingBytes });
+    this.#unsyncedChanges.push({ type: 'write', offset, bytes: overlappingBytes });
   }
 
   truncate(length: number): void {
     this.visible.resize(length);
-    this.#changes.push({ type: 'truncate', length });
+    this.#unsyncedChanges.push({ type: 'truncate', length });
   }
 
   sync(): void {
-    for (const change of this.#changes) this.#persist(change);
-    this.#changes = [];
+    for (const change of this.#unsyncedChanges) this.#persist(change);
+    this.#unsyncedChanges = [];
   }
 
   loseChanges(): void {
-    this.#changes = [];
+    this.#unsyncedChanges = [];
   }
 
   flip(offset: number, bit: number): void {
@@ -411,22 +421,22 @@ class Content extends Archivable {
    * in part, because the kernel writes sectors in any order.
    */
   crash(random: RandomBelow): void {
-    const survivorCount = random(this.#changes.length + 1);
-    for (const change of this.#changes.slice(0, survivorCount)) this.#persist(change);
-    const torn = this.#changes[survivorCount];
-    if (torn?.type === 'write') this.#tear(torn.offset, torn.bytes, random);
-    for (const change of this.#changes.slice(survivorCount)) {
+    const survivorCount = random(this.#unsyncedChanges.length + 1);
+    for (const change of this.#unsyncedChanges.slice(0, survivorCount)) this.#persist(change);
+    const tornChange = this.#unsyncedChanges[survivorCount];
+    if (tornChange?.type === 'write') this.#tear(tornChange.offset, tornChange.bytes, random);
+    for (const change of this.#unsyncedChanges.slice(survivorCount)) {
       if (change.type === 'truncate') break;
       if (change.type === 'overwrite') this.#persistSomeSectors(change.offset, change.bytes, random);
     }
-    this.#changes = [];
+    this.#unsyncedChanges = [];
     this.visible.copy(this.#durable);
   }
 
   archive(field: Archive): void {
     this.visible.archive(field);
     this.#durable.archive(field);
-    this.#changes = field(list(CHANGE), this.#changes);
+    this.#unsyncedChanges = field(list(CHANGE_CODEC), this.#unsyncedChanges);
   }
 
   #persist(change: Change): void {
@@ -447,22 +457,22 @@ class Content extends Archivable {
   #tear(offset: number, bytes: Uint8Array, random: RandomBelow): void {
     const mode = random(4);
     if (mode === 0) return;
-    const torn = bytes.slice();
+    const tornBytes = bytes.slice();
     const tearOffset = random(bytes.length + 1);
-    if (mode === 1) return this.#durable.write(offset, torn.subarray(0, tearOffset));
+    if (mode === 1) return this.#durable.write(offset, tornBytes.subarray(0, tearOffset));
     if (mode === 2) {
       // The sector in which the write stopped contains garbage.
       const end = Math.min(bytes.length, tearOffset + SECTOR_BYTES - ((offset + tearOffset) % SECTOR_BYTES));
-      for (let i = tearOffset; i < end; i++) torn[i] = random(256);
-      return this.#durable.write(offset, torn.subarray(0, end));
+      for (let i = tearOffset; i < end; i++) tornBytes[i] = random(256);
+      return this.#durable.write(offset, tornBytes.subarray(0, end));
     }
     // The new length reached the disk before some of the sectors did.
     let isHole = false;
-    for (let i = 0; i < torn.length; i++) {
+    for (let i = 0; i < tornBytes.length; i++) {
       if (i === 0 || (offset + i) % SECTOR_BYTES === 0) isHole = random(2) === 0;
-      if (isHole) torn[i] = 0;
+      if (isHole) tornBytes[i] = 0;
     }
-    this.#durable.write(offset, torn);
+    this.#durable.write(offset, tornBytes);
   }
 }
 
@@ -482,9 +492,9 @@ class GrowableBytes extends Archivable {
 
   resize(length: number): void {
     if (length > this.#bytes.length) {
-      const grown = new Uint8Array(Math.max(length, this.#bytes.length * 2, 4_096));
-      grown.set(this.#bytes.subarray(0, this.#length));
-      this.#bytes = grown;
+      const largerBuffer = new Uint8Array(Math.max(length, this.#bytes.length * 2, 4_096));
+      largerBuffer.set(this.#bytes.subarray(0, this.#length));
+      this.#bytes = largerBuffer;
     }
     if (length < this.#length) this.#bytes.fill(0, length, this.#length);
     this.#length = length;

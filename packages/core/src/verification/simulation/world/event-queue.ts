@@ -162,6 +162,6 @@ export class EventQueue extends Archivable {
 
 function isBefore(a: QueuedEvent, b: QueuedEvent): boolean {
   if (a.timeUs !== b.timeUs) return a.timeUs < b.timeUs;
-  const timerA = a.event.type === 'timer';
-  return timerA === (b.event.type === 'timer') ? a.sequence < b.sequence : timerA;
+  const aIsTimer = a.event.type === 'timer';
+  return aIsTimer === (b.event.type === 'timer') ? a.sequence < b.sequence : aIsTimer;
 }

@@ -45,9 +45,9 @@ describe('the name of a frame', () => {
   });
 
   it('stays valid if earlier frames are removed, added or slightly delayed', () => {
-    const last = nameFrames(sentUs).at(-1) as FrameName;
+    const lastFrameName = nameFrames(sentUs).at(-1) as FrameName;
     for (const changedTimesUs of [[5_000], [100, 4_200, 5_000], [50, 60, 100, 900, 4_000, 5_000]]) {
-      expect(findMatches(last, changedTimesUs), changedTimesUs.join(' ')).toEqual([5_000]);
+      expect(findMatches(lastFrameName, changedTimesUs), changedTimesUs.join(' ')).toEqual([5_000]);
     }
   });
 
@@ -70,9 +70,9 @@ describe('a plan of the frames listed in a trace', () => {
     plan.delaysOf(STREAM, 5, 20, false);
     const writer = new ByteWriter(64);
     plan.save(writer);
-    const loaded = planFrame({ sinceUs: 10, nth: 1 });
-    loaded.load(new ByteReader(writer.finish()));
-    expect(loaded.delaysOf(STREAM, 6, 30, false)).toEqual([]);
-    expect(loaded.fates).toEqual(['sent']);
+    const loadedPlan = planFrame({ sinceUs: 10, nth: 1 });
+    loadedPlan.load(new ByteReader(writer.finish()));
+    expect(loadedPlan.delaysOf(STREAM, 6, 30, false)).toEqual([]);
+    expect(loadedPlan.fates).toEqual(['sent']);
   });
 });

@@ -28,27 +28,27 @@ interface LatestFrame extends Required<FrameName> {
 
 /** Assigns a name to each frame while a run is recorded. A *stream* is all frames of one kind on one link. */
 export class FrameNames extends Archivable {
-  #latest = new Map<number, LatestFrame>();
-  #stepUs = 0;
+  #latestFrameByStream = new Map<number, LatestFrame>();
+  #lastStepUs = 0;
 
   /** Records the time of a client or fault action. The next frames are probably caused by that action. */
   onStep(nowUs: number): void {
-    this.#stepUs = nowUs;
+    this.#lastStepUs = nowUs;
   }
 
   /** Names the frame that is sent now. Call it for every frame. */
   next(stream: number, nowUs: number): FrameName {
-    const previous = this.#latest.get(stream);
+    const previous = this.#latestFrameByStream.get(stream);
     const isSameTime = previous?.atUs === nowUs;
     const sinceUs = isSameTime ? previous.sinceUs : this.#pickSinceUs(previous?.atUs ?? -1, nowUs);
     const name = { sinceUs, nth: isSameTime ? previous.nth + 1 : 0 };
-    this.#latest.set(stream, { ...name, atUs: nowUs });
+    this.#latestFrameByStream.set(stream, { ...name, atUs: nowUs });
     return name;
   }
 
   archive(field: Archive): void {
-    this.#latest = field(jsonMap(), this.#latest);
-    this.#stepUs = field(json(), this.#stepUs);
+    this.#latestFrameByStream = field(jsonMap(), this.#latestFrameByStream);
+    this.#lastStepUs = field(json(), this.#lastStepUs);
   }
 
   /**
@@ -56,20 +56,20 @@ export class FrameNames extends Archivable {
    * between the two frames.
    */
   #pickSinceUs(previousUs: number, nowUs: number): number {
-    return this.#stepUs > previousUs ? this.#stepUs : nowUs - ((nowUs - previousUs - 1) >> 1);
+    return this.#lastStepUs > previousUs ? this.#lastStepUs : nowUs - ((nowUs - previousUs - 1) >> 1);
   }
 }
 
 /** What happened in a replay to a frame listed in the trace: it was sent, sent on a cut link, or never sent. */
-export type FrameFate = 'sent' | 'cut' | 'missing';
+export type FrameOutcome = 'sent' | 'cut' | 'missing';
 
 interface PlannedFrame {
   readonly sinceUs: number;
   readonly nth: number;
   readonly delaysUs: readonly number[];
   /** The frame's index in its stream since the start of the run. null until `sinceUs` is reached. */
-  number: number | null;
-  fate: FrameFate;
+  streamIndex: number | null;
+  fate: FrameOutcome;
 }
 
 /** The planned frames of one stream. */
@@ -77,8 +77,8 @@ interface PlannedStream {
   /** The frames, sorted by `sinceUs`. */
   readonly frames: readonly PlannedFrame[];
   /** How many of the frames have been assigned a `streamIndex`. */
-  numberedCount: number;
-  readonly byNumber: Map<number, PlannedFrame>;
+  indexedCount: number;
+  readonly byIndex: Map<number, PlannedFrame>;
 }
 
 /** Matches the frames listed in a trace to the frames sent during its replay. */
@@ -93,13 +93,13 @@ export class PlannedFrames extends Archivable {
     this.#overrides = overrides;
     this.#getStream = getStream;
     this.#frames = overrides.map(({ sinceUs = 0, nth, delaysUs }) => {
-      return { sinceUs, nth, delaysUs, number: null, fate: 'missing' };
+      return { sinceUs, nth, delaysUs, streamIndex: null, fate: 'missing' };
     });
     this.#streams = this.#groupByStream();
   }
 
   /** The outcome of each frame listed in the trace. */
-  get fates(): readonly FrameFate[] {
+  get fates(): readonly FrameOutcome[] {
     return this.#frames.map(({ fate }) => fate);
   }
 
@@ -107,15 +107,19 @@ export class PlannedFrames extends Archivable {
    * Returns the recorded delays for the frame being sent, or null if the trace does not list that frame. Must be called
    * for every frame.
    */
-  delaysOf(stream: number, number: number, nowUs: number, isCut: boolean): readonly number[] | null {
-    const planned = this.#streams.get(stream);
-    if (planned === undefined) return null;
-    for (; (planned.frames[planned.numberedCount]?.sinceUs ?? Infinity) <= nowUs; planned.numberedCount++) {
-      const dueFrame = planned.frames[planned.numberedCount] as PlannedFrame;
-      dueFrame.number = number + dueFrame.nth;
-      planned.byNumber.set(dueFrame.number, dueFrame);
+  delaysOf(stream: number, streamIndex: number, nowUs: number, isCut: boolean): readonly number[] | null {
+    const plannedStream = this.#streams.get(stream);
+    if (plannedStream === undefined) return null;
+    for (
+      ;
+      (plannedStream.frames[plannedStream.indexedCount]?.sinceUs ?? Infinity) <= nowUs;
+      plannedStream.indexedCount++
+    ) {
+      const dueFrame = plannedStream.frames[plannedStream.indexedCount] as PlannedFrame;
+      dueFrame.streamIndex = streamIndex + dueFrame.nth;
+      plannedStream.byIndex.set(dueFrame.streamIndex, dueFrame);
     }
-    const frame = planned.byNumber.get(number);
+    const frame = plannedStream.byIndex.get(streamIndex);
     if (frame === undefined) return null;
     frame.fate = isCut ? 'cut' : 'sent';
     return frame.delaysUs;
@@ -139,9 +143,9 @@ export class PlannedFrames extends Archivable {
     return new Map(
       [...byStream].map(([stream, unsorted]) => {
         const frames = unsorted.sort((a, b) => a.sinceUs - b.sinceUs);
-        const numberedFrames = frames.filter(({ number }) => number !== null);
-        const byNumber = new Map(numberedFrames.map((frame) => [frame.number as number, frame]));
-        return [stream, { frames, numberedCount: numberedFrames.length, byNumber }];
+        const indexedFrames = frames.filter(({ streamIndex }) => streamIndex !== null);
+        const byIndex = new Map(indexedFrames.map((frame) => [frame.streamIndex as number, frame]));
+        return [stream, { frames, indexedCount: indexedFrames.length, byIndex }];
       }),
     );
   }

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { draw } from '../../../base/random.ts';
+import { randomAt } from '../../../base/random.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { checkLatency, exponential, type Latency, negativeLog, REGIONS, sampleUs } from './latency.ts';
 
-const RANDOM_VALUES = Array.from({ length: 20_000 }, (_, n) => draw(11, 1, 0, n));
+const RANDOM_VALUES = Array.from({ length: 20_000 }, (_, n) => randomAt(11, 1, 0, n));
 const sortedSamples = (latency: Latency, from = 1, to = 2): number[] =>
-  RANDOM_VALUES.map((word) => sampleUs(latency, from, to, word)).sort((a, b) => a - b);
+  RANDOM_VALUES.map((randomBits) => sampleUs(latency, from, to, randomBits)).sort((a, b) => a - b);
 const mean = (samples: readonly number[]): number => samples.reduce((sum, us) => sum + us, 0) / samples.length;
 const fractionAbove = (samples: readonly number[], us: number): number =>
   samples.filter((sample) => sample > us).length / samples.length;
@@ -14,11 +14,11 @@ const fractionAbove = (samples: readonly number[], us: number): number =>
 afterEach(() => vi.restoreAllMocks());
 
 describe('logarithms and exponentials computed without Math.log and Math.exp', () => {
-  const word = fc.integer({ min: 0, max: 0xffffffff });
+  const uint32 = fc.integer({ min: 0, max: 0xffffffff });
 
   it('the logarithm and the exponential have a relative error below 1e-8', () => {
     fc.assert(
-      fc.property(word, (randomBits) => {
+      fc.property(uint32, (randomBits) => {
         const exact = -Math.log((randomBits + 1) / 0x100000000);
         expect(Math.abs(negativeLog(randomBits) - exact)).toBeLessThanOrEqual(1e-8 * Math.max(1, exact));
       }),
@@ -145,10 +145,10 @@ describe('latencies', () => {
       }),
     );
     fc.assert(
-      fc.property(latency, fc.integer({ min: 0, max: 0xffffffff }), (distribution, word) => {
-        const us = sampleUs(distribution, 1, 2, word);
+      fc.property(latency, fc.integer({ min: 0, max: 0xffffffff }), (distribution, randomBits) => {
+        const us = sampleUs(distribution, 1, 2, randomBits);
         expect(Number.isSafeInteger(us) && us >= distribution.minUs).toBe(true);
-        expect(sampleUs(distribution, 1, 2, word)).toBe(us);
+        expect(sampleUs(distribution, 1, 2, randomBits)).toBe(us);
       }),
     );
   });
@@ -159,8 +159,8 @@ describe('latencies', () => {
     expect(() => checkLatency({ type: 'measured', quantilesUs: [] })).toThrow('non-empty and ascending');
     expect(() => checkLatency({ type: 'measured', quantilesUs: [2, 1] })).toThrow('non-empty and ascending');
     expect(() => checkLatency({ type: 'mixture', parts: [] })).toThrow('at least one part');
-    const empty: Latency = { type: 'uniform', minUs: 2, maxUs: 1 };
-    expect(() => checkLatency({ type: 'links', placeOf: [0], between: [[empty]] })).toThrow('must not be empty');
+    const emptyRange: Latency = { type: 'uniform', minUs: 2, maxUs: 1 };
+    expect(() => checkLatency({ type: 'links', placeOf: [0], between: [[emptyRange]] })).toThrow('must not be empty');
   });
 });
 

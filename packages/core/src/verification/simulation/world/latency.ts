@@ -74,8 +74,8 @@ export function sampleUs(latency: Latency, from: number, to: number, randomBits:
         Math.floor(latency.minUs * exponential((negativeLog(randomBits) * 1_000) / latency.alphaThousandths)),
       );
     case 'regions': {
-      const halfUs = roundTripMs(latency, from, to) * 500;
-      return halfUs + Math.floor((randomBits / TWO_TO_32) * ((halfUs * latency.jitterPercent) / 100));
+      const oneWayUs = roundTripMs(latency, from, to) * 500;
+      return oneWayUs + Math.floor((randomBits / TWO_TO_32) * ((oneWayUs * latency.jitterPercent) / 100));
     }
     case 'mixture':
       return sampleMixtureUs(latency.parts, from, to, randomBits);
@@ -176,11 +176,11 @@ export function negativeLog(randomBits: number): number {
 export function exponential(x: number): number {
   const doublings = Math.floor(x / LN_2);
   if (doublings > 60) return Number.MAX_SAFE_INTEGER;
-  const rest = x - doublings * LN_2;
+  const remainder = x - doublings * LN_2;
   let term = 1;
   let sum = 1;
   for (let k = 1; k <= 16; k++) {
-    term *= rest / k;
+    term *= remainder / k;
     sum += term;
   }
   for (let i = 0; i < doublings; i++) sum *= 2;

@@ -63,7 +63,7 @@ describe("a member's clock", () => {
       fc.property(changesArbitrary, fc.nat(100 * SECOND_US), (driftChanges, aheadUs) => {
         const { clock, nowUs } = applyChanges(driftChanges);
         const localUs = clock.monotonicUs(nowUs) + aheadUs;
-        const atUs = clock.whenUs(localUs);
+        const atUs = clock.toSimulationUs(localUs);
         expect(atUs).toBeGreaterThanOrEqual(nowUs);
         expect(clock.monotonicUs(atUs)).toBeGreaterThanOrEqual(localUs);
         if (atUs > nowUs) expect(clock.monotonicUs(atUs - 1)).toBeLessThan(localUs);

@@ -50,7 +50,7 @@ export class MemberClock extends Archivable {
   }
 
   /** Returns the earliest simulation time at which this clock reads at least `localUs`. */
-  whenUs(localUs: number): number {
+  toSimulationUs(localUs: number): number {
     const sinceAnchorUs = localUs - this.#anchorLocalUs;
     if (this.#driftPpm === 0) return this.#anchorUs + sinceAnchorUs;
     let atUs = this.#anchorUs + Math.floor((sinceAnchorUs * MILLION) / (MILLION + this.#driftPpm));
@@ -64,5 +64,10 @@ export class MemberClock extends Archivable {
     this.#anchorLocalUs = field(varint, this.#anchorLocalUs);
     this.#driftPpm = field(signedVarint, this.#driftPpm);
     this.#skewMs = field(signedVarint, this.#skewMs);
+  }
+
+  /** @deprecated Use `toSimulationUs`. */
+  whenUs(localUs: number): number {
+    return this.toSimulationUs(localUs);
   }
 }

@@ -11,8 +11,8 @@ class Harness {
   nowUs = 0;
   readonly queue = new EventQueue();
   readonly world: MemberWorld;
-  readonly wokenAtUs: number[] = [];
-  readonly completed: { atUs: number; token: number }[] = [];
+  readonly wakeTimesUs: number[] = [];
+  readonly diskCompletions: { atUs: number; token: number }[] = [];
 
   constructor() {
     const { queue } = this;
@@ -29,8 +29,9 @@ class Harness {
       if (queued === null) break;
       this.nowUs = queued.timeUs;
       const { event } = queued;
-      if (event.type === 'wake' && this.world.takeWake(event.atUs)) this.wokenAtUs.push(this.nowUs);
-      if (event.type === 'disk') this.completed.push({ atUs: this.nowUs, token: this.world.completeDisk().token });
+      if (event.type === 'wake' && this.world.takeWake(event.atUs)) this.wakeTimesUs.push(this.nowUs);
+      if (event.type === 'disk')
+        this.diskCompletions.push({ atUs: this.nowUs, token: this.world.completeDisk().token });
     }
     this.nowUs = untilUs;
   }
@@ -47,7 +48,7 @@ describe("a member's wake-up", () => {
     harness.world.setDrift(driftPpm);
     harness.world.clock.wakeAt(1_000_000);
     harness.run(2_000_000);
-    expect(harness.wokenAtUs).toEqual([atUs]);
+    expect(harness.wakeTimesUs).toEqual([atUs]);
   });
 
   it('fires once, as soon as the clock reaches the requested time, even if the drift changes', () => {
@@ -60,7 +61,7 @@ describe("a member's wake-up", () => {
         // The clock's readings just before and at each wake-up, with the drift at that time.
         const readings: (readonly [number, number])[] = [];
         const recordReadings = (): void => {
-          for (const atUs of harness.wokenAtUs.slice(readings.length)) {
+          for (const atUs of harness.wakeTimesUs.slice(readings.length)) {
             readings.push([harness.world.time.monotonicUs(atUs - 1), harness.world.time.monotonicUs(atUs)]);
           }
         };
@@ -84,11 +85,11 @@ describe("a member's wake-up", () => {
     harness.world.clock.wakeAt(100);
     harness.world.clock.wakeAt(500);
     harness.run(1_000);
-    expect(harness.wokenAtUs).toEqual([500]);
+    expect(harness.wakeTimesUs).toEqual([500]);
     harness.world.clock.wakeAt(1_500);
     harness.world.clock.wakeAt(Number.POSITIVE_INFINITY);
     harness.run(2_000);
-    expect(harness.wokenAtUs).toEqual([500]);
+    expect(harness.wakeTimesUs).toEqual([500]);
   });
 
   it('is cancelled by a crash', () => {
@@ -96,12 +97,12 @@ describe("a member's wake-up", () => {
     harness.world.clock.wakeAt(100);
     harness.world.crash();
     harness.run(1_000);
-    expect(harness.wokenAtUs).toEqual([]);
+    expect(harness.wakeTimesUs).toEqual([]);
   });
 });
 
 describe("a member's disk", () => {
-  const tokens = (harness: Harness): number[] => harness.completed.map(({ token }) => token);
+  const getCompletedTokens = (harness: Harness): number[] => harness.diskCompletions.map(({ token }) => token);
 
   it('takes longer when slowed down, and still completes operations in order', () => {
     const harness = new Harness();
@@ -111,9 +112,9 @@ describe("a member's disk", () => {
     // This operation is fast, but queues behind the slow ones.
     harness.world.disk.submit(4, { type: 'list' });
     harness.run(1_000_000);
-    expect(tokens(harness)).toEqual([1, 2, 3, 4]);
+    expect(getCompletedTokens(harness)).toEqual([1, 2, 3, 4]);
     let lastUs = 0;
-    for (const { atUs, token } of harness.completed) {
+    for (const { atUs, token } of harness.diskCompletions) {
       const slowdown = token === 4 ? 1 : 100;
       expect(atUs - lastUs).toBeGreaterThanOrEqual(10 * slowdown);
       expect(atUs - lastUs).toBeLessThanOrEqual(90 * slowdown);

@@ -17,7 +17,7 @@ import { SimulatedDisk } from './disk.ts';
 import type { EventQueue } from './event-queue.ts';
 import { MemberClock } from './member-clock.ts';
 import type { SimulatedNetwork } from './network.ts';
-import { CONCERN, type RandomStreams } from './random-streams.ts';
+import { type RandomStreams, STREAM_IDS } from './random-streams.ts';
 
 /** What all members of a simulation share. */
 export interface SharedWorld {
@@ -35,7 +35,7 @@ export interface DiskSpeed {
   readonly maxLatencyUs: number;
 }
 
-interface InFlight {
+interface InFlightOperation {
   readonly token: number;
   readonly operation: DiskOperation;
 }
@@ -54,7 +54,7 @@ const operationCodec = messages<DiskOperation>(
     list: {},
   },
 );
-const IN_FLIGHT = record<InFlight>({ token: varint, operation: operationCodec });
+const IN_FLIGHT_CODEC = record<InFlightOperation>({ token: varint, operation: operationCodec });
 
 /** One member's world: its clock, its network connection, and a disk that survives its crashes. */
 export class MemberWorld extends Archivable implements World {
@@ -65,17 +65,17 @@ export class MemberWorld extends Archivable implements World {
   readonly time = new MemberClock();
   readonly #shared: SharedWorld;
   readonly #member: number;
-  readonly #speed: DiskSpeed;
+  readonly #diskSpeed: DiskSpeed;
   #files = new SimulatedDisk();
   /** Pending operations. They complete in this order, and each takes effect when it completes. */
-  #inFlight: InFlight[] = [];
+  #inFlight: InFlightOperation[] = [];
   #diskFreeAtUs = 0;
   /** How many times slower than usual the disk is. */
-  #slowness = 1;
+  #slowdownFactor = 1;
   /** Operations on files with this prefix hang; null if the disk is not stalled. */
   #stalledPrefix: string | null = null;
   /** Operations that were due during a stall, in order. */
-  #stalledOperations: InFlight[] = [];
+  #stalledOperations: InFlightOperation[] = [];
   /** When the member wants to wake up, by its own clock. */
   #wakeLocalUs = Number.POSITIVE_INFINITY;
   /**
@@ -89,8 +89,8 @@ export class MemberWorld extends Archivable implements World {
     super();
     this.#shared = shared;
     this.#member = member;
-    this.#speed = speed;
-    this.random = shared.random.of(member);
+    this.#diskSpeed = speed;
+    this.random = shared.random.forMember(member);
     this.clock = {
       monotonicUs: () => this.time.monotonicUs(shared.nowUs()),
       wallMs: () => this.time.wallMs(shared.nowUs()),
@@ -105,7 +105,7 @@ export class MemberWorld extends Archivable implements World {
   }
 
   /** Number of `sync` operations in flight, that is, of writes that are not durable yet. */
-  get unsaved(): number {
+  get pendingSyncs(): number {
     return this.#inFlight.filter(({ operation }) => operation.type === 'sync').length;
   }
 
@@ -115,10 +115,10 @@ export class MemberWorld extends Archivable implements World {
   }
 
   /** Sets the disk's slowdown factor. Operations in progress continue at the new speed. */
-  setDiskSlowness(times: number): void {
-    assert(times >= 1 && times <= 10_000, 'a slow disk is up to 10,000 times slower');
-    const ratio = times / this.#slowness;
-    this.#slowness = times;
+  setDiskSlowness(factor: number): void {
+    assert(factor >= 1 && factor <= 10_000, 'a slow disk is up to 10,000 times slower');
+    const ratio = factor / this.#slowdownFactor;
+    this.#slowdownFactor = factor;
     if (this.#shared.faultRules !== 2 || ratio === 1 || this.#inFlight.length === 0) return;
     const nowUs = this.#shared.nowUs();
     const rescale = (atUs: number): number => nowUs + Math.ceil(Math.max(0, atUs - nowUs) * ratio);
@@ -161,7 +161,7 @@ export class MemberWorld extends Archivable implements World {
 
   /** Ends all disk and clock faults. Lost or corrupted data is not restored. */
   repair(): void {
-    this.files.calm();
+    this.files.clearFaults();
     this.setDiskStall(null);
     this.setDiskSlowness(1);
     if (this.#shared.faultRules !== 2) return;
@@ -203,12 +203,13 @@ export class MemberWorld extends Archivable implements World {
    * machine also loses power, so unsynced bytes may be lost.
    */
   crash(power = true): void {
-    const randomBelow = (bound: number): number => this.#shared.random.below(CONCERN.diskCrash, this.#member, bound);
+    const randomBelow = (bound: number): number =>
+      this.#shared.random.nextInt(STREAM_IDS.diskCrash, this.#member, bound);
     this.#releaseStalled();
     while (this.#inFlight.length > 0 && randomBelow(2) === 0) this.completeDisk();
     this.#inFlight = [];
     if (power) this.#files.crash(randomBelow);
-    this.#forgetProcess();
+    this.#endIncarnation();
   }
 
   /** Replaces the disk by an empty one. */
@@ -220,17 +221,17 @@ export class MemberWorld extends Archivable implements World {
   archive(field: Archive): void {
     this.#epoch = field(varint, this.#epoch);
     this.#diskFreeAtUs = field(varint, this.#diskFreeAtUs);
-    this.#slowness = field(varint, this.#slowness);
+    this.#slowdownFactor = field(varint, this.#slowdownFactor);
     this.#wakeLocalUs = field(varintOr(Number.POSITIVE_INFINITY), this.#wakeLocalUs);
     this.#queuedWakeUs = field(varintOr(Number.POSITIVE_INFINITY), this.#queuedWakeUs);
     this.time.archive(field);
     this.#files.archive(field);
-    this.#inFlight = field(list(IN_FLIGHT), this.#inFlight);
+    this.#inFlight = field(list(IN_FLIGHT_CODEC), this.#inFlight);
     this.#stalledPrefix = field(orNull(string), this.#stalledPrefix);
-    this.#stalledOperations = field(list(IN_FLIGHT), this.#stalledOperations);
+    this.#stalledOperations = field(list(IN_FLIGHT_CODEC), this.#stalledOperations);
   }
 
-  #forgetProcess(): void {
+  #endIncarnation(): void {
     this.#epoch++;
     this.#wakeLocalUs = Number.POSITIVE_INFINITY;
     this.#queuedWakeUs = Number.POSITIVE_INFINITY;
@@ -249,19 +250,24 @@ export class MemberWorld extends Archivable implements World {
   /** Queues a wake-up, unless one is already queued for the same or an earlier time. */
   #queueWake(): void {
     if (this.#wakeLocalUs === Number.POSITIVE_INFINITY) return;
-    const atUs = Math.max(this.time.whenUs(this.#wakeLocalUs), this.#shared.nowUs());
+    const atUs = Math.max(this.time.toSimulationUs(this.#wakeLocalUs), this.#shared.nowUs());
     if (atUs >= this.#queuedWakeUs) return;
     this.#queuedWakeUs = atUs;
     this.#shared.queue.push(atUs, { type: 'wake', member: this.#member, epoch: this.#epoch, atUs });
   }
 
   #submit(token: number, operation: DiskOperation): void {
-    const { minLatencyUs, maxLatencyUs } = this.#speed;
+    const { minLatencyUs, maxLatencyUs } = this.#diskSpeed;
     const range = maxLatencyUs - minLatencyUs + 1;
-    const baseLatencyUs = minLatencyUs + this.#shared.random.below(CONCERN.diskLatency, this.#member, range);
-    const latencyUs = baseLatencyUs * this.#slowness;
+    const baseLatencyUs = minLatencyUs + this.#shared.random.nextInt(STREAM_IDS.diskLatency, this.#member, range);
+    const latencyUs = baseLatencyUs * this.#slowdownFactor;
     this.#diskFreeAtUs = Math.max(this.#diskFreeAtUs, this.#shared.nowUs()) + latencyUs;
     this.#inFlight.push({ token, operation });
     this.#shared.queue.push(this.#diskFreeAtUs, { type: 'disk', member: this.#member, epoch: this.#epoch });
+  }
+
+  /** @deprecated Use `pendingSyncs`. */
+  get unsaved(): number {
+    return this.pendingSyncs;
   }
 }

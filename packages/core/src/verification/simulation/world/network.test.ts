@@ -41,7 +41,7 @@ class TestNetwork {
     });
   }
 
-  arrivals(): Arrival[] {
+  drainArrivals(): Arrival[] {
     const arrivals: Arrival[] = [];
     for (let queued = this.queue.pop(); queued !== null; queued = this.queue.pop()) {
       const { event } = queued;
@@ -79,27 +79,27 @@ describe('a link with limited bandwidth', () => {
 
   it('transmits frames serially, in a time proportional to their size', () => {
     const wire = new TestNetwork();
-    wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
+    wire.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     for (let i = 0; i < 4; i++) wire.network.send(0, 1, 2, frame);
-    expect(wire.arrivals().map(({ atUs }) => atUs)).toEqual([100_500, 200_500, 300_500, 400_500]);
+    expect(wire.drainArrivals().map(({ atUs }) => atUs)).toEqual([100_500, 200_500, 300_500, 400_500]);
   });
 
   it('delays no frames on other links or in the other direction', () => {
     const wire = new TestNetwork();
-    wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
+    wire.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     for (let i = 0; i < 4; i++) wire.network.send(0, 1, 2, frame);
     wire.network.send(0, 2, 1, frame);
     wire.network.send(0, 1, 3, frame);
-    const others = wire.arrivals().filter(({ member }) => member !== 2);
+    const others = wire.drainArrivals().filter(({ member }) => member !== 2);
     expect(others.map(({ atUs }) => atUs)).toEqual([100_500, 100_500]);
   });
 
   it('adds no queueing delay once earlier frames have been transmitted', () => {
     const wire = new TestNetwork();
-    wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
+    wire.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     wire.network.send(0, 1, 2, frame);
     wire.network.send(1_000_000, 1, 2, frame);
-    expect(wire.arrivals().map(({ atUs }) => atUs)).toEqual([100_500, 1_100_500]);
+    expect(wire.drainArrivals().map(({ atUs }) => atUs)).toEqual([100_500, 1_100_500]);
   });
 });
 
@@ -111,11 +111,11 @@ describe('a frame in flight', () => {
   ])('$what when rescheduled accordingly, without affecting other frames', ({ atUs, counts }) => {
     const wire = new TestNetwork();
     for (const to of [2, 3]) wire.network.send(0, 1, to, new Uint8Array([0]));
-    const chosen = wire.network.inFlight.find(({ event }) => event.member === 2);
-    if (chosen === undefined) expect.fail('nothing is in flight');
-    wire.network.redirect(chosen, atUs);
+    const targetFrame = wire.network.inFlight.find(({ event }) => event.member === 2);
+    if (targetFrame === undefined) expect.fail('nothing is in flight');
+    wire.network.redirect(targetFrame, atUs);
     expect(wire.network.counts).toMatchObject(counts);
-    const arrivals = wire.arrivals();
+    const arrivals = wire.drainArrivals();
     expect(arrivals.filter(({ member }) => member === 2).map((arrival) => arrival.atUs)).toEqual(atUs);
     expect(arrivals.filter(({ member }) => member === 3).map((arrival) => arrival.atUs)).toEqual([500]);
   });
@@ -124,8 +124,8 @@ describe('a frame in flight', () => {
 describe('a damaged frame', () => {
   it('is detected by the transport’s checksum, whichever bit has flipped', () => {
     fc.assert(
-      fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), fc.nat(0xffffffff), (frame, word) => {
-        expect(damageFrame(frame, word)).toBeNull();
+      fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), fc.nat(0xffffffff), (frame, randomBits) => {
+        expect(damageFrame(frame, randomBits)).toBeNull();
       }),
       { numRuns: 500 },
     );
@@ -133,9 +133,9 @@ describe('a damaged frame', () => {
 
   it('is dropped, and counts as both damaged and lost', () => {
     const wire = new TestNetwork();
-    wire.network.setWeather({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
+    wire.network.setConditions({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
     wire.sendFrames(50);
-    expect(wire.arrivals()).toEqual([]);
+    expect(wire.drainArrivals()).toEqual([]);
     expect(wire.network.counts).toEqual({ sent: 50, lost: 50, duplicated: 0, damaged: 50 });
   });
 });
@@ -143,49 +143,54 @@ describe('a damaged frame', () => {
 describe('a latency spike', () => {
   it('makes a frame arrive after frames that were sent later', () => {
     const wire = new TestNetwork();
-    wire.network.setWeather({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
+    wire.network.setConditions({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
     wire.sendFrames(300);
-    const onLink = wire.arrivals().filter(({ from, member }) => from === 1 && member === 2);
-    const numbers = onLink.map(({ frame }) => (frame[1] as number) + 256 * (frame[2] as number));
-    expect(numbers).not.toEqual(numbers.toSorted((a, b) => a - b));
-    expect(numbers.length).toBe(new Set(numbers).size);
+    const linkArrivals = wire.drainArrivals().filter(({ from, member }) => from === 1 && member === 2);
+    const sequenceNumbers = linkArrivals.map(({ frame }) => (frame[1] as number) + 256 * (frame[2] as number));
+    expect(sequenceNumbers).not.toEqual(sequenceNumbers.toSorted((a, b) => a - b));
+    expect(sequenceNumbers.length).toBe(new Set(sequenceNumbers).size);
   });
 });
 
 describe('a replay of network faults', () => {
-  it.each([1, 2, 3])('reproduces every arrival to the microsecond, without reapplying the conditions (seed %i)', (seed) => {
-    const baseLatency: Latency = { type: 'uniform', minUs: 100, maxUs: 600 };
-    const recorded = new TestNetwork(baseLatency, seed);
-    const overrides: FrameOverride[] = [];
-    recorded.network.record = overrides;
-    recorded.sendFrames(200);
-    recorded.network.setWeather(BAD_CONDITIONS);
-    recorded.sendFrames(1_000, 20_000);
-    recorded.network.setWeather(NORMAL_NETWORK);
-    recorded.sendFrames(200, 120_000);
-    const replayed = new TestNetwork(baseLatency, seed);
-    replayed.network.playBack(overrides);
-    replayed.sendFrames(200);
-    replayed.sendFrames(1_000, 20_000);
-    replayed.sendFrames(200, 120_000);
-    expect(overrides.length).toBeGreaterThan(300);
-    expect(replayed.arrivals()).toEqual(recorded.arrivals());
-    // A trace records corrupted frames only as lost.
-    const { damaged: _, ...counts } = recorded.network.counts;
-    expect(replayed.network.counts).toMatchObject(counts);
-  });
+  it.each([1, 2, 3])(
+    'reproduces every arrival to the microsecond, without reapplying the conditions (seed %i)',
+    (seed) => {
+      const baseLatency: Latency = { type: 'uniform', minUs: 100, maxUs: 600 };
+      const recorded = new TestNetwork(baseLatency, seed);
+      const overrides: FrameOverride[] = [];
+      recorded.network.record = overrides;
+      recorded.sendFrames(200);
+      recorded.network.setConditions(BAD_CONDITIONS);
+      recorded.sendFrames(1_000, 20_000);
+      recorded.network.setConditions(NORMAL_NETWORK);
+      recorded.sendFrames(200, 120_000);
+      const replayed = new TestNetwork(baseLatency, seed);
+      replayed.network.playBack(overrides);
+      replayed.sendFrames(200);
+      replayed.sendFrames(1_000, 20_000);
+      replayed.sendFrames(200, 120_000);
+      expect(overrides.length).toBeGreaterThan(300);
+      expect(replayed.drainArrivals()).toEqual(recorded.drainArrivals());
+      // A trace records corrupted frames only as lost.
+      const { damaged: _, ...counts } = recorded.network.counts;
+      expect(replayed.network.counts).toMatchObject(counts);
+    },
+  );
 
   it('affects only the frames listed in the trace', () => {
     const baseline = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     baseline.sendFrames(60);
-    const before = baseline.arrivals();
-    const changed = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
-    changed.network.playBack([{ from: 1, to: 2, kind: 0, nth: 0, delaysUs: [] }]);
-    changed.sendFrames(60);
-    const after = changed.arrivals();
-    expect(after).toHaveLength(before.length - 1);
+    const baselineArrivals = baseline.drainArrivals();
+    const replayed = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
+    replayed.network.playBack([{ from: 1, to: 2, kind: 0, nth: 0, delaysUs: [] }]);
+    replayed.sendFrames(60);
+    const replayedArrivals = replayed.drainArrivals();
+    expect(replayedArrivals).toHaveLength(baselineArrivals.length - 1);
     expect(
-      before.filter((arrival) => !after.some((other) => JSON.stringify(other) === JSON.stringify(arrival))),
+      baselineArrivals.filter(
+        (arrival) => !replayedArrivals.some((other) => JSON.stringify(other) === JSON.stringify(arrival)),
+      ),
     ).toEqual([expect.objectContaining({ from: 1, member: 2, frame: new Uint8Array([0, 0, 0]) })]);
   });
 });
@@ -194,7 +199,7 @@ describe('a network restored from saved state', () => {
   it('behaves like the original, with its conditions, blocked links and pending frames', () => {
     const wire = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     // The bandwidth is so low that frames are still queued when the network is saved.
-    wire.network.setWeather({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });
+    wire.network.setConditions({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });
     wire.network.block(2, 3);
     wire.sendFrames(500);
     wire.network.filter = () => 'hold';
@@ -210,7 +215,7 @@ describe('a network restored from saved state', () => {
       expect(each.network.releaseHeld(51_000, 1)).toBe(1);
       each.sendFrames(500, 52_000);
     }
-    expect(copy.arrivals()).toEqual(wire.arrivals());
+    expect(copy.drainArrivals()).toEqual(wire.drainArrivals());
     expect(copy.network.counts).toEqual(wire.network.counts);
   });
 });

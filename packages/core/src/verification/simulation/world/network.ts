@@ -4,7 +4,7 @@
  * unaffected by changes to unrelated code (rule D1 in zoo/README.md).
  */
 import { assert } from '../../../base/assert.ts';
-import { scaled } from '../../../base/random.ts';
+import { scaleRandom } from '../../../base/random.ts';
 import {
   Archivable,
   type Archive,
@@ -21,7 +21,7 @@ import type { EventQueue, QueuedFrame } from './event-queue.ts';
 import { flipBit } from './flip-bit.ts';
 import { FrameNames, type FrameOverride, PlannedFrames } from './frame-names.ts';
 import { checkLatency, type Latency, sampleUs } from './latency.ts';
-import { CONCERN, type RandomStreams } from './random-streams.ts';
+import { type RandomStreams, STREAM_IDS } from './random-streams.ts';
 
 /** Network conditions. All values are integers; probabilities are per million frames. */
 export interface NetworkConditions {
@@ -89,7 +89,7 @@ interface HeldFrame {
   readonly frame: Uint8Array;
 }
 
-const HELD = record<HeldFrame>({ from: varint, to: varint, frame: bytes });
+const HELD_FRAME_CODEC = record<HeldFrame>({ from: varint, to: varint, frame: bytes });
 
 /** The network between simulated members. */
 export class SimulatedNetwork extends Archivable {
@@ -98,16 +98,16 @@ export class SimulatedNetwork extends Archivable {
   readonly #random: RandomStreams;
   readonly #options: NetworkOptions;
   #conditions: NetworkConditions = NORMAL_NETWORK;
-  #blocked: Uint8Array;
+  #blockedLinks: Uint8Array;
   /** Number of frames that were sent, for each kind on each link. */
-  readonly #sentOfKind: Uint32Array;
+  readonly #sentCountByStream: Uint32Array;
   /** For each link, the time at which it finishes transmitting the frames queued so far. */
-  readonly #freeAtUs: Float64Array;
-  #held: HeldFrame[] = [];
-  #sent = 0;
-  #lost = 0;
-  #duplicated = 0;
-  #damaged = 0;
+  readonly #linkFreeAtUs: Float64Array;
+  #heldFrames: HeldFrame[] = [];
+  #sentCount = 0;
+  #lostCount = 0;
+  #duplicatedCount = 0;
+  #damagedCount = 0;
   /** Lets a test drop or hold frames. Not part of the saved state. */
   filter: FrameFilter | null = null;
   /** Notified of every frame. Not part of the saved state. */
@@ -119,7 +119,7 @@ export class SimulatedNetwork extends Archivable {
   /** Called with the kind and the receiver of each frame that is sent. Not part of the saved state. */
   onKind: ((kind: number, to: number) => void) | null = null;
   /** During a replay, the frames listed in the trace and their recorded delays. */
-  #planned: PlannedFrames | null = null;
+  #replayPlan: PlannedFrames | null = null;
 
   constructor(options: NetworkOptions) {
     super();
@@ -128,29 +128,34 @@ export class SimulatedNetwork extends Archivable {
     this.#queue = options.queue;
     this.#random = options.random;
     const links = (options.members + 1) * (options.members + 1);
-    this.#blocked = new Uint8Array(links);
-    this.#sentOfKind = new Uint32Array(links * FRAME_KINDS_MAX);
-    this.#freeAtUs = new Float64Array(links);
+    this.#blockedLinks = new Uint8Array(links);
+    this.#sentCountByStream = new Uint32Array(links * FRAME_KINDS_MAX);
+    this.#linkFreeAtUs = new Float64Array(links);
   }
 
   /** Frame statistics so far. `lost` includes frames on cut links and frames whose corruption was detected. */
   get counts(): { sent: number; lost: number; duplicated: number; damaged: number } {
-    return { sent: this.#sent, lost: this.#lost, duplicated: this.#duplicated, damaged: this.#damaged };
+    return {
+      sent: this.#sentCount,
+      lost: this.#lostCount,
+      duplicated: this.#duplicatedCount,
+      damaged: this.#damagedCount,
+    };
   }
 
   /** Sets the network conditions, such as latency and loss. */
-  setWeather(conditions: NetworkConditions): void {
+  setConditions(conditions: NetworkConditions): void {
     if (conditions.latency !== null) checkLatency(conditions.latency);
     this.#conditions = conditions;
   }
 
   /** Reschedules frames that a network fault has delayed, so that they arrive with normal latency. */
-  hasten(nowUs: number): void {
-    this.#freeAtUs.fill(0);
+  cancelDelays(nowUs: number): void {
+    this.#linkFreeAtUs.fill(0);
     this.#queue.reschedule(({ timeUs, sequence, event }) => {
       if (event.type !== 'frame') return timeUs;
       const { from, member } = event;
-      const randomBits = this.#random.word(CONCERN.networkRepair, this.#link(from, member), sequence);
+      const randomBits = this.#random.uint32At(STREAM_IDS.networkRepair, this.#linkIndex(from, member), sequence);
       return Math.min(timeUs, nowUs + sampleUs(this.#options.calm, from, member, randomBits));
     });
   }
@@ -160,43 +165,45 @@ export class SimulatedNetwork extends Archivable {
    * of these frames was sent.
    */
   playBack(overrides: readonly FrameOverride[]): Pick<PlannedFrames, 'fates'> {
-    this.#planned = new PlannedFrames(overrides, ({ from, to, kind }) => this.#stream(this.#link(from, to), kind));
-    return this.#planned;
+    this.#replayPlan = new PlannedFrames(overrides, ({ from, to, kind }) =>
+      this.#streamId(this.#linkIndex(from, to), kind),
+    );
+    return this.#replayPlan;
   }
 
   block(from: number, to: number): void {
-    this.#blocked[this.#link(from, to)] = 1;
+    this.#blockedLinks[this.#linkIndex(from, to)] = 1;
   }
 
   unblock(from: number, to: number): void {
-    this.#blocked[this.#link(from, to)] = 0;
+    this.#blockedLinks[this.#linkIndex(from, to)] = 0;
   }
 
   unblockAll(): void {
-    this.#blocked.fill(0);
+    this.#blockedLinks.fill(0);
   }
 
   isBlocked(from: number, to: number): boolean {
-    return this.#blocked[this.#link(from, to)] === 1;
+    return this.#blockedLinks[this.#linkIndex(from, to)] === 1;
   }
 
   send(nowUs: number, from: number, to: number, frame: Uint8Array): void {
     assert(from !== to, 'a member does not send to itself');
     assert(to >= 1 && to <= this.#members, 'a frame goes to a member of the cluster');
-    this.#sent++;
+    this.#sentCount++;
     this.observer?.onSent(from, to, frame);
     const verdict = this.filter === null ? 'deliver' : this.filter(from, to, frame);
-    if (verdict === 'drop') this.#lost++;
+    if (verdict === 'drop') this.#lostCount++;
     else if (verdict === 'hold') {
-      this.#held.push({ from, to, frame });
+      this.#heldFrames.push({ from, to, frame });
       this.observer?.onHeld?.();
     } else this.#transmit(nowUs, from, to, frame);
   }
 
   /** Sends `copies` copies of every frame that a filter held. Returns the number of held frames. */
   releaseHeld(nowUs: number, copies: number): number {
-    const held = this.#held;
-    this.#held = [];
+    const held = this.#heldFrames;
+    this.#heldFrames = [];
     for (const { from, to, frame } of held) {
       this.observer?.onReleased?.(frame);
       for (let i = 0; i < copies; i++) this.#transmit(nowUs, from, to, frame);
@@ -210,92 +217,100 @@ export class SimulatedNetwork extends Archivable {
   }
 
   /** Replaces the arrival times of a frame in flight. An empty list drops the frame; multiple entries duplicate it. */
-  redirect(queued: QueuedFrame, atUs: readonly number[]): void {
+  redirect(queued: QueuedFrame, arrivalTimesUs: readonly number[]): void {
     this.#queue.remove(queued);
-    if (atUs.length === 0) this.#lost++;
-    if (atUs.length > 1) this.#duplicated++;
+    if (arrivalTimesUs.length === 0) this.#lostCount++;
+    if (arrivalTimesUs.length > 1) this.#duplicatedCount++;
     const { from, member, frame } = queued.event;
-    for (const each of atUs) this.#scheduleArrival(each, from, member, frame);
+    for (const each of arrivalTimesUs) this.#scheduleArrival(each, from, member, frame);
   }
 
   get heldCount(): number {
-    return this.#held.length;
+    return this.#heldFrames.length;
   }
 
   archive(field: Archive): void {
     this.#conditions = field(json(), this.#conditions);
-    this.#blocked = field(bytes, this.#blocked);
-    archiveSparse(field, this.#sentOfKind);
-    archiveSparse(field, this.#freeAtUs);
-    this.#held = field(list(HELD), this.#held);
-    this.#sent = field(varint, this.#sent);
-    this.#lost = field(varint, this.#lost);
-    this.#duplicated = field(varint, this.#duplicated);
-    this.#damaged = field(varint, this.#damaged);
+    this.#blockedLinks = field(bytes, this.#blockedLinks);
+    archiveSparse(field, this.#sentCountByStream);
+    archiveSparse(field, this.#linkFreeAtUs);
+    this.#heldFrames = field(list(HELD_FRAME_CODEC), this.#heldFrames);
+    this.#sentCount = field(varint, this.#sentCount);
+    this.#lostCount = field(varint, this.#lostCount);
+    this.#duplicatedCount = field(varint, this.#duplicatedCount);
+    this.#damagedCount = field(varint, this.#damagedCount);
     archiveObject(field, this.names);
-    if (this.#planned !== null) archiveObject(field, this.#planned);
+    if (this.#replayPlan !== null) archiveObject(field, this.#replayPlan);
   }
 
   #transmit(nowUs: number, from: number, to: number, frame: Uint8Array): void {
-    const link = this.#link(from, to);
+    const link = this.#linkIndex(from, to);
     const kind = this.#options.kindOf(frame);
     assert(kind >= 0 && kind < FRAME_KINDS_MAX, 'a protocol has at most 64 kinds of frames');
     this.onKind?.(kind, to);
-    const stream = this.#stream(link, kind);
-    const nth = this.#sentOfKind[stream] as number;
-    this.#sentOfKind[stream] = nth + 1;
-    const isCut = this.#blocked[link] === 1;
+    const stream = this.#streamId(link, kind);
+    const nth = this.#sentCountByStream[stream] as number;
+    this.#sentCountByStream[stream] = nth + 1;
+    const isCut = this.#blockedLinks[link] === 1;
     const name = this.record === null ? null : this.names.next(stream, nowUs);
-    const plannedDelaysUs = this.#planned?.delaysOf(stream, nth, nowUs, isCut) ?? null;
+    const plannedDelaysUs = this.#replayPlan?.delaysOf(stream, nth, nowUs, isCut) ?? null;
     if (isCut) {
-      this.#lost++;
+      this.#lostCount++;
       return;
     }
     if (plannedDelaysUs !== null) {
       if (name !== null) this.record?.push({ from, to, kind, ...name, delaysUs: plannedDelaysUs });
       return this.#deliverPlanned(nowUs, from, to, frame, plannedDelaysUs);
     }
-    const normalUs = sampleUs(this.#options.calm, from, to, this.#random.word(CONCERN.networkLatency, stream, nth));
-    if (this.#planned !== null) return this.#scheduleArrival(nowUs + normalUs, from, to, frame);
+    const normalUs = sampleUs(
+      this.#options.calm,
+      from,
+      to,
+      this.#random.uint32At(STREAM_IDS.networkLatency, stream, nth),
+    );
+    if (this.#replayPlan !== null) return this.#scheduleArrival(nowUs + normalUs, from, to, frame);
     const arrivalDelaysUs = this.#applyConditions(nowUs, from, to, frame, stream, nth);
     if (name === null || (arrivalDelaysUs.length === 1 && arrivalDelaysUs[0] === normalUs)) return;
     this.record?.push({ from, to, kind, ...name, delaysUs: arrivalDelaysUs });
   }
 
   #deliverPlanned(nowUs: number, from: number, to: number, frame: Uint8Array, delaysUs: readonly number[]): void {
-    if (delaysUs.length === 0) this.#lost++;
-    if (delaysUs.length > 1) this.#duplicated++;
+    if (delaysUs.length === 0) this.#lostCount++;
+    if (delaysUs.length > 1) this.#duplicatedCount++;
     for (const delayUs of delaysUs) this.#scheduleArrival(nowUs + delayUs, from, to, frame);
   }
 
   /** Applies the network conditions to a frame. Returns the delay of each copy that arrives. */
   #applyConditions(nowUs: number, from: number, to: number, frame: Uint8Array, stream: number, nth: number): number[] {
     const conditions = this.#conditions;
-    if (this.#occurs(CONCERN.networkLoss, stream, nth, conditions.lossPerMillion)) {
-      this.#lost++;
+    if (this.#shouldInject(STREAM_IDS.networkLoss, stream, nth, conditions.lossPerMillion)) {
+      this.#lostCount++;
       return [];
     }
-    if (this.#occurs(CONCERN.networkCorrupt, stream, nth, conditions.corruptPerMillion)) {
-      this.#damaged++;
-      const damaged = this.#options.damage(frame, this.#random.word(CONCERN.networkCorrupt, stream, -1 - nth));
-      if (damaged === null) {
-        this.#lost++;
+    if (this.#shouldInject(STREAM_IDS.networkCorrupt, stream, nth, conditions.corruptPerMillion)) {
+      this.#damagedCount++;
+      const damagedFrame = this.#options.damage(
+        frame,
+        this.#random.uint32At(STREAM_IDS.networkCorrupt, stream, -1 - nth),
+      );
+      if (damagedFrame === null) {
+        this.#lostCount++;
         return [];
       }
-      const delayUs = this.#delayUs(nowUs, from, to, damaged, CONCERN.networkLatency, stream, nth);
-      this.#scheduleArrival(nowUs + delayUs, from, to, damaged);
+      const delayUs = this.#sampleDelayUs(nowUs, from, to, damagedFrame, STREAM_IDS.networkLatency, stream, nth);
+      this.#scheduleArrival(nowUs + delayUs, from, to, damagedFrame);
       return [delayUs];
     }
-    const delaysUs = [this.#delayUs(nowUs, from, to, frame, CONCERN.networkLatency, stream, nth)];
-    if (this.#occurs(CONCERN.networkDuplicate, stream, nth, conditions.duplicatePerMillion)) {
-      this.#duplicated++;
-      delaysUs.push(this.#delayUs(nowUs, from, to, frame, CONCERN.networkCopy, stream, nth));
+    const delaysUs = [this.#sampleDelayUs(nowUs, from, to, frame, STREAM_IDS.networkLatency, stream, nth)];
+    if (this.#shouldInject(STREAM_IDS.networkDuplicate, stream, nth, conditions.duplicatePerMillion)) {
+      this.#duplicatedCount++;
+      delaysUs.push(this.#sampleDelayUs(nowUs, from, to, frame, STREAM_IDS.networkCopy, stream, nth));
     }
     for (const delayUs of delaysUs) this.#scheduleArrival(nowUs + delayUs, from, to, frame);
     return delaysUs;
   }
 
-  #delayUs(
+  #sampleDelayUs(
     nowUs: number,
     from: number,
     to: number,
@@ -305,13 +320,13 @@ export class SimulatedNetwork extends Archivable {
     nth: number,
   ): number {
     const { latency, spikePerMillion, spikeUs, bytesPerSecond } = this.#conditions;
-    let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.word(concern, stream, nth));
-    if (this.#occurs(CONCERN.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
+    let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.uint32At(concern, stream, nth));
+    if (this.#shouldInject(STREAM_IDS.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
     if (bytesPerSecond === 0) return delayUs;
-    const link = this.#link(from, to);
+    const link = this.#linkIndex(from, to);
     const transmitUs = Math.ceil((frame.length * 1_000_000) / bytesPerSecond);
-    const freeAtUs = Math.max(this.#freeAtUs[link] as number, nowUs) + transmitUs;
-    this.#freeAtUs[link] = freeAtUs;
+    const freeAtUs = Math.max(this.#linkFreeAtUs[link] as number, nowUs) + transmitUs;
+    this.#linkFreeAtUs[link] = freeAtUs;
     return delayUs + freeAtUs - nowUs;
   }
 
@@ -320,16 +335,26 @@ export class SimulatedNetwork extends Archivable {
     this.#queue.push(atUs, { type: 'frame', from, member: to, frame });
   }
 
-  #occurs(concern: number, stream: number, nth: number, perMillion: number): boolean {
-    return perMillion > 0 && scaled(this.#random.word(concern, stream, nth), 1_000_000) < perMillion;
+  #shouldInject(concern: number, stream: number, nth: number, perMillion: number): boolean {
+    return perMillion > 0 && scaleRandom(this.#random.uint32At(concern, stream, nth), 1_000_000) < perMillion;
   }
 
-  #link(from: number, to: number): number {
+  #linkIndex(from: number, to: number): number {
     return from * (this.#members + 1) + to;
   }
 
-  #stream(link: number, kind: number): number {
+  #streamId(link: number, kind: number): number {
     return link * FRAME_KINDS_MAX + kind;
+  }
+
+  /** @deprecated Use `cancelDelays`. */
+  hasten(nowUs: number): void {
+    this.cancelDelays(nowUs);
+  }
+
+  /** @deprecated Use `setConditions`. */
+  setWeather(conditions: NetworkConditions): void {
+    this.setConditions(conditions);
   }
 }
 

@@ -1,9 +1,9 @@
 import { assert } from '../../../base/assert.ts';
-import { draw, type Random, scaled } from '../../../base/random.ts';
+import { type Random, randomAt, scaleRandom } from '../../../base/random.ts';
 import { Archivable, type Archive, sortedMap, varint } from '../../../consensus/codecs.ts';
 
 /** IDs of the simulation's own random streams, one per purpose ("concern"). The replicas' streams have IDs below 1,000. */
-export const CONCERN = {
+export const STREAM_IDS = {
   networkLoss: 1001,
   networkLatency: 1002,
   networkDuplicate: 1003,
@@ -46,28 +46,43 @@ export class RandomStreams extends Archivable {
   }
 
   /** Returns a random integer from 0 to `bound` - 1. */
-  below(streamId: number, key: number, bound: number): number {
+  nextInt(streamId: number, key: number, bound: number): number {
     assert(key >= 0 && key < KEY_LIMIT, 'a random stream has a key that is out of range');
     assert(bound >= 1, 'a draw needs a bound of at least 1');
     const stream = streamId * KEY_LIMIT + key;
     const n = this.#counters.get(stream) ?? 0;
     this.#counters.set(stream, n + 1);
     this.#draws++;
-    return scaled(draw(this.#seed, streamId, key, n), bound);
+    return scaleRandom(randomAt(this.#seed, streamId, key, n), bound);
   }
 
   /** Returns the nth 32-bit random value of a stream. The caller keeps track of `n`. */
-  word(streamId: number, key: number, n: number): number {
-    return draw(this.#seed, streamId, key, n);
+  uint32At(streamId: number, key: number, n: number): number {
+    return randomAt(this.#seed, streamId, key, n);
   }
 
   /** Returns the streams of one member, for its `World`. */
-  of(key: number): Random {
-    return { below: (streamId, bound) => this.below(streamId, key, bound) };
+  forMember(key: number): Random {
+    return { below: (streamId, bound) => this.nextInt(streamId, key, bound) };
   }
 
   archive(field: Archive): void {
     this.#draws = field(varint, this.#draws);
     this.#counters = field(sortedMap(varint), this.#counters);
+  }
+
+  /** @deprecated Use `forMember`. */
+  of(key: number): Random {
+    return this.forMember(key);
+  }
+
+  /** @deprecated Use `uint32At`. */
+  word(streamId: number, key: number, n: number): number {
+    return this.uint32At(streamId, key, n);
+  }
+
+  /** @deprecated Use `nextInt`. */
+  below(streamId: number, key: number, bound: number): number {
+    return this.nextInt(streamId, key, bound);
   }
 }

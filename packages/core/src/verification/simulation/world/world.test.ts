@@ -3,18 +3,18 @@ import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
 import { EventQueue, type WorldEvent } from './event-queue.ts';
 import { MemberWorld, type SharedWorld } from './member-world.ts';
 import { LOCAL_LATENCY, NORMAL_NETWORK, SimulatedNetwork } from './network.ts';
-import { CONCERN, RandomStreams } from './random-streams.ts';
+import { RandomStreams, STREAM_IDS } from './random-streams.ts';
 
 const FRAME = utf8('frame');
 
-function newNetwork(members: number, queue: EventQueue, random: RandomStreams): SimulatedNetwork {
+function createNetwork(members: number, queue: EventQueue, random: RandomStreams): SimulatedNetwork {
   const damage = (frame: Uint8Array): Uint8Array => frame;
   return new SimulatedNetwork({ members, queue, random, kindOf: () => 0, damage, calm: LOCAL_LATENCY });
 }
 
-function makeNetwork(seed = 1): { network: SimulatedNetwork; arrivals: () => number[] } {
+function createNetworkHarness(seed = 1): { network: SimulatedNetwork; arrivals: () => number[] } {
   const queue = new EventQueue();
-  const network = newNetwork(3, queue, new RandomStreams(seed));
+  const network = createNetwork(3, queue, new RandomStreams(seed));
   const arrivals = (): number[] => {
     const members: number[] = [];
     for (let queued = queue.pop(); queued !== null; queued = queue.pop()) members.push(queued.event.member);
@@ -25,7 +25,7 @@ function makeNetwork(seed = 1): { network: SimulatedNetwork; arrivals: () => num
 
 describe('the simulated network', () => {
   it('can cut a link in one direction and repair it (S2)', () => {
-    const { network, arrivals } = makeNetwork();
+    const { network, arrivals } = createNetworkHarness();
     network.block(1, 2);
     network.send(0, 1, 2, FRAME);
     network.send(0, 2, 1, FRAME);
@@ -37,8 +37,8 @@ describe('the simulated network', () => {
   });
 
   it('loses and duplicates about as many frames as the conditions specify', () => {
-    const { network, arrivals } = makeNetwork();
-    network.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 200_000, duplicatePerMillion: 100_000 });
+    const { network, arrivals } = createNetworkHarness();
+    network.setConditions({ ...NORMAL_NETWORK, lossPerMillion: 200_000, duplicatePerMillion: 100_000 });
     for (let i = 0; i < 5_000; i++) network.send(0, 1, 2, FRAME);
     const { lost, duplicated } = network.counts;
     expect(lost).toBeGreaterThan(850);
@@ -49,7 +49,7 @@ describe('the simulated network', () => {
   });
 
   it('a filter can hold frames, and releasing them delivers the requested number of copies', () => {
-    const { network, arrivals } = makeNetwork();
+    const { network, arrivals } = createNetworkHarness();
     network.filter = (_, to) => (to === 2 ? 'hold' : to === 3 ? 'drop' : 'deliver');
     network.send(0, 1, 2, FRAME);
     network.send(0, 1, 3, FRAME);
@@ -63,7 +63,7 @@ describe('the simulated network', () => {
 interface MemberHarness {
   readonly world: MemberWorld;
   readonly queue: EventQueue;
-  readonly complete: () => unknown[];
+  readonly completeAll: () => unknown[];
   readonly advanceTo: (untilUs: number) => void;
 }
 
@@ -71,9 +71,9 @@ function makeMember(): MemberHarness {
   const queue = new EventQueue();
   const random = new RandomStreams(3);
   let nowUs = 0;
-  const shared: SharedWorld = { queue, random, network: newNetwork(1, queue, random), nowUs: () => nowUs };
+  const shared: SharedWorld = { queue, random, network: createNetwork(1, queue, random), nowUs: () => nowUs };
   const world = new MemberWorld(shared, 1, { minLatencyUs: 10, maxLatencyUs: 90 });
-  const complete = (): unknown[] => {
+  const completeAll = (): unknown[] => {
     const completed: unknown[] = [];
     for (let queued = queue.pop(); queued !== null; queued = queue.pop()) {
       nowUs = queued.timeUs;
@@ -85,30 +85,30 @@ function makeMember(): MemberHarness {
   const advanceTo = (untilUs: number): void => {
     nowUs = untilUs;
   };
-  return { world, queue, complete, advanceTo };
+  return { world, queue, completeAll, advanceTo };
 }
 
 describe("a member's simulated world", () => {
   it('completes disk operations in order, and applies them when they complete', () => {
-    const { world, complete } = makeMember();
+    const { world, completeAll } = makeMember();
     world.disk.submit(1, { type: 'append', file: 'log', bytes: utf8('abc') });
     world.disk.submit(2, { type: 'size', file: 'log' });
     expect(world.files.contents('log')).toBeNull();
-    expect(complete()).toEqual([
+    expect(completeAll()).toEqual([
       { token: 1, result: { type: 'done' } },
       { token: 2, result: { type: 'size', sizeBytes: 3 } },
     ]);
   });
 
   it('drops operations that were pending at a crash, and keeps synced data', () => {
-    const { world, complete } = makeMember();
+    const { world, completeAll } = makeMember();
     world.disk.submit(1, { type: 'append', file: 'log', bytes: utf8('abc') });
     world.disk.submit(2, { type: 'sync', file: 'log' });
     world.disk.submit(3, { type: 'syncDirectory' });
-    complete();
+    completeAll();
     world.disk.submit(4, { type: 'append', file: 'log', bytes: utf8('def') });
     world.crash();
-    expect(complete()).toEqual([]);
+    expect(completeAll()).toEqual([]);
     expect(world.files.contents('log')?.slice(0, 3)).toEqual(utf8('abc'));
   });
 
@@ -116,33 +116,33 @@ describe("a member's simulated world", () => {
     const { world, queue, advanceTo } = makeMember();
     world.clock.wakeAt(500);
     world.clock.wakeAt(200);
-    const wakes: number[] = [];
+    const wakeTimesUs: number[] = [];
     for (let queued = queue.pop(); queued !== null; queued = queue.pop()) {
       advanceTo(queued.timeUs);
-      if (queued.event.type === 'wake' && world.takeWake(queued.event.atUs)) wakes.push(queued.timeUs);
+      if (queued.event.type === 'wake' && world.takeWake(queued.event.atUs)) wakeTimesUs.push(queued.timeUs);
     }
-    expect(wakes).toEqual([200]);
+    expect(wakeTimesUs).toEqual([200]);
   });
 
   it('restores operations in progress from its saved bytes', () => {
-    const { world, complete } = makeMember();
+    const { world, completeAll } = makeMember();
     world.disk.submit(1, { type: 'append', file: 'log', bytes: utf8('abc') });
     const writer = new ByteWriter();
     world.save(writer);
-    const other = makeMember().world;
-    other.load(new ByteReader(writer.finish()));
-    expect(other.completeDisk()).toEqual(complete()[0]);
-    expect(other.files.contents('log')).toEqual(utf8('abc'));
+    const restoredWorld = makeMember().world;
+    restoredWorld.load(new ByteReader(writer.finish()));
+    expect(restoredWorld.completeDisk()).toEqual(completeAll()[0]);
+    expect(restoredWorld.files.contents('log')).toEqual(utf8('abc'));
   });
 });
 
 describe('random streams', () => {
   it('extra draws from one stream do not change other streams (D1)', () => {
-    // The values of `CONCERN` are stream IDs.
+    // The values of `STREAM_IDS` are stream IDs.
     const sampleAfter = (extraSamples: number): number[] => {
       const random = new RandomStreams(9);
-      for (let i = 0; i < extraSamples; i++) random.below(CONCERN.client, 1, 100);
-      return [random.below(CONCERN.client, 2, 1 << 20), random.below(CONCERN.nemesis, 1, 1 << 20)];
+      for (let i = 0; i < extraSamples; i++) random.nextInt(STREAM_IDS.client, 1, 100);
+      return [random.nextInt(STREAM_IDS.client, 2, 1 << 20), random.nextInt(STREAM_IDS.nemesis, 1, 1 << 20)];
     };
     expect(sampleAfter(5)).toEqual(sampleAfter(0));
   });

@@ -9,11 +9,11 @@ const JITTERED: Setting = { ...crowd, title: 'Wait longer, and at random', growt
 const RANDOM: Setting = { ...crowd, title: 'Wait at random, up to one second', growth: 'constant', jitter: 'full' };
 
 /** The question comes just before the service restarts. */
-const begin = (...worlds: readonly Setting[]): readonly Part[] => [
+const buildIntroCues = (...worlds: readonly Setting[]): readonly Part[] => [
   { type: 'begin', worlds, atS: 0.5 },
   { type: 'run', untilS: 3.3 },
 ];
-const toTheEnd: Part = { type: 'run', untilS: 18 };
+const runToEnd: Part = { type: 'run', untilS: 18 };
 
 /** Returns the simulation that the question asks about. */
 const worldInQuestion = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
@@ -47,7 +47,7 @@ export const backoff: PictureLesson<'calls'> = {
   steps: [
     {
       name: 'Every second',
-      introCues: begin(FIXED),
+      introCues: buildIntroCues(FIXED),
       caption: say`A service stops, and the calls of 40 clients fail: each row is one client, which retries every second. The service breaks down if it has more than ten calls at once.`,
       question: {
         prompt: 'The service starts again. What happens?',
@@ -61,7 +61,7 @@ export const backoff: PictureLesson<'calls'> = {
           ['It breaks down again and again', staysDown],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`The clients all failed together and wait equally long, so they all retry at the same moment. This is called a thundering herd.`,
       claims: {
         'all 40 clients call on each whole second, and at no other time': (seen) =>
@@ -70,7 +70,7 @@ export const backoff: PictureLesson<'calls'> = {
     },
     {
       name: 'Wait longer',
-      introCues: begin(FIXED, EXPONENTIAL),
+      introCues: buildIntroCues(FIXED, EXPONENTIAL),
       caption: say`In the lower picture, each client doubles its wait after a failure: 1, 2, 4, then 8 seconds. This is exponential back-off.`,
       question: {
         prompt: 'Does the lower service come back, and stay up?',
@@ -88,7 +88,7 @@ export const backoff: PictureLesson<'calls'> = {
           ['No, it still breaks down', staysDown],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`There are fewer waves, but each is as high as before. Clients that follow the same rule stay in step.`,
       claims: {
         'they wait 1, 2, 4 and 8 seconds': (seen) => callTimes(worldInQuestion(seen)) === '1,2,4,8,16',
@@ -97,7 +97,7 @@ export const backoff: PictureLesson<'calls'> = {
     },
     {
       name: 'Spread out',
-      introCues: begin(EXPONENTIAL, JITTERED),
+      introCues: buildIntroCues(EXPONENTIAL, JITTERED),
       caption: say`In the lower picture, each client picks its wait at random: up to 1, 2, 4, then 8 seconds. This randomness is called jitter.`,
       question: {
         prompt: 'The clients now wait less on average. Does the lower service come back?',
@@ -111,7 +111,7 @@ export const backoff: PictureLesson<'calls'> = {
           ['No, it gets even more calls', staysDown, 'Only simultaneous calls overload it, not the total number.'],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`The calls arrive a few at a time, so the service stays up. Each client that has its answer stops calling, and leaves more room for the rest.`,
       claims: {
         'without jitter it breaks down': ({ end }) => countCrashes(end.worlds[0]) > 1,
@@ -121,21 +121,17 @@ export const backoff: PictureLesson<'calls'> = {
     },
     {
       name: 'Chance alone',
-      introCues: begin(JITTERED, RANDOM),
+      introCues: buildIntroCues(JITTERED, RANDOM),
       caption: say`Perhaps randomness is all it takes. In the lower picture, each wait is random, but never grows: it is always less than a second.`,
       question: {
         prompt: 'Does the lower service come back?',
         options: [
           ['Yes, the calls are spread out', recovers, 'They are spread evenly, but over too short a time.'],
-          [
-            'Only after more breakdowns',
-            partlyRecovers,
-            'The waits never grow, so each restart faces the same crowd.',
-          ],
+          ['Only after more breakdowns', partlyRecovers, 'The waits never grow, so each restart faces the same crowd.'],
           ['No, it breaks down each time', staysDown],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`The clients send about 80 calls a second, twice what the service can handle. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
       claims: {
         'there are about 80 calls a second': (seen) =>

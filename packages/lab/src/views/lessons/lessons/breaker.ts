@@ -6,7 +6,7 @@ const NO_BREAKER: Setting = { type: 'caller', title: 'Without a breaker', breake
 const NAIVE_BREAKER: Setting = { type: 'caller', title: 'A breaker that just closes again', breaker: 'closes' };
 const PROBING_BREAKER: Setting = { type: 'caller', title: 'With Polder’s breaker', breaker: 'probes' };
 
-const run = (untilS: number): Part => ({ type: 'run', untilS });
+const runUntil = (untilS: number): Part => ({ type: 'run', untilS });
 
 const [UPPER_WORLD, LOWER_WORLD] = [0, 1] as const;
 const getWorld = ({ end }: ShownFrames<Frame>, world: number): World => end.worlds[world] as World;
@@ -42,7 +42,7 @@ export const breaker: PictureLesson<'calls'> = {
   steps: [
     {
       name: 'Open',
-      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atS: 0 }, run(3.5)],
+      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atS: 0 }, runUntil(3.5)],
       caption: say`A service hangs, so each call waits for a second and times out. The lower caller has a breaker: after three such failures it opens, like a switch that cuts the current.`,
       question: {
         prompt: 'The breaker is open. What happens to the next calls?',
@@ -60,7 +60,7 @@ export const breaker: PictureLesson<'calls'> = {
           ['They fail at once', (seen) => allHaveOutcome(seen, LOWER_WORLD, 'refused')],
         ],
       },
-      answerCues: [run(6.3)],
+      answerCues: [runUntil(6.3)],
       explanation: say`The breaker refuses them without asking the service. The caller loses no time, and the service gets a pause.`,
       claims: {
         'the breaker has opened after three failures': (seen) =>
@@ -93,7 +93,7 @@ export const breaker: PictureLesson<'calls'> = {
           ],
         ],
       },
-      answerCues: [run(8.6)],
+      answerCues: [runUntil(8.6)],
       explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker lets six calls time out to learn the same thing.`,
       claims: {
         'the pause takes three seconds': (seen) => openDurations(seen)[0] === 3,
@@ -103,7 +103,7 @@ export const breaker: PictureLesson<'calls'> = {
     },
     {
       name: 'The price',
-      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atS: 8.6 }, run(10.1)],
+      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atS: 8.6 }, runUntil(10.1)],
       caption: say`The probe has failed, so the breaker is open again, for twice as long. Now the service recovers.`,
       question: {
         prompt: 'What happens to the next calls of the caller with the breaker?',
@@ -121,7 +121,7 @@ export const breaker: PictureLesson<'calls'> = {
           ],
         ],
       },
-      answerCues: [run(13.6)],
+      answerCues: [runUntil(13.6)],
       explanation: say`A breaker knows only the results of its own calls. This is its price: it refuses calls that would have worked, as the upper picture shows.`,
       claims: {
         'the second pause is twice as long': (seen) => openDurations(seen).join() === '3,6',
@@ -151,14 +151,14 @@ export const breaker: PictureLesson<'calls'> = {
           ],
         ],
       },
-      answerCues: [run(16)],
+      answerCues: [runUntil(16)],
       explanation: say`A successful probe closes the breaker, which counts failures from zero again. All in all, far fewer calls have waited for a timeout than without a breaker.`,
       claims: {
         'less than a third as many calls have timed out': ({ end }) => {
-          const [above = 0, below = 0] = end.worlds.map(
+          const [upperFailures = 0, lowerFailures = 0] = end.worlds.map(
             ({ calls }) => calls.filter(({ outcome }) => outcome === 'failed').length,
           );
-          return below * 3 < above;
+          return lowerFailures * 3 < upperFailures;
         },
       },
     },

@@ -6,16 +6,16 @@ const SHARED: Setting = { type: 'shop', title: '8 workers for everything', worke
 const MORE_WORKERS: Setting = { ...SHARED, title: '16 workers for everything', workers: 16 };
 const BULKHEAD: Setting = { ...SHARED, title: '8 workers, at most 3 for reviews', reviewLimit: 3 };
 
-const begin = (...worlds: readonly Setting[]): readonly Part[] => [
+const buildIntroCues = (...worlds: readonly Setting[]): readonly Part[] => [
   { type: 'begin', worlds, atS: 0 },
   { type: 'run', untilS: 2.1 },
 ];
-const toTheEnd: Part = { type: 'run', untilS: 12 };
+const runToEnd: Part = { type: 'run', untilS: 12 };
 
 /** Returns the simulation that the question asks about. */
 const worldInQuestion = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
 const upperWorld = ({ end }: ShownFrames<Frame>): World => end.worlds[0] as World;
-const count = (world: World, kind: Call['kind'], outcome: 'refused' | 'waiting'): number =>
+const countCalls = (world: World, kind: Call['kind'], outcome: 'refused' | 'waiting'): number =>
   countAt(world, 12_000, kind, outcome);
 /** Returns the time in seconds from which all payments are refused, or Infinity. */
 function paymentsStopAtS({ calls }: World): number {
@@ -24,7 +24,7 @@ function paymentsStopAtS({ calls }: World): number {
   return (payments[last + 1]?.fromMs ?? Infinity) / 1_000;
 }
 const paymentsContinue = (seen: ShownFrames<Frame>): boolean =>
-  count(worldInQuestion(seen), 'payment', 'refused') === 0;
+  countCalls(worldInQuestion(seen), 'payment', 'refused') === 0;
 
 export const bulkheads: PictureLesson<'calls'> = {
   id: 'bulkheads',
@@ -41,7 +41,7 @@ export const bulkheads: PictureLesson<'calls'> = {
   steps: [
     {
       name: 'Shared',
-      introCues: begin(SHARED),
+      introCues: buildIntroCues(SHARED),
       caption: say`A shop has eight workers, one in each row, which call two services: payments and reviews. Now the review service hangs.`,
       question: {
         prompt: 'The payment service is healthy. What happens to payments?',
@@ -58,15 +58,15 @@ export const bulkheads: PictureLesson<'calls'> = {
           ],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`Each call for reviews takes a worker and keeps it. Soon all eight wait, and the shop refuses everything: a cascading failure.`,
       claims: {
-        'all eight wait for reviews': (seen) => count(worldInQuestion(seen), 'review', 'waiting') === 8,
+        'all eight wait for reviews': (seen) => countCalls(worldInQuestion(seen), 'review', 'waiting') === 8,
       },
     },
     {
       name: 'More workers',
-      introCues: begin(SHARED, MORE_WORKERS),
+      introCues: buildIntroCues(SHARED, MORE_WORKERS),
       caption: say`The lower shop has twice as many workers. The review service hangs again.`,
       question: {
         prompt: 'What happens to payments there?',
@@ -84,17 +84,17 @@ export const bulkheads: PictureLesson<'calls'> = {
           ],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`Calls that never end fill any number of workers. Twice as many only buy three more seconds.`,
       claims: {
         'payments stop three seconds later': (seen) =>
           Math.round(paymentsStopAtS(worldInQuestion(seen)) - paymentsStopAtS(upperWorld(seen))) === 3,
-        'all 16 wait for reviews': (seen) => count(worldInQuestion(seen), 'review', 'waiting') === 16,
+        'all 16 wait for reviews': (seen) => countCalls(worldInQuestion(seen), 'review', 'waiting') === 16,
       },
     },
     {
       name: 'A bulkhead',
-      introCues: begin(SHARED, BULKHEAD),
+      introCues: buildIntroCues(SHARED, BULKHEAD),
       caption: say`The lower shop has eight workers again, but at most three may wait for reviews. This limit is a bulkhead, like the walls that keep a leak in one part of a ship.`,
       question: {
         prompt: 'What happens to payments there?',
@@ -113,16 +113,16 @@ export const bulkheads: PictureLesson<'calls'> = {
           ],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`Three workers are stuck, and the other five stay free for payments. The shop can show its pages without reviews, and still sell.`,
       claims: {
-        'three workers are stuck': (seen) => count(worldInQuestion(seen), 'review', 'waiting') === 3,
-        'further reviews are refused': (seen) => count(worldInQuestion(seen), 'review', 'refused') > 15,
+        'three workers are stuck': (seen) => countCalls(worldInQuestion(seen), 'review', 'waiting') === 3,
+        'further reviews are refused': (seen) => countCalls(worldInQuestion(seen), 'review', 'refused') > 15,
       },
     },
     {
       name: 'The price',
-      introCues: begin({ ...SHARED, fault: 'rush' }, { ...BULKHEAD, fault: 'rush' }),
+      introCues: buildIntroCues({ ...SHARED, fault: 'rush' }, { ...BULKHEAD, fault: 'rush' }),
       caption: say`Another day: nothing hangs, but many people want reviews. About five workers would be enough for them.`,
       question: {
         prompt: 'Which shop refuses reviews?',
@@ -143,12 +143,13 @@ export const bulkheads: PictureLesson<'calls'> = {
           ],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`The bulkhead refuses reviews although workers are free. So choose its limit above what a busy day needs, and below the total number of workers.`,
       claims: {
         'reviews need five workers': (seen) =>
           new Set(upperWorld(seen).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
-        'no payment is refused': ({ end }) => end.worlds.every((world) => count(world, 'payment', 'refused') === 0),
+        'no payment is refused': ({ end }) =>
+          end.worlds.every((world) => countCalls(world, 'payment', 'refused') === 0),
       },
     },
   ],
@@ -160,5 +161,5 @@ export const bulkheads: PictureLesson<'calls'> = {
 };
 
 function rejectsReviews(world: World): boolean {
-  return count(world, 'review', 'refused') > 0;
+  return countCalls(world, 'review', 'refused') > 0;
 }

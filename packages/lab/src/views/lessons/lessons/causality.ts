@@ -20,7 +20,7 @@ function findLine(seen: ShownFrames<Frame>, { at, text }: { readonly at: number;
   const line = shownLog(seen).findIndex(({ event }) => event.at === at && event.text === text);
   return line < 0 ? Number.NaN : line;
 }
-const countEarly = (seen: ShownFrames<Frame>): number =>
+const countLinesBeforeCause = (seen: ShownFrames<Frame>): number =>
   shownLog(seen).filter(({ precedesCause }) => precedesCause).length;
 const isOrderFirst = (seen: ShownFrames<Frame>): boolean => findLine(seen, ORDER_AT_C) < findLine(seen, CUSTOMER_AT_C);
 
@@ -89,7 +89,7 @@ export const causality: PictureLesson<'clocks'> = {
       claims: {
         'the order is listed above the creation of its customer': (seen) =>
           findLine(seen, ORDER) < findLine(seen, CUSTOMER),
-        'both lines of B are marked as too early': (seen) => countEarly(seen) === 2,
+        'both lines of B are marked as too early': (seen) => countLinesBeforeCause(seen) === 2,
       },
     },
     {
@@ -116,7 +116,7 @@ export const causality: PictureLesson<'clocks'> = {
       explanation: say`Now no line appears above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
       claims: {
         'no line is listed above its cause': (seen) =>
-          countEarly(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
+          countLinesBeforeCause(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
       },
     },
     {

@@ -13,18 +13,18 @@ const CUTS: Test = { title: 'With the bug, and random cuts', bug: QUORUM_BUG, fa
 const REPAIRED: Test = { title: 'Repaired, with random cuts', bug: null, faults: 'cuts' };
 const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: DISK_BUG, faults: 'cuts' };
 const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: DISK_BUG, faults: 'power' };
-const FAILING = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
+const FAILING_RUN = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
 
 /** Counts the failing runs of this search. Returns NaN unless all 20 have finished. */
 function countFailures({ end }: ShownFrames<Frame>, { title }: Test): number {
-  const failed = end.searches.find(({ test }) => test.title === title)?.failed;
+  const failed = end.searches.find(({ test }) => test.title === title)?.failedBySeed;
   return failed?.length === 20 ? failed.filter(Boolean).length : Number.NaN;
 }
 
 const isSomeButNotAll = (count: number): boolean => count > 0 && count < 20;
 const getVerdict = ({ end }: ShownFrames<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
 const failsAgain = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 1)?.hasViolation === true;
-const isSameMoment = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 0)?.atMs === getVerdict(seen, 1)?.atMs;
+const endsAtSameMoment = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 0)?.atMs === getVerdict(seen, 1)?.atMs;
 
 function writesMarkedLost({ timeline }: Frame, run: number): Call[] {
   const world = timeline?.worlds[run];
@@ -35,10 +35,12 @@ function writesMarkedLost({ timeline }: Frame, run: number): Call[] {
 function commitsWhileIsolated({ end }: ShownFrames<Frame>, run: number, calls?: readonly Call[]): boolean {
   const world = end.timeline?.worlds[run];
   if (world === undefined) return false;
-  const isAlone = (name: string, atMs: number) => statesAt(world, name, atMs).at(-1)?.state === 'leads, cut off';
+  const isIsolatedLeader = (name: string, atMs: number) =>
+    statesAt(world, name, atMs).at(-1)?.state === 'leads, cut off';
   return (calls ?? world.calls).some(
     ({ outcome, fromMs, toMs }) =>
-      outcome === 'answered' && world.bands.some(({ name }) => isAlone(name, fromMs) && isAlone(name, toMs)),
+      outcome === 'answered' &&
+      world.bands.some(({ name }) => isIsolatedLeader(name, fromMs) && isIsolatedLeader(name, toMs)),
   );
 }
 
@@ -94,7 +96,11 @@ export const chaos: PictureLesson<'seeds'> = {
       question: {
         prompt: 'How many of the 20 runs fail now?',
         options: [
-          ['None', (seen) => countFailures(seen, CUTS) === 0, 'With so many random cuts, a few come at just the wrong time.'],
+          [
+            'None',
+            (seen) => countFailures(seen, CUTS) === 0,
+            'With so many random cuts, a few come at just the wrong time.',
+          ],
           ['Some', (seen) => isSomeButNotAll(countFailures(seen, CUTS))],
           [
             'All',
@@ -103,11 +109,15 @@ export const chaos: PictureLesson<'seeds'> = {
           ],
         ],
       },
-      answerCues: [{ type: 'search' }, { type: 'runs', runs: [{ ...FAILING, title: `Run ${SEED}` }] }, { type: 'run' }],
+      answerCues: [
+        { type: 'search' },
+        { type: 'runs', runs: [{ ...FAILING_RUN, title: `Run ${SEED}` }] },
+        { type: 'run' },
+      ],
       explanation: say`In run 11, the leader ${A} is cut off with ${B}, and calls a write saved. The other three elect ${C}, which has never heard of that write.`,
       claims: {
         'run 11 fails': (seen) =>
-          seen.end.searches[1]?.failed[SEED - 1] === true && getVerdict(seen, 0)?.hasViolation === true,
+          seen.end.searches[1]?.failedBySeed[SEED - 1] === true && getVerdict(seen, 0)?.hasViolation === true,
         'a leader that is cut off calls a write saved': (seen) => commitsWhileIsolated(seen, 0),
         'that write is marked as lost': (seen) => commitsWhileIsolated(seen, 0, writesMarkedLost(seen.end, 0)),
         'in the end A and B are cut off, and C leads': ({ end }) =>
@@ -119,7 +129,7 @@ export const chaos: PictureLesson<'seeds'> = {
       name: 'The seed',
       introCues: [
         { type: 'searches', tests: [] },
-        { type: 'runs', runs: [FAILING, { ...FAILING, title: `Seed ${SEED} once more` }] },
+        { type: 'runs', runs: [FAILING_RUN, { ...FAILING_RUN, title: `Seed ${SEED} once more` }] },
       ],
       caption: say`The test runs in a simulator. All its randomness, each cut and each delay, is computed from one number: the seed, here 11.`,
       question: {
@@ -132,10 +142,10 @@ export const chaos: PictureLesson<'seeds'> = {
           ],
           [
             'It fails, at another moment',
-            (seen) => failsAgain(seen) && !isSameMoment(seen),
+            (seen) => failsAgain(seen) && !endsAtSameMoment(seen),
             'The clocks are simulated, too, so nothing is left that could differ.',
           ],
-          ['It fails at the same moment', (seen) => failsAgain(seen) && isSameMoment(seen)],
+          ['It fails at the same moment', (seen) => failsAgain(seen) && endsAtSameMoment(seen)],
         ],
       },
       answerCues: [{ type: 'run' }],
@@ -150,7 +160,7 @@ export const chaos: PictureLesson<'seeds'> = {
       name: 'The repair',
       introCues: [
         { type: 'searches', tests: [] },
-        { type: 'runs', runs: [FAILING, { ...REPAIRED, title: `Seed ${SEED}, repaired`, seed: SEED }] },
+        { type: 'runs', runs: [FAILING_RUN, { ...REPAIRED, title: `Seed ${SEED}, repaired`, seed: SEED }] },
       ],
       caption: say`In the lower picture, the bug is repaired: a write is saved only when three of five have it. The seed is 11 again.`,
       question: {
@@ -158,12 +168,12 @@ export const chaos: PictureLesson<'seeds'> = {
         options: [
           [
             'It fails at the same moment',
-            (seen) => failsAgain(seen) && isSameMoment(seen),
+            (seen) => failsAgain(seen) && endsAtSameMoment(seen),
             'The seed decides which faults happen, not how the code handles them.',
           ],
           [
             'It fails a little later',
-            (seen) => failsAgain(seen) && !isSameMoment(seen),
+            (seen) => failsAgain(seen) && !endsAtSameMoment(seen),
             'Cuts can delay the writes of a correct Raft, but never lose a saved one.',
           ],
           ['It passes', (seen) => !failsAgain(seen)],

@@ -10,15 +10,15 @@ const sendYes: Part = { type: 'send', at: B, text: 'Yes', minute: 7 };
 const receiveYes: Part = { type: 'receive', at: A, text: 'Yes', minute: 8 };
 const noteAtC = { type: 'event', at: C, text: 'note', minute: 20 } as const;
 
-const findEvent = ({ events }: Frame, at: number, text: string): ClockEvent | undefined =>
-  events.find((event) => event.at === at && event.text === text);
+const findEvent = ({ events }: Frame, computer: number, text: string): ClockEvent | undefined =>
+  events.find((event) => event.at === computer && event.text === text);
 const lastEvent = ({ end }: ShownFrames<Frame>): ClockEvent | undefined => end.events.at(-1);
-const vector = (frame: Frame, at: number, text: string): string | undefined =>
-  findEvent(frame, at, text)?.vector.join(' ');
+const formatVector = (frame: Frame, computer: number, text: string): string | undefined =>
+  findEvent(frame, computer, text)?.vector.join(' ');
 
 /** Returns which of the two messages sorts first by wall clock time. */
 function firstByWallClock({ end }: ShownFrames<Frame>): string {
-  const [question = '', answer = ''] = [findEvent(end, A, 'Lunch?')?.wall, findEvent(end, B, 'Yes')?.wall];
+  const [question = '', answer = ''] = [findEvent(end, A, 'Lunch?')?.wallTime, findEvent(end, B, 'Yes')?.wallTime];
   return question === answer ? 'none' : question < answer ? 'question' : 'answer';
 }
 
@@ -59,7 +59,7 @@ export const clocks: PictureLesson<'clocks'> = {
       explanation: say`The clock of ${B} is four minutes slow, so its answer seems older than the question. Clocks always differ, though rarely that much.`,
       claims: {
         'the message reaches B before the time at which it was sent': ({ start }) =>
-          findEvent(start, A, 'Lunch?')?.wall === '12:05' && findEvent(start, B, 'Lunch?')?.wall === '12:02',
+          findEvent(start, A, 'Lunch?')?.wallTime === '12:05' && findEvent(start, B, 'Lunch?')?.wallTime === '12:02',
       },
     },
     {
@@ -137,7 +137,7 @@ export const clocks: PictureLesson<'clocks'> = {
       answerCues: [{ type: 'mark', events: [receiveYes as typeof receiveLunch], showsHistory: true }],
       explanation: say`The last number is for ${C}, and it is 0. What ${A} does know is framed: two earlier events of its own, and two of ${B}.`,
       claims: {
-        'the last event of A has 3 2 0': ({ start }) => vector(start, A, 'Yes') === '3 2 0',
+        'the last event of A has 3 2 0': ({ start }) => formatVector(start, A, 'Yes') === '3 2 0',
         'it knows two earlier events of A, and two of B': ({ end }) =>
           end.causalHistory.map((i) => end.events[i]?.at).join() === '1,1,2,2,1',
       },
@@ -166,7 +166,7 @@ export const clocks: PictureLesson<'clocks'> = {
       explanation: say`Each has a 0 where the other has more than 0. Such events are called concurrent: neither can have caused the other.`,
       claims: {
         'the answer has 2 2 0, and the note 0 0 1': ({ start }) =>
-          vector(start, B, 'Yes') === '2 2 0' && vector(start, C, 'note') === '0 0 1',
+          formatVector(start, B, 'Yes') === '2 2 0' && formatVector(start, C, 'note') === '0 0 1',
       },
     },
   ],

@@ -9,8 +9,8 @@ import {
   stop,
   until,
   untilAllFollow,
-  untilAnyCampaigns,
   untilAnyElected,
+  untilElectionStarts,
   untilWorldsDiverge,
   wait,
 } from '../cues.ts';
@@ -49,7 +49,7 @@ export const elections: Lesson = {
           ],
         ],
       },
-      answerCues: [stop(C), untilAnyCampaigns, wait(6)],
+      answerCues: [stop(C), untilElectionStarts, wait(6)],
       explanation: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask for votes at once.`,
       claims: {
         'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
@@ -138,7 +138,7 @@ export const elections: Lesson = {
           ],
         ],
       },
-      answerCues: [untilAnyCampaigns, untilWorldsDiverge],
+      answerCues: [untilElectionStarts, untilWorldsDiverge],
       explanation: say`One of them asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
       claims: {
         'one of the two is a candidate': ({ end }) => candidateIds(end).length === 1,

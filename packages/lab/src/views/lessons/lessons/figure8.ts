@@ -55,9 +55,9 @@ const E_OVERWRITES: readonly Cue[] = [
   wait(40),
 ];
 
-const isKept: Check = ({ end }) => [C, D].every((id) => logText(end, id) === 'x=1');
-const isReplaced: Check = ({ end }) => [C, D].every((id) => logText(end, id) === 'x=2');
-const haveBoth: Check = ({ end }) => [C, D].every((id) => logText(end, id).split(' ').length === 2);
+const isOldWriteKept: Check = ({ end }) => [C, D].every((id) => logText(end, id) === 'x=1');
+const isOldWriteReplaced: Check = ({ end }) => [C, D].every((id) => logText(end, id) === 'x=2');
+const areBothWritesKept: Check = ({ end }) => [C, D].every((id) => logText(end, id).split(' ').length === 2);
 
 export const figure8: Lesson = {
   id: 'figure8',
@@ -159,9 +159,17 @@ export const figure8: Lesson = {
       question: {
         prompt: 'What happens to x = 1 on C and D?',
         options: [
-          ['It stays', isKept, 'Three copies do not protect it: C and D have voted for a leader that lacks it.'],
-          ['E replaces it with x = 2', isReplaced],
-          ['They keep both writes', haveBoth, 'Each log position holds one write, and both are at position 1.'],
+          [
+            'It stays',
+            isOldWriteKept,
+            'Three copies do not protect it: C and D have voted for a leader that lacks it.',
+          ],
+          ['E replaces it with x = 2', isOldWriteReplaced],
+          [
+            'They keep both writes',
+            areBothWritesKept,
+            'Each log position holds one write, and both are at position 1.',
+          ],
         ],
       },
       answerCues: E_OVERWRITES,
@@ -183,11 +191,15 @@ export const figure8: Lesson = {
       question: {
         prompt: 'E leads again. Is x = 1 safe where B has called it saved?',
         options: [
-          ['Yes, as it is saved', isKept, 'Calling it saved changes no vote, and E has still never heard of x = 1.'],
-          ['No, E replaces it again', isReplaced],
+          [
+            'Yes, as it is saved',
+            isOldWriteKept,
+            'Calling it saved changes no vote, and E has still never heard of x = 1.',
+          ],
+          ['No, E replaces it again', isOldWriteReplaced],
           [
             'Yes, C and D keep both writes',
-            haveBoth,
+            areBothWritesKept,
             'Each log position holds one write, and both are at position 1.',
           ],
         ],

@@ -23,7 +23,7 @@ const readValue = ({ moment }: Frame, member: number, level: Level): string | nu
   moment.readResults[level][member - 1]?.value ?? null;
 /** How long a read takes, in whole milliseconds, as in the picture. */
 const latencyMs = ({ moment }: Frame, member: number, level: Level): number =>
-  Math.round((moment.readResults[level][member - 1]?.afterUs ?? 0) / 1_000);
+  Math.round((moment.readResults[level][member - 1]?.latencyUs ?? 0) / 1_000);
 
 /** Returns the result of this step's read. */
 function readResult({ end }: ShownFrames<Frame>): string | null {

@@ -23,7 +23,7 @@ const SETUP = { protocol: 'raft', members: 5, seed: 1, course: 'calm', variant: 
 const BUGGY = { ...SETUP, bug: 'r14-new-voters-decide' } as const;
 
 const untilFollowing = until('A and B follow C', (scene) => [A, B].every((id) => member(scene, id).leader === C));
-const untilHas = (id: number, value: number): Cue =>
+const untilReplicaHas = (id: number, value: number): Cue =>
   until(`the new replica has x = ${value}`, (scene) => replicasWith(scene, value).includes(id));
 /** Waits until each of these members sees exactly this set as the voters. */
 const untilVoters = (ids: readonly number[]): Cue =>
@@ -33,13 +33,13 @@ const FIRST_WRITE: readonly Cue[] = [untilFollowing, wait(20), write(C, 1), unti
 const TWO_LEARNERS: readonly Cue[] = [
   ...FIRST_WRITE,
   changeMembers(C, { add: [D] }),
-  untilHas(D, 1),
+  untilReplicaHas(D, 1),
   wait(30),
   changeMembers(C, { add: [E] }),
 ];
 /** D and E are promoted during a partition, so only C's side learns of it. */
 const PROMOTION: readonly Cue[] = [
-  untilHas(E, 1),
+  untilReplicaHas(E, 1),
   wait(40),
   cutOff([A, B], 5),
   wait(10),
@@ -90,7 +90,7 @@ export const membership: Lesson = {
           ],
         ],
       },
-      answerCues: [changeMembers(C, { add: [D] }), untilHas(D, 1), wait(40)],
+      answerCues: [changeMembers(C, { add: [D] }), untilReplicaHas(D, 1), wait(40)],
       explanation: say`${D} is a learner now: it copies the log, but has no vote. So an empty replica never decides anything.`,
       claims: {
         'A, B and C vote': ({ start: before }) => votersKnownTo(before, C) === '1,2,3',
@@ -170,7 +170,7 @@ export const membership: Lesson = {
     {
       name: 'Replaced',
       setup: SETUP,
-      introCues: [...FIRST_WRITE, stop(B), wait(20), changeMembers(C, { add: [D] }), untilHas(D, 1), wait(40)],
+      introCues: [...FIRST_WRITE, stop(B), wait(20), changeMembers(C, { add: [D] }), untilReplicaHas(D, 1), wait(40)],
       caption: say`Again, ${A}, ${B} and ${C} vote. ${B} is broken for good, and ${D} has copied the data to take its place.`,
       question: {
         prompt: 'B cannot answer. Can D still replace it?',

@@ -21,7 +21,7 @@ const [A, B, C, D] = [1, 2, 3, 4] as const;
 const THREE_REPLICAS = { protocol: 'pbft', members: 3, seed: 12, course: 'calm' } as const;
 const FOUR_REPLICAS = { ...THREE_REPLICAS, members: 4 } as const;
 
-const lie = (liar: number): Cue => ({ type: 'change', change: { type: 'lie', member: liar } });
+const startLying = (liar: number): Cue => ({ type: 'change', change: { type: 'lie', member: liar } });
 
 /** The simulator ends a run when two honest replicas contradict each other. */
 const untilContradiction: Cue = {
@@ -31,7 +31,7 @@ const untilContradiction: Cue = {
 };
 
 /** Returns the writes that this replica has committed, comma-separated. */
-const savedBy = (scene: Scene, id: number): string =>
+const writesSavedBy = (scene: Scene, id: number): string =>
   member(scene, id)
     .log.filter(({ isSaved }) => isSaved)
     .map(({ text }) => text)
@@ -41,10 +41,10 @@ const savedBy = (scene: Scene, id: number): string =>
 function repliesTo(
   memberId: number,
   { recording, start, end }: Observation,
-): { from: number; word: string; atUs: number }[] {
+): { from: number; label: string; atUs: number }[] {
   return recording.flights
     .filter(({ kind, to, sentUs }) => kind === 'reply' && to === memberId && sentUs >= start.atUs)
-    .flatMap(({ from, word, arrivesUs }) => arrivesUs.map((atUs) => ({ from, word, atUs })))
+    .flatMap(({ from, label, arrivesUs }) => arrivesUs.map((atUs) => ({ from, label, atUs })))
     .filter(({ atUs }) => atUs <= end.atUs)
     .sort((a, b) => a.atUs - b.atUs);
 }
@@ -53,7 +53,7 @@ function repliesTo(
 function countReplies(seen: Observation): number {
   const acceptedUs = acceptedAtUs(seen.recording, seen);
   const answer = readResultAt(seen.end, D);
-  const others = repliesTo(D, seen).filter(({ word, atUs }) => word === answer && atUs <= acceptedUs);
+  const others = repliesTo(D, seen).filter(({ label, atUs }) => label === answer && atUs <= acceptedUs);
   return 1 + new Set(others.map(({ from }) => from)).size;
 }
 
@@ -81,7 +81,7 @@ export const pbft: Lesson = {
   steps: [
     {
       name: 'Three replicas',
-      introCues: [wait(60), lie(A), wait(30)],
+      introCues: [wait(60), startLying(A), wait(30)],
       caption: say`Three replicas keep the same data, and two of them are a majority. But ${A}, the leader, is a liar.`,
       question: {
         prompt:
@@ -89,15 +89,15 @@ export const pbft: Lesson = {
         options: [
           [
             'Nothing',
-            ({ end }) => savedBy(end, B) === '' && savedBy(end, C) === '',
+            ({ end }) => writesSavedBy(end, B) === '' && writesSavedBy(end, C) === '',
             'Each of them hears two of three agree, and has no reason to wait.',
           ],
           [
             'The same write',
-            ({ end }) => savedBy(end, B) !== '' && savedBy(end, B) === savedBy(end, C),
+            ({ end }) => writesSavedBy(end, B) !== '' && writesSavedBy(end, B) === writesSavedBy(end, C),
             'That needs an honest replica in both majorities, and these two share only A.',
           ],
-          ['Whatever each was told', ({ end }) => savedBy(end, B) === 'x=1' && savedBy(end, C) === 'x=2'],
+          ['Whatever each was told', ({ end }) => writesSavedBy(end, B) === 'x=1' && writesSavedBy(end, C) === 'x=2'],
         ],
       },
       answerCues: [write(A, 1), write(A, 2), untilContradiction],
@@ -113,15 +113,15 @@ export const pbft: Lesson = {
         withRule: { setup: FOUR_REPLICAS, note: 'three of four must agree' },
         withoutRule: { setup: THREE_REPLICAS, note: 'two of three are enough' },
       },
-      introCues: [wait(60), lie(A), wait(31), write(A, 1), write(A, 2), write(A, 3), untilWorldsDiverge],
+      introCues: [wait(60), startLying(A), wait(31), write(A, 1), write(A, 2), write(A, 3), untilWorldsDiverge],
       caption: say`PBFT, which tolerates liars, uses four replicas: a write counts once three agree. In both worlds, ${A} tells each replica of a different write.`,
       question: {
         prompt: 'The three replicas go wrong again. What do the four save?',
         options: [
-          ['Nothing', ({ end }) => [B, C, D].every((id) => savedBy(end, id) === '')],
+          ['Nothing', ({ end }) => [B, C, D].every((id) => writesSavedBy(end, id) === '')],
           [
             'Whatever each was told',
-            ({ end }) => [B, C, D].every((id) => savedBy(end, id) !== ''),
+            ({ end }) => [B, C, D].every((id) => writesSavedBy(end, id) !== ''),
             'Nobody takes the leader’s word alone: two others must say the same.',
           ],
           [
@@ -153,7 +153,7 @@ export const pbft: Lesson = {
           ['They follow another leader', ({ end }) => leaderIds(end).join() === '2' && isSaved(end, 1)],
           [
             'Each saves what it has heard',
-            ({ end }) => new Set([B, C, D].map((id) => savedBy(end, id))).size === 3,
+            ({ end }) => new Set([B, C, D].map((id) => writesSavedBy(end, id))).size === 3,
             'Waiting does not lower the bar: a write still needs three replicas to agree.',
           ],
         ],
@@ -190,29 +190,29 @@ export const pbft: Lesson = {
       answerCues: [read(D), until('the client has its answer', (scene) => readResultAt(scene, D) !== null), wait(20)],
       explanation: say`Only one replica lies, so if two agree, at least one of them is honest. Nobody confirms the 0 from ${A}.`,
       claims: {
-        'A says 0': (seen) => repliesTo(D, seen).some(({ from, word }) => from === A && word === 'x=0'),
+        'A says 0': (seen) => repliesTo(D, seen).some(({ from, label }) => from === A && label === 'x=0'),
         'it is the first to answer': (seen) => repliesTo(D, seen)[0]?.from === A,
       },
     },
     {
       name: 'Two liars',
       setup: FOUR_REPLICAS,
-      introCues: [wait(60), lie(A), lie(B), wait(30)],
+      introCues: [wait(60), startLying(A), startLying(B), wait(30)],
       caption: say`Four replicas again, but now two of them lie. ${A} leads, and ${B} agrees with whatever ${A} says.`,
       question: {
         prompt: 'Clients write x = 1 and x = 2. What do C and D save?',
         options: [
           [
             'Nothing, as before',
-            ({ end }) => savedBy(end, C) === '' && savedBy(end, D) === '',
+            ({ end }) => writesSavedBy(end, C) === '' && writesSavedBy(end, D) === '',
             'Before, only A backed each story; now B backs them, too, and that makes three.',
           ],
           [
             'The same write',
-            ({ end }) => savedBy(end, C) !== '' && savedBy(end, C) === savedBy(end, D),
+            ({ end }) => writesSavedBy(end, C) !== '' && writesSavedBy(end, C) === writesSavedBy(end, D),
             'That needs an honest replica in both groups of three, and these share only A and B.',
           ],
-          ['Different values', ({ end }) => savedBy(end, C) === 'x=1' && savedBy(end, D) === 'x=2'],
+          ['Different values', ({ end }) => writesSavedBy(end, C) === 'x=1' && writesSavedBy(end, D) === 'x=2'],
         ],
       },
       answerCues: [write(A, 1), write(A, 2), untilContradiction],

@@ -22,8 +22,8 @@ import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
 const SETUP = { protocol: 'raft', members: 5, seed: 74, course: 'calm' } as const;
-const CORRECT = { ...SETUP, seed: 22 } as const;
-const BUGGY = { ...CORRECT, bug: 's1-half-commits' } as const;
+const CORRECT_SETUP = { ...SETUP, seed: 22 } as const;
+const BUGGY_SETUP = { ...CORRECT_SETUP, bug: 's1-half-commits' } as const;
 
 export const quorums: Lesson = {
   id: 'quorums',
@@ -176,10 +176,10 @@ export const quorums: Lesson = {
     },
     {
       name: 'Why three',
-      setup: BUGGY,
+      setup: BUGGY_SETUP,
       worlds: {
-        withRule: { setup: CORRECT, note: 'it takes three copies' },
-        withoutRule: { setup: BUGGY, note: 'two copies are enough' },
+        withRule: { setup: CORRECT_SETUP, note: 'it takes three copies' },
+        withoutRule: { setup: BUGGY_SETUP, note: 'two copies are enough' },
       },
       introCues: [untilAllFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), untilWorldsDiverge],
       caption: say`Here are two new runs, in which the water cuts ${B} and ${C} off. In one run, ${C} is content with two copies of x = 1.`,

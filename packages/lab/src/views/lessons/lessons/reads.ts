@@ -20,9 +20,9 @@ import { type Check, type Cue, type Lesson, type Question, say } from '../lesson
 const [A, B, C] = [1, 2, 3] as const;
 
 const SETUP = { protocol: 'raft', members: 5, seed: 8, course: 'calm' } as const;
-const CORRECT = { ...SETUP, seed: 19 } as const;
-const BUGGY = { ...CORRECT, bug: 'r9-any-member-answers-reads' } as const;
-const LEASES = { ...SETUP, seed: 43, variant: 'leases' } as const;
+const CORRECT_SETUP = { ...SETUP, seed: 19 } as const;
+const BUGGY_SETUP = { ...CORRECT_SETUP, bug: 'r9-any-member-answers-reads' } as const;
+const LEASE_SETUP = { ...SETUP, seed: 43, variant: 'leases' } as const;
 
 const FIRST_WRITE: readonly Cue[] = [untilAllFollow, wait(30), write(C, 1), untilSaved(1), wait(45)];
 /** C is partitioned off, and the others elect A and commit x = 2. */
@@ -111,10 +111,10 @@ export const reads: Lesson = {
     },
     {
       name: 'The mistake',
-      setup: BUGGY,
+      setup: BUGGY_SETUP,
       worlds: {
-        withRule: { setup: CORRECT, note: 'no answer without a majority' },
-        withoutRule: { setup: BUGGY, note: 'C answers by itself' },
+        withRule: { setup: CORRECT_SETUP, note: 'no answer without a majority' },
+        withoutRule: { setup: BUGGY_SETUP, note: 'C answers by itself' },
       },
       introCues: [...FIRST_WRITE, ...DEPOSE_C],
       caption: say`The others soon elected ${A} and saved x = 2. Here, ${C} breaks the rule: it asks nobody, and answers from its own copy.`,
@@ -134,7 +134,7 @@ export const reads: Lesson = {
     },
     {
       name: 'A lease',
-      setup: LEASES,
+      setup: LEASE_SETUP,
       introCues: FIRST_WRITE,
       caption: say`Asking every time is slow. So here ${C} has a lease: a replica that has just heard ${C} elects nobody else for a while.`,
       question: {

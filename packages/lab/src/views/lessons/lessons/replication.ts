@@ -152,8 +152,8 @@ export const replication: Lesson = {
         'x = 4 comes after x = 5 everywhere': ({ end }) => end.members.every(({ log }) => log[4]?.text === 'x=4'),
         'C passes x = 4 on to A': ({ recording, start: { atUs } }) =>
           recording.flights.some(
-            ({ from, to, kind, word, sentUs }) =>
-              from === C && to === A && kind === 'forward' && word === 'x=4' && sentUs >= atUs,
+            ({ from, to, kind, label, sentUs }) =>
+              from === C && to === A && kind === 'forward' && label === 'x=4' && sentUs >= atUs,
           ),
         'all follow A': ({ end }) => end.members.every(({ leader }) => leader === A),
       },

@@ -4,11 +4,11 @@ import type { Frame, Part } from '../pictures/fleet/recording.ts';
 const OUTAGE_ENDS_S = 15;
 const END_S = 60;
 
-const begin = (settings: Extract<Part, { type: 'begin' }>['settings']): readonly Part[] => [
+const buildIntroCues = (settings: Extract<Part, { type: 'begin' }>['settings']): readonly Part[] => [
   { type: 'begin', settings, atS: 5 },
   { type: 'run', untilS: OUTAGE_ENDS_S },
 ];
-const toTheEnd: Part = { type: 'run', untilS: END_S };
+const runToEnd: Part = { type: 'run', untilS: END_S };
 
 type Sample = Frame['samples'][number];
 
@@ -16,12 +16,12 @@ const sampleAt = ({ samples }: Frame, second: number): Sample =>
   samples.findLast(({ atMs }) => atMs <= second * 1_000) as Sample;
 
 /** Returns the seconds from the end of the outage until goodput stays at 85 % of the offered load or more. */
-function recoveryS({ end: { samples } }: ShownFrames<Frame>): number {
+function secondsToRecover({ end: { samples } }: ShownFrames<Frame>): number {
   const last = samples.findLast(({ goodput, offered }) => goodput < 0.85 * offered);
   return last === undefined ? 0 : last.atMs / 1_000 - OUTAGE_ENDS_S;
 }
 
-const neverRecovers = (seen: ShownFrames<Frame>): boolean => recoveryS(seen) > 40;
+const neverRecovers = (seen: ShownFrames<Frame>): boolean => secondsToRecover(seen) > 40;
 
 export const retries: PictureLesson<'fleet'> = {
   id: 'retries',
@@ -38,17 +38,21 @@ export const retries: PictureLesson<'fleet'> = {
   steps: [
     {
       name: 'An outage',
-      introCues: begin({ retries: false }),
+      introCues: buildIntroCues({ retries: false }),
       caption: say`A service gets 800 calls a second, and can answer 1,000. During a short outage it manages only 300, so calls pile up.`,
       question: {
         prompt: 'The outage is over. When are calls answered in time again?',
         options: [
-          ['At once', (seen) => recoveryS(seen) < 1, 'New calls stand in line behind all those that have piled up.'],
-          ['After some seconds', (seen) => recoveryS(seen) >= 1 && !neverRecovers(seen)],
+          [
+            'At once',
+            (seen) => secondsToRecover(seen) < 1,
+            'New calls stand in line behind all those that have piled up.',
+          ],
+          ['After some seconds', (seen) => secondsToRecover(seen) >= 1 && !neverRecovers(seen)],
           ['Never', neverRecovers, 'The service has capacity for 200 extra calls a second, so the line shrinks.'],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late (the striped area).`,
       claims: {
         'there are about 800 calls a second': ({ end }) => Math.abs(sampleAt(end, 5).offered - 800) < 40,
@@ -59,25 +63,25 @@ export const retries: PictureLesson<'fleet'> = {
     },
     {
       name: 'Try again',
-      introCues: begin({ retries: true }),
+      introCues: buildIntroCues({ retries: true }),
       caption: say`The same outage, but now callers try again: each call that fails is retried up to three times.`,
       question: {
         prompt: 'When are calls answered in time again?',
         options: [
           [
             'Sooner than without retries',
-            (seen) => recoveryS(seen) < 6,
+            (seen) => secondsToRecover(seen) < 6,
             'A retry helps when one call was unlucky, but here all fail because the line is too long.',
           ],
           [
             'A little later',
-            (seen) => recoveryS(seen) >= 6 && !neverRecovers(seen),
+            (seen) => secondsToRecover(seen) >= 6 && !neverRecovers(seen),
             'The line shrinks only while fewer than 1,000 calls a second arrive.',
           ],
           ['Never', neverRecovers],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`Each call now comes four times, which is more than the service can handle. So all of them wait too long, fail, and are retried.`,
       claims: {
         'there are four times as many calls': ({ end }) =>
@@ -88,21 +92,21 @@ export const retries: PictureLesson<'fleet'> = {
     },
     {
       name: 'A budget',
-      introCues: begin({ budget: true }),
+      introCues: buildIntroCues({ budget: true }),
       caption: say`The service stayed down although the outage was over: a metastable failure. Now callers have a budget, one retry per ten calls.`,
       question: {
         prompt: 'Does the service come back this time?',
         options: [
           [
             'Yes, at once',
-            (seen) => recoveryS(seen) < 1,
+            (seen) => secondsToRecover(seen) < 1,
             'A budget stops the line from growing, but the calls in it must still be answered.',
           ],
-          ['Yes, after some seconds', (seen) => recoveryS(seen) >= 1 && !neverRecovers(seen)],
+          ['Yes, after some seconds', (seen) => secondsToRecover(seen) >= 1 && !neverRecovers(seen)],
           ['No', neverRecovers, 'Callers still retry, but too seldom to use up what the service has to spare.'],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`With at most 880 calls a second, the service has time to work off what has piled up. In good times, the budget changes nothing.`,
       claims: {
         'there are hardly more than 880 calls a second': ({ end }) => sampleAt(end, 17).load < 930,
@@ -111,15 +115,15 @@ export const retries: PictureLesson<'fleet'> = {
     },
     {
       name: 'A breaker',
-      introCues: begin({ breaker: true }),
+      introCues: buildIntroCues({ breaker: true }),
       caption: say`Another way is a breaker. When half of its calls fail, a caller sends nothing at all for a moment.`,
       question: {
         prompt: 'With the budget, it took about ten seconds. And now?',
         options: [
-          ['Less', (seen) => recoveryS(seen) < 8],
+          ['Less', (seen) => secondsToRecover(seen) < 8],
           [
             'More',
-            (seen) => recoveryS(seen) > 12 && !neverRecovers(seen),
+            (seen) => secondsToRecover(seen) > 12 && !neverRecovers(seen),
             'The pause is short, and during it the service works only on the old calls.',
           ],
           [
@@ -129,7 +133,7 @@ export const retries: PictureLesson<'fleet'> = {
           ],
         ],
       },
-      answerCues: [toTheEnd],
+      answerCues: [runToEnd],
       explanation: say`The breakers hold back all calls, so the service quickly works off the old ones. The price: the calls that were held back have failed.`,
       claims: {
         'breakers hold back calls after the outage': ({ end }) => sampleAt(end, 16).refused > 700,

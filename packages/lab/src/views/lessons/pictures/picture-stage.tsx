@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { PicturePosition } from '../position.ts';
-import { advanceFrame, currentFrame, picturePlayer } from './playback.ts';
+import { advanceFrame, createPicturePlayer, currentFrame } from './playback.ts';
 import { STAGES } from './stages.ts';
 
 interface LoadedStage {
@@ -24,7 +24,7 @@ export function PictureStage({ position, viewState }: PictureStageProps): JSX.El
   const [stage, setStage] = useState<LoadedStage | null>(null);
   useEffect(() => void STAGES[picture]().then(setStage), [picture]);
   const frame = currentFrame(position);
-  const { isPlaying } = picturePlayer(position);
+  const { isPlaying } = createPicturePlayer(position);
   const frameMs = stage?.frameMs ?? 0;
   useEffect(() => {
     if (!isPlaying || frameMs === 0) return;

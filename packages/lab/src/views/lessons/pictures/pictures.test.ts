@@ -10,15 +10,15 @@ const lessons = LESSONS.filter((lesson) => 'picture' in lesson);
 
 describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))('"%s" is accurate', async (_, step, i) => {
-    const { frames, questionFrame } = await computeFrames(buildScript(lesson, i));
-    const seen: ShownFrames<unknown> = {
-      start: frames[questionFrame],
-      frames: frames.slice(questionFrame),
+    const { frames, questionFrameIndex } = await computeFrames(buildScript(lesson, i));
+    const observed: ShownFrames<unknown> = {
+      start: frames[questionFrameIndex],
+      frames: frames.slice(questionFrameIndex),
       end: frames.at(-1),
     };
-    const falseClaims = Object.entries(step.claims).filter(([, check]) => !check(seen as never));
+    const falseClaims = Object.entries(step.claims).filter(([, check]) => !check(observed as never));
     expect(falseClaims.map(([claim]) => claim)).toEqual([]);
-    const correctOptions = step.question.options.filter(([, isRight]) => isRight(seen as never));
+    const correctOptions = step.question.options.filter(([, isRight]) => isRight(observed as never));
     expect(
       correctOptions.map(([option]) => option),
       'Exactly one answer is right',
@@ -30,6 +30,6 @@ describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson
     // Frames must be cloneable, because the page gets them from a worker.
     expect(structuredClone(frames)).toEqual(frames);
     const { frameMs } = await STAGES[lesson.picture]();
-    expect((frames.length - questionFrame) * frameMs, 'The step takes too long to play').toBeLessThan(12_000);
+    expect((frames.length - questionFrameIndex) * frameMs, 'The step takes too long to play').toBeLessThan(12_000);
   });
 });

@@ -25,8 +25,8 @@ export type FrameOf<Id extends PictureId> = Pictures[Id][1];
 
 /** Returns the frames for `nextParts`, after applying `pastParts`. Always returns at least one frame. */
 export type RecordFrames<Id extends PictureId> = (
-  past: readonly PartOf<Id>[],
-  next: readonly PartOf<Id>[],
+  pastParts: readonly PartOf<Id>[],
+  nextParts: readonly PartOf<Id>[],
 ) => FrameOf<Id>[];
 
 export interface Stage<Id extends PictureId> {

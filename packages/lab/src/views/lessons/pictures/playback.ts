@@ -1,11 +1,11 @@
 /** Plays the frames of a step: first up to the question, then the answer. */
 import { batch, signal } from '@preact/signals';
 import type { PicturePosition } from '../position.ts';
-import { beginStep, getProgress, markSeen, type Player } from '../progress.ts';
-import { buildScript, type Frames, type ToPage, type ToWorker } from './script.ts';
+import { beginStep, getProgress, markAnswerSeen, type Player } from '../progress.ts';
+import { buildScript, type Frames, type FramesRequest, type FramesResponse } from './script.ts';
 
 /** The frames of the current step. Within one picture, the previous step's frames stay until the new ones arrive. */
-const stepFrames = signal<Frames>({ frames: [], questionFrame: 0 });
+const stepFrames = signal<Frames>({ frames: [], questionFrameIndex: 0 });
 const frameIndex = signal(0);
 const isPlaying = signal(false);
 
@@ -19,26 +19,29 @@ export function enterPicture(viewState: string, { lesson, index }: PicturePositi
   beginStep(viewState);
   worker ??= startWorker();
   isReady = false;
-  if (pictureId !== lesson.picture) stepFrames.value = { frames: [], questionFrame: 0 };
+  if (pictureId !== lesson.picture) stepFrames.value = { frames: [], questionFrameIndex: 0 };
   pictureId = lesson.picture;
   isPlaying.value = true;
   // The summary keeps showing the last step's answer.
   const script = buildScript(lesson, Math.min(index, lesson.steps.length - 1));
-  const message: ToWorker = { id: ++requestId, script };
+  const message: FramesRequest = { id: ++requestId, script };
   worker.postMessage(message);
 }
 
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-  newWorker.addEventListener('message', ({ data: { id, frames, questionFrame } }: MessageEvent<ToPage>) => {
-    if (id !== requestId) return;
-    isReady = true;
-    batch(() => {
-      stepFrames.value = { frames, questionFrame };
-      frameIndex.value = 0;
-      isPlaying.value = true;
-    });
-  });
+  newWorker.addEventListener(
+    'message',
+    ({ data: { id, frames, questionFrameIndex } }: MessageEvent<FramesResponse>) => {
+      if (id !== requestId) return;
+      isReady = true;
+      batch(() => {
+        stepFrames.value = { frames, questionFrameIndex };
+        frameIndex.value = 0;
+        isPlaying.value = true;
+      });
+    },
+  );
   return newWorker;
 }
 
@@ -52,27 +55,27 @@ export function currentFrame({ lesson }: PicturePosition): unknown {
 export function advanceFrame(viewState: string, { step }: PicturePosition, skipToEnd: boolean): void {
   if (!isReady) return;
   const { guess, isAnswerSeen } = getProgress(viewState);
-  const { frames, questionFrame } = stepFrames.peek();
-  const last = guess === null && step !== null ? questionFrame : frames.length - 1;
-  if (frameIndex.peek() < last) frameIndex.value = skipToEnd ? last : frameIndex.peek() + 1;
-  if (frameIndex.peek() < last) return;
+  const { frames, questionFrameIndex } = stepFrames.peek();
+  const stopIndex = guess === null && step !== null ? questionFrameIndex : frames.length - 1;
+  if (frameIndex.peek() < stopIndex) frameIndex.value = skipToEnd ? stopIndex : frameIndex.peek() + 1;
+  if (frameIndex.peek() < stopIndex) return;
   isPlaying.value = false;
-  if (guess !== null && !isAnswerSeen) markSeen(viewState);
+  if (guess !== null && !isAnswerSeen) markAnswerSeen(viewState);
 }
 
-export function picturePlayer({ step }: PicturePosition): Player {
+export function createPicturePlayer({ step }: PicturePosition): Player {
   return {
     isPlaying: isPlaying.value,
     play: () => (isPlaying.value = true),
     pause: () => (isPlaying.value = false),
     replay: () => {
-      frameIndex.value = stepFrames.peek().questionFrame;
+      frameIndex.value = stepFrames.peek().questionFrameIndex;
       isPlaying.value = true;
     },
-    correctOption: () => {
-      const { frames, questionFrame } = stepFrames.value;
-      const seenFrames = frames.slice(questionFrame);
-      const observed = { start: seenFrames[0], frames: seenFrames, end: seenFrames.at(-1) };
+    getCorrectOption: () => {
+      const { frames, questionFrameIndex } = stepFrames.value;
+      const answerFrames = frames.slice(questionFrameIndex);
+      const observed = { start: answerFrames[0], frames: answerFrames, end: answerFrames.at(-1) };
       // The cast is safe, because the worker computed these frames for this lesson.
       return step?.question.options.findIndex(([, isRight]) => isRight(observed as never)) ?? null;
     },

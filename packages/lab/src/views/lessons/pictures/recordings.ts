@@ -10,15 +10,15 @@ const RECORDERS: { readonly [Id in PictureId]: () => Promise<RecordFrames<Id>> }
   seeds: async () => (await import('./seeds/recording.ts')).recordFrames,
 };
 
-export async function computeFrames({ picture, past, introCues, answerCues }: Script): Promise<Frames> {
+export async function computeFrames({ picture, pastCues, introCues, answerCues }: Script): Promise<Frames> {
   // The cast is safe, because a lesson's type guarantees that its parts belong to its picture.
   const recordFrames = (await RECORDERS[picture]()) as (
-    past: readonly unknown[],
-    next: readonly unknown[],
+    pastParts: readonly unknown[],
+    nextParts: readonly unknown[],
   ) => readonly unknown[];
-  const introFrames = recordFrames(past, introCues);
+  const introFrames = recordFrames(pastCues, introCues);
   return {
-    frames: [...introFrames, ...recordFrames([...past, ...introCues], answerCues)],
-    questionFrame: introFrames.length - 1,
+    frames: [...introFrames, ...recordFrames([...pastCues, ...introCues], answerCues)],
+    questionFrameIndex: introFrames.length - 1,
   };
 }

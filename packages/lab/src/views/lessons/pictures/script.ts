@@ -6,7 +6,7 @@ import type { PictureId } from './pictures.ts';
 export interface Script {
   readonly picture: PictureId;
   /** The cues of all earlier steps. */
-  readonly past: readonly unknown[];
+  readonly pastCues: readonly unknown[];
   /** The cues that lead up to the question. `answerCues` then reveal the answer. */
   readonly introCues: readonly unknown[];
   readonly answerCues: readonly unknown[];
@@ -15,21 +15,21 @@ export interface Script {
 export interface Frames {
   readonly frames: readonly unknown[];
   /** The index of the frame shown at the question, which is also the first frame of the answer. */
-  readonly questionFrame: number;
+  readonly questionFrameIndex: number;
 }
 
 /** The response echoes `id`, so that the page can ignore stale responses. */
-export interface ToWorker {
+export interface FramesRequest {
   readonly id: number;
   readonly script: Script;
 }
 
-export interface ToPage extends Frames {
+export interface FramesResponse extends Frames {
   readonly id: number;
 }
 
 export function buildScript({ picture, steps }: AnyPictureLesson, index: number): Script {
   const { introCues = [], answerCues = [] } = steps[index] ?? {};
-  const past = steps.slice(0, index).flatMap((step) => [...step.introCues, ...step.answerCues]);
-  return { picture, past, introCues, answerCues };
+  const pastCues = steps.slice(0, index).flatMap((step) => [...step.introCues, ...step.answerCues]);
+  return { picture, pastCues, introCues, answerCues };
 }

@@ -1,7 +1,7 @@
 /** Web Worker that computes the frames of lesson animations off the main thread. */
 import { computeFrames } from './recordings.ts';
-import type { ToPage, ToWorker } from './script.ts';
+import type { FramesRequest, FramesResponse } from './script.ts';
 
-addEventListener('message', ({ data: { id, script } }: MessageEvent<ToWorker>) => {
-  void computeFrames(script).then((frames) => postMessage({ id, ...frames } satisfies ToPage));
+addEventListener('message', ({ data: { id, script } }: MessageEvent<FramesRequest>) => {
+  void computeFrames(script).then((frames) => postMessage({ id, ...frames } satisfies FramesResponse));
 });

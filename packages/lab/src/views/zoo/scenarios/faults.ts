@@ -15,7 +15,7 @@ const CRASHES: FaultSource = {
       afterUs: 0,
       act: random(2) === 0 ? { type: 'crashLeader' } : { type: 'crash', member: pickRandom(ids, random), power: true },
     },
-    { afterUs: paceUs / 4 + random(paceUs * 5), act: { type: 'recoverAll' } },
+    { afterUs: paceUs / 4 + random(paceUs * 5), act: { type: 'planRecovery' } },
   ],
 };
 
@@ -68,7 +68,7 @@ const POWER_LOSS: FaultSource = {
   weight: 1,
   plan: ({ ids, paceUs }) => {
     const crashes = ids.map((member): PlannedStep => ({ afterUs: 1, act: { type: 'crash', member, power: true } }));
-    const steps: PlannedStep[] = [...crashes, { afterUs: paceUs / 4, act: { type: 'recoverAll' } }];
+    const steps: PlannedStep[] = [...crashes, { afterUs: paceUs / 4, act: { type: 'planRecovery' } }];
     return [{ afterUs: 0, act: { type: 'await', moment: 'answered', steps } }];
   },
 };
@@ -91,7 +91,7 @@ const FIGURE_8: FaultSource = {
     const cut = cutBetween([a, b, ...others], 2);
     // (c) A majority has the old entry. The leader crashes before replicating anything from its new term.
     const crashUs = 40_000 + random(35_000);
-    const reelected: PlannedStep[] = [
+    const reelectionSteps: PlannedStep[] = [
       ...crash([a, b, ...others], crashUs),
       { afterUs: crashUs, act: cut },
       // (d) The leader of the intermediate term wins.
@@ -103,7 +103,7 @@ const FIGURE_8: FaultSource = {
       ...restart(others, 33_000),
       { afterUs: 33_001, act: { type: 'crash', member: 0, power: false } },
       { afterUs: 33_002, act: { type: 'heal' } },
-      { afterUs: 33_003, act: { type: 'await', moment: 'elected', steps: reelected } },
+      { afterUs: 33_003, act: { type: 'await', moment: 'elected', steps: reelectionSteps } },
     ];
     // (a) The first leader replicates an entry to only one follower.
     return [
@@ -127,7 +127,7 @@ const SUCCESSIVE_LEADERS: FaultSource = {
     const crashSteps: PlannedStep[] = [
       { afterUs: 1, act: { type: 'crash', member: 0, power: false } },
       { afterUs: 2, act: { type: 'heal' } },
-      { afterUs: paceUs * 4, act: { type: 'recoverAll' } },
+      { afterUs: paceUs * 4, act: { type: 'planRecovery' } },
     ];
     const awaitResponse: PlannedStep = { afterUs: 1, act: { type: 'await', moment: 'answered', steps: crashSteps } };
     return [

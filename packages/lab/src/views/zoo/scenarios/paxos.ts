@@ -1,19 +1,19 @@
 import type { Outbox, PaxosMessage } from '@polder/core';
 import {
   consistent,
-  noSabotage,
+  createEmptyBugHooks,
   PAXOS_BUGS,
   type PaxosSimulationOptions,
   paxos,
   type RunReport,
   scenario,
 } from '@polder/core/simulation';
-import { type AnyScenario, LATENCY, type RecorderHook, TIMING } from '../../../engine/engine.ts';
+import { type AnyScenario, type GetRecorder, LATENCY, TIMING } from '../../../engine/engine.ts';
 import { createPaxosOptions } from '../../../engine/paxos.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { lostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS, WRITE_ONLY_WORKLOAD } from './store.ts';
+import { findLostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS, WRITE_ONLY_WORKLOAD } from './store.ts';
 
 type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 
@@ -37,16 +37,21 @@ function bugRules({ id }: ZooBug): Rules {
 /** The only invariant that is checked, because the picture cannot show violations of the others. */
 const INVARIANT = { rule: 'One value chosen' };
 
-function createScenario(bug: ZooBug, tap: RecorderHook, writeIndexes: WriteIndexes, untilRead: boolean): AnyScenario {
+function createScenario(
+  bug: ZooBug,
+  getRecorder: GetRecorder,
+  writeIndexes: WriteIndexes,
+  untilRead: boolean,
+): AnyScenario {
   const outbox = (inner: Outbox<PaxosMessage>): Outbox<PaxosMessage> => recordWrites(inner, writeIndexes);
   const sabotage = {
-    ...noSabotage<PaxosMessage, Rules>(),
+    ...createEmptyBugHooks<PaxosMessage, Rules>(),
     rules: { ...BASIC_PAXOS_RULES, ...bugRules(bug) },
     outbox,
   };
   return scenario({
     name: scenarioName(bug, untilRead),
-    replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...createPaxosOptions(tap, sabotage) }),
+    replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...createPaxosOptions(getRecorder, sabotage) }),
     mayStop: true,
     clients: 5,
     latency: LATENCY,
@@ -60,17 +65,17 @@ function createScenario(bug: ZooBug, tap: RecorderHook, writeIndexes: WriteIndex
     .check(consistent()) as unknown as AnyScenario;
 }
 
-function isVisible(_: unknown, report: RunReport, writeIndexes: WriteIndexes): boolean {
+function isViolationVisible(_: unknown, report: RunReport, writeIndexes: WriteIndexes): boolean {
   if (report.violation?.rule !== INVARIANT.rule) return true;
   // A violation without a ballot was found by the end-of-run check, so there is no moment for the view to show.
   if (report.violation.details?.term === undefined) return false;
-  return lostWrites(report, writeIndexes).length > 0;
+  return findLostWrites(report, writeIndexes).length > 0;
 }
 
-function lostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
+function findLostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
   if (report.violation?.rule !== INVARIANT.rule) return [];
   const lostIndex = report.violation.details?.index;
-  return lostValues(report, writeIndexes, (index) => index === lostIndex);
+  return findLostValues(report, writeIndexes, (index) => index === lostIndex);
 }
 
-export const bugScenario: BugScenario = { createScenario, isVisible, lostWrites };
+export const bugScenario: BugScenario = { createScenario, isViolationVisible, findLostWrites };

@@ -1,4 +1,11 @@
-import { direct, linearizable, PBFT_BUGS, type PbftSimulationOptions, pbft, scenario } from '@polder/core/simulation';
+import {
+  directWorkload,
+  linearizable,
+  PBFT_BUGS,
+  type PbftSimulationOptions,
+  pbft,
+  scenario,
+} from '@polder/core/simulation';
 import { type AnyScenario, LATENCY } from '../../../engine/engine.ts';
 import { TIMING } from '../../../engine/pbft.ts';
 import { type BugScenario, scenarioName } from '../bug-scenario.ts';
@@ -6,7 +13,7 @@ import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 import { SINGLE_KEY_WORKLOAD } from './store.ts';
 
-const BASE_WORKLOAD = direct(SINGLE_KEY_WORKLOAD.name, SINGLE_KEY_WORKLOAD.model, (choice) =>
+const BASE_WORKLOAD = directWorkload(SINGLE_KEY_WORKLOAD.name, SINGLE_KEY_WORKLOAD.model, (choice) =>
   SINGLE_KEY_WORKLOAD.begin(choice),
 );
 
@@ -41,4 +48,4 @@ function createScenario(bug: ZooBug): AnyScenario {
     .check(linearizable()) as unknown as AnyScenario;
 }
 
-export const bugScenario: BugScenario = { createScenario, isVisible: () => true };
+export const bugScenario: BugScenario = { createScenario, isViolationVisible: () => true };

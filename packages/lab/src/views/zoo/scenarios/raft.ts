@@ -2,21 +2,21 @@ import type { Outbox, RaftMessage, RaftRules, Replica } from '@polder/core';
 import {
   BUGS,
   consistent,
-  noSabotage,
+  createEmptyBugHooks,
   type RaftTypes,
   type RunReport,
   raft,
   type Scenario,
   scenario,
 } from '@polder/core/simulation';
-import { type AnyScenario, type Instrumentation, LATENCY, type RecorderHook, TIMING } from '../../../engine/engine.ts';
+import { type AnyScenario, type GetRecorder, type Instrumentation, LATENCY, TIMING } from '../../../engine/engine.ts';
 import { createRaftOptions } from '../../../engine/raft.ts';
 import type { AnyRun } from '../../../engine/recorder.ts';
 import { splitAppendsByTerm } from '../../../engine/split-appends.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { lostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS } from './store.ts';
+import { findLostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS } from './store.ts';
 
 /**
  * Raft without the dissertation's extensions, which would mask some of the bugs: no pre-vote, no leader stickiness, no
@@ -36,11 +36,11 @@ function invariantFor({ guarantee }: ZooBug): { readonly rule: string } {
 
 function createScenario(
   bug: ZooBug,
-  tap: RecorderHook,
+  getRecorder: GetRecorder,
   writeIndexes: WriteIndexes,
   untilRead: boolean,
 ): Scenario<RaftTypes> {
-  const options = createRaftOptions({ tap, bug: createSabotage(bug, writeIndexes, untilRead) });
+  const options = createRaftOptions({ getRecorder, bug: createBugInjection(bug, writeIndexes, untilRead) });
   return scenario<RaftTypes>({
     name: scenarioName(bug, untilRead),
     replicas: (_, members = 5) => raft(members, { timing: TIMING, ...options }),
@@ -59,15 +59,15 @@ function createScenario(
 }
 
 /** Returns the hooks and rule overrides that inject the bug into each replica. */
-function createSabotage({ id }: ZooBug, writeIndexes: WriteIndexes, untilRead: boolean): Instrumentation['bug'] {
+function createBugInjection({ id }: ZooBug, writeIndexes: WriteIndexes, untilRead: boolean): Instrumentation['bug'] {
   const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
   const bug = (caughtBy !== undefined && 'raft' in caughtBy && caughtBy.raft) || {};
   const outbox = (inner: Outbox<RaftMessage>): Outbox<RaftMessage> =>
     recordWrites(bug.outbox?.(inner) ?? splitAppendsByTerm(inner), writeIndexes);
-  const injected = { ...noSabotage<RaftMessage, RaftRules>(), ...bug };
-  const replica: typeof injected.replica = (inner, ...rest) =>
-    injected.replica(untilRead ? forgetCommitOnRestart(inner) : inner, ...rest);
-  return { ...injected, rules: { ...BASIC_RAFT_RULES, ...bug.rules }, outbox, replica };
+  const hooks = { ...createEmptyBugHooks<RaftMessage, RaftRules>(), ...bug };
+  const replica: typeof hooks.replica = (inner, ...rest) =>
+    hooks.replica(untilRead ? forgetCommitOnRestart(inner) : inner, ...rest);
+  return { ...hooks, rules: { ...BASIC_RAFT_RULES, ...bug.rules }, outbox, replica };
 }
 
 /**
@@ -82,21 +82,21 @@ function forgetCommitOnRestart(replica: Replica<RaftMessage>): Replica<RaftMessa
 }
 
 /** Whether the picture can show the violation. Two leaders are only visible if both are still leading. */
-function isVisible({ simulation }: AnyRun, report: RunReport, writeIndexes: WriteIndexes): boolean {
+function isViolationVisible({ simulation }: AnyRun, report: RunReport, writeIndexes: WriteIndexes): boolean {
   const { violation } = report;
   if (violation?.rule === 'Election Safety') {
     return (violation.details?.members ?? []).every((id) => simulation.member(id).status()?.leads === true);
   }
-  return violation?.rule !== 'Leader Completeness' || lostWrites(report, writeIndexes).length > 0;
+  return violation?.rule !== 'Leader Completeness' || findLostWrites(report, writeIndexes).length > 0;
 }
 
-function lostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
+function findLostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
   const lostIndex = report.violation?.details?.index ?? Number.POSITIVE_INFINITY;
-  return lostValues(report, writeIndexes, (index) => index >= lostIndex);
+  return findLostValues(report, writeIndexes, (index) => index >= lostIndex);
 }
 
 export const bugScenario: BugScenario = {
-  createScenario: (...parts) => createScenario(...parts) as unknown as AnyScenario,
-  isVisible,
-  lostWrites,
+  createScenario: (...args) => createScenario(...args) as unknown as AnyScenario,
+  isViolationVisible,
+  findLostWrites,
 };

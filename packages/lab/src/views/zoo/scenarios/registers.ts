@@ -95,21 +95,21 @@ function extractVersions(content: Json): [index: number, value: string][] {
   return [[toSortKey(ms, logical, Number(by)), value]];
 }
 
-const QUIET: MessageLabel = { word: '', tone: 'quiet' };
+const UNLABELLED: MessageLabel = { label: '', tone: 'quiet' };
 
 const ADAPTER: ProtocolAdapter = {
   labelMessage: (_, __, kind, content) => {
     const [[, value] = []] = extractVersions(content);
-    const word = value === undefined ? '' : `${KEY}=${value}`;
+    const label = value === undefined ? '' : `${KEY}=${value}`;
     switch (kind) {
       case 'query':
-        return { word: `${KEY}?`, tone: 'ask' };
+        return { label: `${KEY}?`, tone: 'ask' };
       case 'queried':
-        return { word: word === '' ? 'nothing' : word, tone: 'got' };
+        return { label: label === '' ? 'nothing' : label, tone: 'got' };
       case 'stored':
-        return { word: 'got it', tone: 'got' };
+        return { label: 'got it', tone: 'got' };
       default:
-        return word === '' ? QUIET : { word, tone: 'entry' };
+        return label === '' ? UNLABELLED : { label, tone: 'entry' };
     }
   },
   toMemberState: ({ shown }) => {
@@ -163,4 +163,4 @@ function createScenario(bug: ZooBug): AnyScenario {
   );
 }
 
-export const bugScenario: BugScenario = { createScenario, isVisible: () => true, adapter: ADAPTER };
+export const bugScenario: BugScenario = { createScenario, isViolationVisible: () => true, adapter: ADAPTER };

@@ -35,7 +35,7 @@ export function recordWrites<Message>(inner: Outbox<Message>, writeIndexes: Writ
 }
 
 /** Returns the acknowledged values at the lost log indexes. */
-export function lostValues(
+export function findLostValues(
   { history }: RunReport,
   writeIndexes: WriteIndexes,
   isLost: (index: number) => boolean,

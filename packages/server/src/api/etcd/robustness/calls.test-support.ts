@@ -49,6 +49,6 @@ export async function readRevisionsThrough(stream: WatchStream, last: number): P
   return revisions;
 }
 
-export function sequence(first: number, last: number): number[] {
+export function inclusiveRange(first: number, last: number): number[] {
   return Array.from({ length: last - first + 1 }, (_, index) => first + index);
 }

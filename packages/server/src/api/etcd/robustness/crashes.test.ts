@@ -27,35 +27,35 @@ async function retryRequest<Value>(member: ProcessMember, request: (client: Clie
 /** Puts new keys from many writers, and calls `crash` while they are writing. Returns the acknowledged keys. */
 async function putUntilCrash(client: Client, prefix: string, crash: () => Promise<void>): Promise<string[]> {
   const acknowledged: string[] = [];
-  let crashing: Promise<void> | undefined;
+  let pendingCrash: Promise<void> | undefined;
   const writer = async (_: unknown, id: number): Promise<void> => {
     for (let index = 0; ; index++) {
       const key = `${prefix}/${id}/${index}`;
       await client.put(key, { value: VALUE });
-      if (acknowledged.push(key) === 300) crashing = crash();
+      if (acknowledged.push(key) === 300) pendingCrash = crash();
     }
   };
   await Promise.allSettled(Array.from({ length: WRITERS }, writer));
-  await crashing;
+  await pendingCrash;
   return acknowledged;
 }
 
 /** Checks that no entry was skipped or applied twice, by comparing the revision with the sum of all key versions. */
 async function expectAppliedOnce(cluster: ProcessCluster, acknowledged: readonly string[]): Promise<void> {
-  const all = { key: utf8('\0'), rangeEnd: utf8('\0'), keysOnly: true };
+  const allKeys = { key: utf8('\0'), rangeEnd: utf8('\0'), keysOnly: true };
   for (const member of cluster.members) {
     const { header, kvs } = rpc.RangeResponse.decode(
-      await retryRequest(member, (client) => client.call('KV/Range', rpc.RangeRequest, all)),
+      await retryRequest(member, (client) => client.call('KV/Range', rpc.RangeRequest, allKeys)),
     );
     const versions = new Map(kvs.map(({ key, version }) => [Buffer.from(key).toString(), version]));
     expect(acknowledged.filter((key) => versions.get(key) !== 1n)).toEqual([]);
     expect(header?.revision).toBe(kvs.reduce((sum, { version }) => sum + version, 1n));
   }
-  const distinctStates = async (): Promise<number> => {
+  const countDistinctStates = async (): Promise<number> => {
     const states = await Promise.all(cluster.members.map((member) => retryRequest(member, readState)));
     return new Set(states.map(({ revision, hash }) => `${revision} ${hash}`)).size;
   };
-  await expect.poll(distinctStates).toBe(1);
+  await expect.poll(countDistinctStates).toBe(1);
 }
 
 test('members that are killed under load apply each entry once', async () => {
@@ -82,9 +82,9 @@ test('a crash during defragmentation applies no entry twice', async () => {
   const member = await cluster.leader();
   const client = await connectClient(member);
   const acknowledged = await putUntilCrash(client, 'key', async () => {
-    const defragmenting = client.call('Maintenance/Defragment', rpc.DefragmentRequest);
+    const defragmentation = client.call('Maintenance/Defragment', rpc.DefragmentRequest);
     // Defragmentation has started once the member answers a later request on the same connection.
-    await Promise.race([defragmenting, client.get('ready')]).catch(() => undefined);
+    await Promise.race([defragmentation, client.get('ready')]).catch(() => undefined);
     await cluster.kill(member);
   });
   await cluster.repair();
@@ -96,8 +96,10 @@ test('a crash while compacting does not lower the revision if the last write was
   const member = await cluster.leader();
   const client = await connectClient(member);
   await Promise.all(Array.from({ length: 3_000 }, (_, index) => client.put(`key${index}`)));
-  const all = { key: utf8('\0'), rangeEnd: utf8('\0') };
-  const { header } = rpc.DeleteRangeResponse.decode(await client.call('KV/DeleteRange', rpc.DeleteRangeRequest, all));
+  const allKeys = { key: utf8('\0'), rangeEnd: utf8('\0') };
+  const { header } = rpc.DeleteRangeResponse.decode(
+    await client.call('KV/DeleteRange', rpc.DeleteRangeRequest, allKeys),
+  );
   await client.call('KV/Compact', rpc.CompactionRequest, { revision: header?.revision });
   // The second start reads the compacted store instead of replaying the log.
   for (const signal of ['SIGKILL', 'SIGTERM'] as const) {

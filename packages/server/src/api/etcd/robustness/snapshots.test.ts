@@ -10,7 +10,14 @@ import { afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../../embed/member/member.ts';
 import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-storage.ts';
 import { enableAuth } from '../../../testing/client.ts';
-import { ALL_KEYS, connectClient, openWatch, readRevisionsThrough, readState, sequence } from './calls.test-support.ts';
+import {
+  ALL_KEYS,
+  connectClient,
+  inclusiveRange,
+  openWatch,
+  readRevisionsThrough,
+  readState,
+} from './calls.test-support.ts';
 
 const SHORT_LOG = {
   snapshotEntries: 5,
@@ -27,16 +34,16 @@ async function setUp() {
   /** Number of stores that each member has created. Each snapshot is installed into a new store. */
   const storeCounts = new Map<string, number>();
   /** While `isActive` is true, creating the store for a snapshot installation blocks until `resume` is called. */
-  const pause = { isOn: false, waiting: [] as (() => void)[] };
+  const pause = { isActive: false, blockedCalls: [] as (() => void)[] };
   const resume = (): void => {
-    for (const create of pause.waiting.splice(0)) create();
+    for (const create of pause.blockedCalls.splice(0)) create();
   };
   const storageFactory = (name: string) => (options: LmdbStorageOptions) => {
     const storage = new LmdbStorage(options);
     const create = storage.create.bind(storage);
     storage.create = (...args) => {
       storeCounts.set(name, (storeCounts.get(name) ?? 0) + 1);
-      if (pause.isOn && name === lagging.name) pause.waiting.push(() => create(...args));
+      if (pause.isActive && name === lagging.name) pause.blockedCalls.push(() => create(...args));
       else create(...args);
     };
     return storage;
@@ -61,18 +68,20 @@ async function setUp() {
     // Retry with more puts, because how soon the leader truncates its log depends on the disk's speed.
     for (let puts = PUTS, hasSnapshot = false; !hasSnapshot; puts *= 2) {
       network.cut(lagging.name);
-      const before = laggingStoreCount();
+      const initialCount = laggingStoreCount();
       if (puts === PUTS) await duringPartition();
       for (let index = 0; index < puts; index++) await leader.put(`key${index % 7}`, 'v');
       network.heal();
       await expect.poll(() => lagging.leader()?.name).toBe(leader.leader()?.name);
       resume();
-      await expect.poll(() => laggingStoreCount() > before || isCurrent(lagging, leader), { interval: 1 }).toBe(true);
-      hasSnapshot = laggingStoreCount() > before;
+      await expect
+        .poll(() => laggingStoreCount() > initialCount || isCaughtUp(lagging, leader), { interval: 1 })
+        .toBe(true);
+      hasSnapshot = laggingStoreCount() > initialCount;
     }
   };
   const expectEqualMembers = async (user?: string): Promise<void> => {
-    await expect.poll(() => members.every((member) => isCurrent(member, leader) && member.leader())).toBeTruthy();
+    await expect.poll(() => members.every((member) => isCaughtUp(member, leader) && member.leader())).toBeTruthy();
     const anonymous = await Promise.all(members.map(connectClient));
     const states = [];
     for (const client of anonymous)
@@ -82,7 +91,7 @@ async function setUp() {
   return { leader, lagging, other, pause, resume, forceSnapshot, expectEqualMembers };
 }
 
-function isCurrent(member: Member, leader: Member): boolean {
+function isCaughtUp(member: Member, leader: Member): boolean {
   return member.status().appliedIndex >= leader.status().commitIndex;
 }
 
@@ -101,24 +110,26 @@ test('a watch stays in order, without gaps or duplicates, across a snapshot inst
   const stream = await openWatch(lagging, { ...ALL_KEYS, start_revision: 2 });
   await forceSnapshot();
   const { revision } = await leader.put('last', '');
-  expect(await readRevisionsThrough(stream, revision)).toEqual(sequence(2, revision));
+  expect(await readRevisionsThrough(stream, revision)).toEqual(inclusiveRange(2, revision));
 });
 
 test('a watch of a future revision gets no older event from a snapshot', async () => {
   const { leader, lagging, forceSnapshot } = await setUp();
   // One watch starts at a revision within the snapshot, and the other after it.
-  const starts = [PUTS / 2, 5 * PUTS];
-  const streams = await Promise.all(starts.map((start) => openWatch(lagging, { ...ALL_KEYS, start_revision: start })));
+  const startRevisions = [PUTS / 2, 5 * PUTS];
+  const streams = await Promise.all(
+    startRevisions.map((start) => openWatch(lagging, { ...ALL_KEYS, start_revision: start })),
+  );
   await forceSnapshot();
   while (leader.status().revision < 5 * PUTS) await leader.put('later', '');
   const { revision } = leader.status();
-  const seen = await Promise.all(streams.map((stream) => readRevisionsThrough(stream, revision)));
-  expect(seen).toEqual(starts.map((start) => sequence(start, revision)));
+  const receivedRevisions = await Promise.all(streams.map((stream) => readRevisionsThrough(stream, revision)));
+  expect(receivedRevisions).toEqual(startRevisions.map((start) => inclusiveRange(start, revision)));
 });
 
 test('members converge after several snapshots, each sent before the previous one is installed', async () => {
   const { leader, other, pause, resume, forceSnapshot, expectEqualMembers } = await setUp();
-  pause.isOn = true;
+  pause.isActive = true;
   await forceSnapshot();
   // A leader completes its own transfer first, but a new leader sends another snapshot mid-installation.
   for (const [from, to] of [
@@ -127,12 +138,12 @@ test('members converge after several snapshots, each sent before the previous on
     [other, other],
     [other, leader],
   ] as const) {
-    expect(pause.waiting).toHaveLength(1);
+    expect(pause.blockedCalls).toHaveLength(1);
     await forceSnapshot(async () => {
       if (from !== to) await from.transferLeadership(to.name);
     });
   }
-  pause.isOn = false;
+  pause.isActive = false;
   resume();
   await expectEqualMembers();
 });

@@ -1,7 +1,7 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../../../embed/member/member.ts';
-import { ALL_KEYS, openWatch, readRevisionsThrough, sequence } from './calls.test-support.ts';
+import { ALL_KEYS, inclusiveRange, openWatch, readRevisionsThrough } from './calls.test-support.ts';
 
 /** Far more data than the in-memory change buffer and a connection's flow-control windows can hold. */
 const LARGE = { puts: 200, value: new Uint8Array(200_000) };
@@ -30,7 +30,7 @@ test('a progress notification never overtakes the events of a watch that is catc
   for (; response.events.length > 0; response = await stream.next()) {
     revisions.push(...response.events.map(({ kv }) => Number(kv.mod_revision)));
   }
-  expect([revisions, Number(response.header.revision)]).toEqual([sequence(2, last), last]);
+  expect([revisions, Number(response.header.revision)]).toEqual([inclusiveRange(2, last), last]);
 });
 
 test('a watch of a future revision gets no progress notification from before its start', async () => {
@@ -58,7 +58,7 @@ test('each event of a transaction is delivered once, while checkpoints move the 
     if (round % 10 === 0) streams.push(await openWatch(member, { ...ALL_KEYS, start_revision: 2 }));
   }
   await member.put('last', '');
-  const expected = [...sequence(2, 61).flatMap((revision) => [revision, revision, revision]), 62];
+  const expected = [...inclusiveRange(2, 61).flatMap((revision) => [revision, revision, revision]), 62];
   for (const stream of streams) expect(await readRevisionsThrough(stream, 62)).toEqual(expected);
 });
 
@@ -71,12 +71,15 @@ test('a stream that is blocked by flow control loses no event of any watch', asy
   await putLarge(member);
   const { revision: last } = await member.put('key0', '');
   stream.resume();
-  const seen: [number[], number[]] = [[], []];
-  while (seen.some((revisions) => revisions.at(-1) !== last)) {
+  const revisionsByWatch: [number[], number[]] = [[], []];
+  while (revisionsByWatch.some((revisions) => revisions.at(-1) !== last)) {
     const { watch_id: id, events } = await stream.next();
-    seen[Number(id)]?.push(...events.map(({ kv }) => Number(kv.mod_revision)));
+    revisionsByWatch[Number(id)]?.push(...events.map(({ kv }) => Number(kv.mod_revision)));
   }
-  expect(seen).toEqual([sequence(2, last), sequence(2, last).filter((revision) => revision % 10 === 2)]);
+  expect(revisionsByWatch).toEqual([
+    inclusiveRange(2, last),
+    inclusiveRange(2, last).filter((revision) => revision % 10 === 2),
+  ]);
 });
 
 test('a slow watch receives a deletion that happened at the compaction revision', async () => {
@@ -105,7 +108,7 @@ test('a watch from the compaction revision receives that revision’s deletion, 
   await first.propose({ type: 'compact', revision: 3, physical: true }, {});
   const expectDeletion = async (member: Member): Promise<void> => {
     const stream = await openWatch(member, { key: Buffer.from('key'), start_revision: 3 });
-    expect(await stream.events(1)).toEqual(['DELETE key= (0 3 0)']);
+    expect(await stream.readEvents(1)).toEqual(['DELETE key= (0 3 0)']);
     stream.abort();
   };
   await expectDeletion(first);

@@ -181,12 +181,12 @@ describe.each(Object.entries(SERVERS))(
       // Other requests on the connection are unaffected.
       serve = SERVERS.responds;
       client.send(request(FIELDS, {}, 3));
-      await client.next(FrameType.headers, 3);
+      await client.nextFrame(FrameType.headers, 3);
     });
   },
 );
 
 test('RFC 9113 3.4: the first frame has to be SETTINGS', async () => {
   client.send(PREFACE, frame(FrameType.ping, 0, 0, new Uint8Array(8)));
-  expect((await client.next(FrameType.goAway, 0)).payload[7]).toBe(protocol);
+  expect((await client.nextFrame(FrameType.goAway, 0)).payload[7]).toBe(protocol);
 });

@@ -21,7 +21,7 @@ import type { ServerStream } from './stream.ts';
 import { TIME_SLICE_MS } from './time-slice.ts';
 
 const OK = encodeHeaders({ ':status': 200 });
-const END = encodeHeaders({ end: 'yes' });
+const TRAILERS = encodeHeaders({ end: 'yes' });
 const MAX_STREAMS = 1_000;
 
 let server: Server;
@@ -51,12 +51,12 @@ function echo(stream: ServerStream): void {
   stream.read({
     onData: (bytes) => void (stream.write(bytes) || stream.pause()),
     onDrain: () => stream.resume(),
-    onEnd: () => stream.end(END),
+    onEnd: () => stream.end(TRAILERS),
     onClose: () => undefined,
   });
 }
 
-const text = ({ payload }: ReceivedFrame): string => Buffer.from(payload).toString();
+const payloadText = ({ payload }: ReceivedFrame): string => Buffer.from(payload).toString();
 
 function dial(): RawClient {
   const client = new RawClient(port);
@@ -81,7 +81,7 @@ test('parses a request no matter how its bytes are split into chunks', async () 
     data(1, Buffer.from('\x03hello\0\0\0'), Flag.padded),
     data(1, Buffer.from(' world')),
   ]);
-  for (const pieceBytes of [1, 2, 7, 10, requestBytes.length]) {
+  for (const chunkBytes of [1, 2, 7, 10, requestBytes.length]) {
     let receivedHeaders: ServerStream['headers'] = {};
     serve = (stream) => {
       receivedHeaders = stream.headers;
@@ -89,12 +89,12 @@ test('parses a request no matter how its bytes are split into chunks', async () 
     };
     const client = dial();
     client.socket.setNoDelay(true);
-    for (let offset = 0; offset < requestBytes.length; offset += pieceBytes) {
-      client.socket.write(requestBytes.subarray(offset, offset + pieceBytes));
-      if (pieceBytes < 10) await new Promise(setImmediate);
+    for (let offset = 0; offset < requestBytes.length; offset += chunkBytes) {
+      client.socket.write(requestBytes.subarray(offset, offset + chunkBytes));
+      if (chunkBytes < 10) await new Promise(setImmediate);
     }
-    expect(text(await client.next(FrameType.data, 1))[0]).toBe('h');
-    await client.next(FrameType.headers, 1);
+    expect(payloadText(await client.nextFrame(FrameType.data, 1))[0]).toBe('h');
+    await client.nextFrame(FrameType.headers, 1);
     expect(receivedHeaders).toMatchObject({ ':method': 'POST', more: 'x' });
   }
 });
@@ -103,15 +103,15 @@ test('sends a short response in one write', async () => {
   serve = (stream) => {
     stream.respond(OK);
     stream.write(Buffer.from('answer'));
-    stream.end(END);
+    stream.end(TRAILERS);
   };
   const client = dialWithPreface();
-  await client.next(FrameType.settings, 0);
+  await client.nextFrame(FrameType.settings, 0);
   const chunk = once(client.socket, 'data');
   client.send(headers(1, Flag.endHeaders | Flag.endStream));
   const [bytes] = (await chunk) as [Buffer];
   expect(bytes.includes(Buffer.from('answer'))).toBe(true);
-  expect(bytes.subarray(-END.length).equals(END)).toBe(true);
+  expect(bytes.subarray(-TRAILERS.length).equals(TRAILERS)).toBe(true);
 });
 
 describe('flow control', () => {
@@ -121,26 +121,26 @@ describe('flow control', () => {
     serve = (stream) => {
       stream.respond(OK);
       stream.write(new Uint8Array(LENGTH));
-      stream.end(END);
+      stream.end(TRAILERS);
     };
     const client = dial();
     client.send(PREFACE, settings([4, 1_000]), headers(1, 5), headers(3, 5));
-    for (const stream of [1, 3]) expect((await client.next(FrameType.data, stream)).payload).toHaveLength(1_000);
+    for (const stream of [1, 3]) expect((await client.nextFrame(FrameType.data, stream)).payload).toHaveLength(1_000);
     client.send(windowUpdate(3, 500));
-    expect((await client.next(FrameType.data, 3)).payload).toHaveLength(500);
+    expect((await client.nextFrame(FrameType.data, 3)).payload).toHaveLength(500);
     // The connection's window, 65,535 bytes, is the next limit.
     client.send(settings([4, 2 ** 20]));
-    let received = 2_500;
-    for (; received < 65_535; received += (await client.next(FrameType.data, 1)).payload.length);
-    expect(received).toBe(65_535);
+    let receivedBytes = 2_500;
+    for (; receivedBytes < 65_535; receivedBytes += (await client.nextFrame(FrameType.data, 1)).payload.length);
+    expect(receivedBytes).toBe(65_535);
     client.send(windowUpdate(0, 2 ** 20));
-    await client.next(FrameType.headers, 3);
+    await client.nextFrame(FrameType.headers, 3);
   });
 
   test('a window that grows too large ends the connection', async () => {
     const client = dialWithPreface();
     client.send(windowUpdate(0, 2 ** 31 - 1));
-    const { payload } = await client.next(FrameType.goAway, 0);
+    const { payload } = await client.nextFrame(FrameType.goAway, 0);
     expect(payload[7]).toBe(ErrorCode.flowControl);
   });
 });
@@ -150,18 +150,18 @@ test('a client cannot exceed the flow-control window', async () => {
   const client = dialWithPreface();
   client.send(headers(1));
   for (let i = 0; i <= 64; i++) client.send(data(1, new Uint8Array(16_384), 0));
-  const { payload } = await client.next(FrameType.goAway, 0);
+  const { payload } = await client.nextFrame(FrameType.goAway, 0);
   expect(payload[7]).toBe(ErrorCode.flowControl);
 });
 
 test('a large request body arrives in full, because reading it replenishes the window', async () => {
   const session = connectHttp2(`http://127.0.0.1:${port}`);
-  const sent = Buffer.alloc(5_000_000, 'abcdefg');
+  const body = Buffer.alloc(5_000_000, 'abcdefg');
   const stream = session.request({ ':method': 'POST', ':path': '/' });
-  stream.end(sent);
+  stream.end(body);
   const chunks: Uint8Array[] = [];
   for await (const chunk of stream as AsyncIterable<Uint8Array>) chunks.push(chunk);
-  expect(Buffer.concat(chunks).equals(sent)).toBe(true);
+  expect(Buffer.concat(chunks).equals(body)).toBe(true);
   session.destroy();
 });
 
@@ -187,19 +187,19 @@ test('rejects streams beyond the maximum with the retryable REFUSED_STREAM', asy
   serve = () => undefined;
   const client = dialWithPreface();
   for (let i = 0; i <= MAX_STREAMS; i++) client.send(headers(2 * i + 1));
-  const { payload } = await client.next(FrameType.resetStream, 2 * MAX_STREAMS + 1);
+  const { payload } = await client.nextFrame(FrameType.resetStream, 2 * MAX_STREAMS + 1);
   expect(payload[3]).toBe(ErrorCode.refusedStream);
 });
 
 test('a closing connection finishes its calls, refuses new ones, and ends', async () => {
   const client = dialWithPreface();
   client.send(headers(1), data(1, Buffer.from('before'), 0));
-  await client.next(FrameType.data, 1);
+  await client.nextFrame(FrameType.data, 1);
   connections[0]?.close();
-  expect([...(await client.next(FrameType.goAway, 0)).payload]).toEqual([0, 0, 0, 1, 0, 0, 0, 0]);
+  expect([...(await client.nextFrame(FrameType.goAway, 0)).payload]).toEqual([0, 0, 0, 1, 0, 0, 0, 0]);
   client.send(headers(3), data(1, Buffer.from('after')));
-  expect((await client.next(FrameType.resetStream, 3)).payload[3]).toBe(ErrorCode.refusedStream);
-  expect(text(await client.next(FrameType.data, 1))).toBe('after');
+  expect((await client.nextFrame(FrameType.resetStream, 3)).payload[3]).toBe(ErrorCode.refusedStream);
+  expect(payloadText(await client.nextFrame(FrameType.data, 1))).toBe('after');
   await once(client.socket, 'close');
 });
 
@@ -251,40 +251,40 @@ describe('one client’s flood does not starve another client:', () => {
       setupFrames: [headers(1), ...framesPerStream(() => [data(1, new Uint8Array(5_000), 0)])],
       floodFrames: [headers(3, 5)],
       serve: (stream, onHandled) => {
-        const [first] = paused;
+        const [first] = pausedStreams;
         if (first !== undefined) return first.resume();
-        paused.push(stream);
+        pausedStreams.push(stream);
         stream.pause();
         stream.read(createReader({ onData: onHandled }));
       },
     },
   };
-  const paused: ServerStream[] = [];
+  const pausedStreams: ServerStream[] = [];
 
   test.each(Object.entries(FLOODS))('%s', async (_, { setupFrames = [], floodFrames, serve: serveFlood }) => {
-    paused.length = 0;
-    const other = dialWithPreface();
-    await other.next(FrameType.settings, 0);
+    pausedStreams.length = 0;
+    const otherClient = dialWithPreface();
+    await otherClient.nextFrame(FrameType.settings, 0);
     const [otherConnection] = connections;
-    let handled = 0;
+    let handledCount = 0;
     let handledBeforeOtherClient = Number.POSITIVE_INFINITY;
     serve = (stream) => {
       if (stream.connection !== otherConnection) {
         return serveFlood(stream, () => {
           // Send the other client's request while the flood is still being handled.
-          if (handled++ === 0) other.send(headers(1, 5));
+          if (handledCount++ === 0) otherClient.send(headers(1, 5));
           busyWait();
         });
       }
-      handledBeforeOtherClient = handled;
-      stream.end(END);
+      handledBeforeOtherClient = handledCount;
+      stream.end(TRAILERS);
     };
     const client = dialWithPreface();
     client.send(...setupFrames, frame(FrameType.ping, 0, 0, new Uint8Array(8)));
-    await client.next(FrameType.ping, 0);
+    await client.nextFrame(FrameType.ping, 0);
     if (floodFrames.length > 0) client.send(...floodFrames);
     else client.socket.destroy();
-    await other.next(FrameType.headers, 1);
+    await otherClient.nextFrame(FrameType.headers, 1);
     expect(handledBeforeOtherClient).toBeLessThan(COUNT / 10);
   });
 });
@@ -292,7 +292,7 @@ describe('one client’s flood does not starve another client:', () => {
 test('the server stops reading from a slow client, which still gets every reply', async () => {
   const COUNT = 700_000;
   const client = dialWithPreface();
-  await client.next(FrameType.settings, 0);
+  await client.nextFrame(FrameType.settings, 0);
   client.socket.pause();
   const pings = Buffer.alloc(17 * COUNT);
   const ping = frame(FrameType.ping, 0, 0, new Uint8Array(8));
@@ -302,11 +302,11 @@ test('the server stops reading from a slow client, which still gets every reply'
   await expect.poll(() => connection?.socket.isPaused() && connection.socket.writableLength > 0).toBe(true);
   expect(connection?.socket.writableLength).toBeLessThan(4 * 1024 * 1024);
   client.socket.resume();
-  for (let i = 0; i < COUNT; i++) await client.next(FrameType.ping, 0);
+  for (let i = 0; i < COUNT; i++) await client.nextFrame(FrameType.ping, 0);
 });
 
 test('a request arrives in order even if its reader pauses and resumes inside a callback', async () => {
-  const seen: string[] = [];
+  const receivedChunks: string[] = [];
   let resolveDone = (): void => {};
   const done = new Promise<void>((resolve) => {
     resolveDone = resolve;
@@ -317,7 +317,7 @@ test('a request arrives in order even if its reader pauses and resumes inside a 
       onData: (bytes) => {
         stream.pause();
         stream.resume();
-        seen.push(Buffer.from(bytes).toString());
+        receivedChunks.push(Buffer.from(bytes).toString());
       },
       onEnd: resolveDone,
       onDrain: () => undefined,
@@ -328,5 +328,5 @@ test('a request arrives in order even if its reader pauses and resumes inside a 
   const client = dialWithPreface();
   client.send(headers(1), ...['a', 'b', 'c'].map((letter) => data(1, Buffer.from(letter), letter === 'c' ? 1 : 0)));
   await done;
-  expect(seen.join('')).toBe('abc');
+  expect(receivedChunks.join('')).toBe('abc');
 });

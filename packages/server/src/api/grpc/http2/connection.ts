@@ -53,7 +53,7 @@ const FRAMES_PER_TIME_CHECK = 4;
 /** Time that a client gets to read the GOAWAY after a connection error. */
 const GOAWAY_LINGER_MS = 1_000;
 
-const Setting = { push: 2, maxStreams: 3, windowBytes: 4, frameBytes: 5, headersBytes: 6 } as const;
+const Setting = { enablePush: 2, maxStreams: 3, initialWindowSize: 4, maxFrameSize: 5, maxHeaderListSize: 6 } as const;
 /** Some clients parse SETTINGS_MAX_CONCURRENT_STREAMS as a signed integer. */
 const MAX_STREAMS = 2 ** 31 - 1;
 /** The largest valid SETTINGS_MAX_FRAME_SIZE. */
@@ -81,12 +81,12 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   readonly #blockedOnConnection = new Set<ServerStream>();
   /** Streams whose own window is exhausted. */
   readonly #blockedOnStreamWindow = new Set<ServerStream>();
-  readonly #pings: ((error: Error | null) => void)[] = [];
+  readonly #pingCallbacks: ((error: Error | null) => void)[] = [];
   #remainingPreface: Buffer = PREFACE;
   /** A header block that awaits a CONTINUATION frame. */
   #pendingHeaders: {
     readonly stream: number;
-    readonly isLast: boolean;
+    readonly endStream: boolean;
     readonly parts: Uint8Array[];
     bytes: number;
   } | null = null;
@@ -108,7 +108,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #outgoingBytes = 0;
   #hasSentHeaders = false;
   /** Time spent on this connection since it last yielded. */
-  #spentMs = 0;
+  #sliceUsedMs = 0;
   #isPaused = false;
 
   constructor(socket: Socket, { serve, maxStreams = Number.POSITIVE_INFINITY }: ConnectionOptions) {
@@ -130,10 +130,10 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #sendPreface(): void {
     const settings = [
       ...(this.#maxStreams > MAX_STREAMS ? [] : [encodeSetting(Setting.maxStreams, this.#maxStreams)]),
-      encodeSetting(Setting.windowBytes, STREAM_WINDOW_BYTES),
-      encodeSetting(Setting.headersBytes, MAX_HEADER_LIST_BYTES),
+      encodeSetting(Setting.initialWindowSize, STREAM_WINDOW_BYTES),
+      encodeSetting(Setting.maxHeaderListSize, MAX_HEADER_LIST_BYTES),
     ];
-    this.#push(encodeFrame({ type: FrameType.settings, flags: 0, stream: 0 }, Buffer.concat(settings)));
+    this.#enqueue(encodeFrame({ type: FrameType.settings, flags: 0, stream: 0 }, Buffer.concat(settings)));
     this.sendWindowUpdate(0, CONNECTION_WINDOW_BYTES - INITIAL_WINDOW_BYTES);
   }
 
@@ -142,22 +142,22 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   /** Reads frames until the time budget is used up. The rest waits in the socket. */
   #onData(chunk: Buffer): void {
     if (this.destroyed) return;
-    const startMs = performance.now() - this.#spentMs;
+    const startMs = performance.now() - this.#sliceUsedMs;
     let offset = 0;
     try {
       if (this.#remainingPreface.length > 0) offset = this.#readPreface(chunk);
-      for (let frames = 1; offset < chunk.length && this.#spentMs < TIME_SLICE_MS; frames++) {
+      for (let frames = 1; offset < chunk.length && this.#sliceUsedMs < TIME_SLICE_MS; frames++) {
         offset = this.#splitter.consume(chunk, offset);
         // Reading the clock costs as much as parsing a small frame.
         if (offset === chunk.length || frames % FRAMES_PER_TIME_CHECK === 0)
-          this.#spentMs = performance.now() - startMs;
+          this.#sliceUsedMs = performance.now() - startMs;
       }
     } catch (error) {
       if (!(error instanceof Http2Error)) throw error;
       return this.#failConnection(error);
     }
     if (this.#hasWindowGrown) this.#onInitialWindowGrown();
-    if (this.#spentMs < TIME_SLICE_MS && this.#unsentBytes <= MAX_UNSENT_BYTES) return;
+    if (this.#sliceUsedMs < TIME_SLICE_MS && this.#unsentBytes <= MAX_UNSENT_BYTES) return;
     this.#isPaused = true;
     this.socket.pause();
     if (offset < chunk.length) this.socket.unshift(chunk.subarray(offset));
@@ -166,7 +166,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   /** Resumes reading, unless too much output is still unsent. */
   #resumeReading(): void {
-    this.#spentMs = 0;
+    this.#sliceUsedMs = 0;
     if (!this.#isPaused || this.#unsentBytes > MAX_UNSENT_BYTES) return;
     this.#isPaused = false;
     this.socket.resume();
@@ -177,7 +177,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   #failConnection({ code, message }: Http2Error): void {
-    this.#push(this.#goAwayFrame(code, message));
+    this.#enqueue(this.#goAwayFrame(code, message));
     this.#flush();
     this.#closeAllStreams();
     this.socket.end();
@@ -210,7 +210,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       case FrameType.headers: {
         const block = stripPadding(head, payload);
         const priorityBytes = (flags & Flag.priority) === 0 ? 0 : 5;
-        this.#pendingHeaders = { stream, isLast: (flags & Flag.endStream) !== 0, parts: [], bytes: 0 };
+        this.#pendingHeaders = { stream, endStream: (flags & Flag.endStream) !== 0, parts: [], bytes: 0 };
         return this.#onHeaderFragment(block.subarray(priorityBytes), flags);
       }
       case FrameType.continuation:
@@ -264,12 +264,16 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       throw new Http2Error(ErrorCode.enhanceYourCalm, 'a request has too many headers');
     if ((flags & Flag.endHeaders) === 0) return;
     this.#pendingHeaders = null;
-    this.#onHeaders(headers.stream, headers.parts.length === 1 ? part : Buffer.concat(headers.parts), headers.isLast);
+    this.#onHeaders(
+      headers.stream,
+      headers.parts.length === 1 ? part : Buffer.concat(headers.parts),
+      headers.endStream,
+    );
   }
 
-  #onHeaders(id: number, block: Uint8Array, isLast: boolean): void {
+  #onHeaders(id: number, block: Uint8Array, endStream: boolean): void {
     const headers = this.#decoder.decode(block);
-    if (id <= this.#highestOpenedStream) return this.#onTrailers(id, headers, isLast);
+    if (id <= this.#highestOpenedStream) return this.#onTrailers(id, headers, endStream);
     if (id % 2 === 0) throw new Http2Error(ErrorCode.protocol, 'a client stream id must be odd');
     this.#highestOpenedStream = id;
     if (this.#isClosing || this.#streams.size >= this.#maxStreams) return this.reset(id, ErrorCode.refusedStream);
@@ -278,15 +282,16 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (!headers[':method'] || !headers[':scheme'] || !headers[':path']) return this.reset(id, ErrorCode.protocol);
     const stream = new ServerStream(this, id, headers);
     this.#streams.set(id, stream);
-    if (isLast) stream.onEnd();
+    if (endStream) stream.onEnd();
     this.#serve(stream);
   }
 
-  #onTrailers(id: number, trailers: IncomingHttpHeaders | number, isLast: boolean): void {
+  #onTrailers(id: number, trailers: IncomingHttpHeaders | number, endStream: boolean): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return this.#onLateFrame(id);
     if (stream.isRequestComplete) return stream.reset(ErrorCode.streamClosed);
-    const isAllowed = isLast && typeof trailers !== 'number' && !Object.keys(trailers).some((name) => name[0] === ':');
+    const isAllowed =
+      endStream && typeof trailers !== 'number' && !Object.keys(trailers).some((name) => name[0] === ':');
     if (isAllowed) stream.onEnd();
     else stream.reset(ErrorCode.protocol);
   }
@@ -302,26 +307,26 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       this.#onSetting(view.getUint16(offset), view.getUint32(offset + 2));
     this.#hasSettings = true;
     // The client applies its new settings only after this acknowledgement (§6.5.3).
-    this.#push(encodeFrame({ type: FrameType.settings, flags: Flag.ack, stream: 0 }, new Uint8Array(0)));
+    this.#enqueue(encodeFrame({ type: FrameType.settings, flags: Flag.ack, stream: 0 }, new Uint8Array(0)));
   }
 
   /** Other settings need no action, because this side sends frames of the default size and uses no dynamic table. */
   #onSetting(setting: number, value: number): void {
-    if (setting === Setting.windowBytes) {
+    if (setting === Setting.initialWindowSize) {
       if (value > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
       this.#hasWindowGrown ||= value > this.initialStreamWindow;
       this.initialStreamWindow = value;
     }
     const isValid =
-      setting === Setting.push
+      setting === Setting.enablePush
         ? value <= 1
-        : setting !== Setting.frameBytes || (value >= MAX_FRAME_BYTES && value <= MAX_FRAME_SIZE_LIMIT);
+        : setting !== Setting.maxFrameSize || (value >= MAX_FRAME_BYTES && value <= MAX_FRAME_SIZE_LIMIT);
     if (!isValid) throw new Http2Error(ErrorCode.protocol, `setting ${setting} cannot be ${value}`);
   }
 
   #onPing(flags: number, payload: Uint8Array): void {
-    if ((flags & Flag.ack) !== 0) this.#pings.shift()?.(null);
-    else this.#push(encodeFrame({ type: FrameType.ping, flags: Flag.ack, stream: 0 }, payload));
+    if ((flags & Flag.ack) !== 0) this.#pingCallbacks.shift()?.(null);
+    else this.#enqueue(encodeFrame({ type: FrameType.ping, flags: Flag.ack, stream: 0 }, payload));
   }
 
   #onWindowUpdate(id: number, payload: Uint8Array): void {
@@ -373,14 +378,14 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#resumeBlockedStreams();
   }
 
-  sendHeaders(stream: number, block: Uint8Array, isLast: boolean): void {
+  sendHeaders(stream: number, block: Uint8Array, endStream: boolean): void {
     if (!this.#hasSentHeaders) {
       this.#hasSentHeaders = true;
-      return this.sendHeaders(stream, Buffer.concat([DISABLE_DYNAMIC_TABLE, block]), isLast);
+      return this.sendHeaders(stream, Buffer.concat([DISABLE_DYNAMIC_TABLE, block]), endStream);
     }
-    const endStreamFlag = isLast ? Flag.endStream : 0;
+    const endStreamFlag = endStream ? Flag.endStream : 0;
     if (block.length <= MAX_FRAME_BYTES) {
-      return this.#push(
+      return this.#enqueue(
         encodeFrame({ type: FrameType.headers, flags: Flag.endHeaders | endStreamFlag, stream }, block),
       );
     }
@@ -388,23 +393,23 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       const type = offset === 0 ? FrameType.headers : FrameType.continuation;
       const end = offset + MAX_FRAME_BYTES;
       const flags = (offset === 0 ? endStreamFlag : 0) | (end < block.length ? 0 : Flag.endHeaders);
-      this.#push(encodeFrame({ type, flags, stream }, block.subarray(offset, end)));
+      this.#enqueue(encodeFrame({ type, flags, stream }, block.subarray(offset, end)));
     }
   }
 
-  sendData(stream: number, bytes: Uint8Array, isLast = false): void {
+  sendData(stream: number, bytes: Uint8Array, endStream = false): void {
     this.#sendWindow -= bytes.length;
-    const head = { type: FrameType.data, flags: isLast ? Flag.endStream : 0, stream };
-    if (bytes.length <= MAX_COPIED_PAYLOAD_BYTES) return this.#push(encodeFrame(head, bytes));
+    const head = { type: FrameType.data, flags: endStream ? Flag.endStream : 0, stream };
+    if (bytes.length <= MAX_COPIED_PAYLOAD_BYTES) return this.#enqueue(encodeFrame(head, bytes));
     const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
     writeFrameHeader(header, 0, bytes.length, head);
-    this.#push(header);
-    this.#push(bytes);
+    this.#enqueue(header);
+    this.#enqueue(bytes);
   }
 
   /** Sends a WINDOW_UPDATE for a stream, or for the connection if `stream` is 0. */
   sendWindowUpdate(stream: number, bytes: number): void {
-    this.#push(encodeFrame({ type: FrameType.windowUpdate, flags: 0, stream }, uint32(bytes)));
+    this.#enqueue(encodeFrame({ type: FrameType.windowUpdate, flags: 0, stream }, uint32(bytes)));
   }
 
   /** Sends RST_STREAM, and remembers the stream so that its late frames are ignored. */
@@ -414,13 +419,13 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       const [oldest] = this.#resetStreams;
       this.#resetStreams.delete(oldest as number);
     }
-    this.#push(encodeFrame({ type: FrameType.resetStream, flags: 0, stream }, uint32(code)));
+    this.#enqueue(encodeFrame({ type: FrameType.resetStream, flags: 0, stream }, uint32(code)));
   }
 
   /** Sends a PING, and calls back with null when it is acknowledged. */
   ping(callback: (error: Error | null) => void): void {
-    this.#pings.push(callback);
-    this.#push(encodeFrame({ type: FrameType.ping, flags: 0, stream: 0 }, new Uint8Array(8)));
+    this.#pingCallbacks.push(callback);
+    this.#enqueue(encodeFrame({ type: FrameType.ping, flags: 0, stream: 0 }, new Uint8Array(8)));
   }
 
   #goAwayFrame(code: number, reason = ''): Uint8Array {
@@ -429,7 +434,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   /** Buffers a frame, so that all frames of one tick leave in one write. */
-  #push(bytes: Uint8Array): void {
+  #enqueue(bytes: Uint8Array): void {
     if (this.destroyed) return;
     if (this.#outgoingFrames.length === 0) process.nextTick(() => this.#flush());
     this.#outgoingFrames.push(bytes);
@@ -459,18 +464,18 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   close(): void {
     if (this.#isClosing || this.destroyed) return;
     this.#isClosing = true;
-    this.#push(this.#goAwayFrame(ErrorCode.none));
-    if (this.#streams.size === 0) this.#end();
+    this.#enqueue(this.#goAwayFrame(ErrorCode.none));
+    if (this.#streams.size === 0) this.#flushAndEnd();
   }
 
   removeStream(stream: ServerStream): void {
     this.#streams.delete(stream.id);
     this.#blockedOnConnection.delete(stream);
     this.#blockedOnStreamWindow.delete(stream);
-    if (this.#isClosing && this.#streams.size === 0) this.#end();
+    if (this.#isClosing && this.#streams.size === 0) this.#flushAndEnd();
   }
 
-  #end(): void {
+  #flushAndEnd(): void {
     process.nextTick(() => {
       this.#flush();
       this.socket.end();

@@ -55,34 +55,34 @@ export type OnFrame = (head: FrameHeader, payload: Uint8Array) => void;
 
 interface FrameRule {
   /** True if the frame belongs to a stream, false if it belongs to the connection, null if either is allowed. */
-  readonly hasStream: boolean | null;
+  readonly isStreamLevel: boolean | null;
   /** Size of the payload, or null if it varies. */
-  readonly bytes: number | null;
+  readonly payloadBytes: number | null;
 }
 
 /** The constraints on each frame type (RFC 9113 §6). */
 const RULES: Readonly<Record<number, FrameRule>> = {
-  [FrameType.data]: { hasStream: true, bytes: null },
-  [FrameType.headers]: { hasStream: true, bytes: null },
-  [FrameType.priority]: { hasStream: true, bytes: 5 },
-  [FrameType.resetStream]: { hasStream: true, bytes: 4 },
-  [FrameType.settings]: { hasStream: false, bytes: null },
-  [FrameType.pushPromise]: { hasStream: true, bytes: null },
-  [FrameType.ping]: { hasStream: false, bytes: 8 },
-  [FrameType.goAway]: { hasStream: false, bytes: null },
-  [FrameType.windowUpdate]: { hasStream: null, bytes: 4 },
-  [FrameType.continuation]: { hasStream: true, bytes: null },
+  [FrameType.data]: { isStreamLevel: true, payloadBytes: null },
+  [FrameType.headers]: { isStreamLevel: true, payloadBytes: null },
+  [FrameType.priority]: { isStreamLevel: true, payloadBytes: 5 },
+  [FrameType.resetStream]: { isStreamLevel: true, payloadBytes: 4 },
+  [FrameType.settings]: { isStreamLevel: false, payloadBytes: null },
+  [FrameType.pushPromise]: { isStreamLevel: true, payloadBytes: null },
+  [FrameType.ping]: { isStreamLevel: false, payloadBytes: 8 },
+  [FrameType.goAway]: { isStreamLevel: false, payloadBytes: null },
+  [FrameType.windowUpdate]: { isStreamLevel: null, payloadBytes: 4 },
+  [FrameType.continuation]: { isStreamLevel: true, payloadBytes: null },
 };
 
 /** Throws an `Http2Error` if the stream id or the size is invalid for this frame type. */
-export function checkFrame({ type, stream }: FrameHeader, bytes: number): void {
+export function checkFrame({ type, stream }: FrameHeader, payloadBytes: number): void {
   const rule = RULES[type];
   if (rule === undefined) return;
-  if (rule.hasStream !== null && rule.hasStream !== stream > 0) {
+  if (rule.isStreamLevel !== null && rule.isStreamLevel !== stream > 0) {
     throw new Http2Error(ErrorCode.protocol, `a frame of type ${type} is on stream ${stream}`);
   }
-  if (rule.bytes !== null && rule.bytes !== bytes) {
-    throw new Http2Error(ErrorCode.frameSize, `a frame of type ${type} has ${bytes} bytes`);
+  if (rule.payloadBytes !== null && rule.payloadBytes !== payloadBytes) {
+    throw new Http2Error(ErrorCode.frameSize, `a frame of type ${type} has ${payloadBytes} bytes`);
   }
 }
 

@@ -22,13 +22,13 @@ const EXPECTED_FAILURES: Readonly<Record<string, string>> = {
 const OK = encodeHeaders({ ':status': 200 });
 
 /** Runs h2spec. Resolves with true if it could be started, regardless of its exit code. */
-function h2spec(...options: string[]): Promise<boolean> {
+function runH2spec(...options: string[]): Promise<boolean> {
   return new Promise((resolve) => {
     execFile('h2spec', options, (error) => resolve(error === null || typeof error.code === 'number'));
   });
 }
 
-const hasH2spec = await h2spec('--version');
+const hasH2spec = await runH2spec('--version');
 if (!hasH2spec) console.warn('SKIPPED: no h2spec on PATH (github.com/summerwind/h2spec); its test did not run');
 
 test.skipIf(!hasH2spec)('h2spec reports only the expected failures', async () => {
@@ -47,8 +47,8 @@ test.skipIf(!hasH2spec)('h2spec reports only the expected failures', async () =>
   const directory = temporaryDirectory();
   try {
     const report = join(directory, 'report.xml');
-    await h2spec('--strict', '--port', `${(server.address() as AddressInfo).port}`, '--junit-report', report);
-    const failed = failedCases(readFileSync(report, 'utf8'));
+    await runH2spec('--strict', '--port', `${(server.address() as AddressInfo).port}`, '--junit-report', report);
+    const failed = parseFailedCases(readFileSync(report, 'utf8'));
     expect(failed.filter((id) => EXPECTED_FAILURES[id] === undefined)).toEqual([]);
   } finally {
     server.close();
@@ -56,7 +56,7 @@ test.skipIf(!hasH2spec)('h2spec reports only the expected failures', async () =>
 });
 
 /** Returns ids such as `http2/5.1/11`: the section, and the number of the case in it. */
-function failedCases(report: string): string[] {
+function parseFailedCases(report: string): string[] {
   const sections = report.matchAll(/<testsuite [^>]*package="([^"]*)"[^>]*>([^]*?)<\/testsuite>/g);
   return [...sections].flatMap(([, section, cases = '']) =>
     [...cases.matchAll(/<testcase [^>]*>([^]*?)<\/testcase>/g)].flatMap(([, result = ''], index) =>

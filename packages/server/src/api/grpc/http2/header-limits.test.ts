@@ -48,8 +48,8 @@ test.each([
 });
 
 test('a smaller block with too many headers ends only its stream', async () => {
-  const reaction = await sendHeaderBlock(LARGE_FIELD, MAX_BLOCK_BYTES / 2);
-  expect(reaction).toEqual({ type: FrameType.resetStream, code: ErrorCode.enhanceYourCalm });
+  const reply = await sendHeaderBlock(LARGE_FIELD, MAX_BLOCK_BYTES / 2);
+  expect(reply).toEqual({ type: FrameType.resetStream, code: ErrorCode.enhanceYourCalm });
 });
 
 test('a request with a few empty frames is served', async () => {

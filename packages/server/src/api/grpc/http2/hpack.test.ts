@@ -5,7 +5,7 @@ import { encodeHeaders, HeaderDecoder, MAX_HEADER_LIST_BYTES } from './hpack.ts'
 import { decodeHuffman } from './huffman.ts';
 
 /** Decodes a header block, and throws if it is rejected. */
-function read(decoder: HeaderDecoder, block: Uint8Array): Record<string, unknown> {
+function decodeOrThrow(decoder: HeaderDecoder, block: Uint8Array): Record<string, unknown> {
   const headers = decoder.decode(block);
   if (typeof headers === 'number') throw new Error(`refused with ${headers}`);
   return { ...headers };
@@ -29,7 +29,7 @@ test('decodes the examples of RFC 7541 (C.3, C.4), with and without Huffman codi
   const third = { ...authority, ':scheme': 'https', ':path': '/index.html', 'custom-key': 'custom-value' };
   for (const blocks of [plain, huffman]) {
     const decoder = new HeaderDecoder();
-    const headers = blocks.map((block) => read(decoder, hex(block)));
+    const headers = blocks.map((block) => decodeOrThrow(decoder, hex(block)));
     expect(headers).toEqual([first, { ...first, 'cache-control': 'no-cache' }, third]);
   }
 });
@@ -41,7 +41,7 @@ test('headers survive an encode and decode round trip', () => {
   );
   fc.assert(
     fc.property(headers, (fields) => {
-      expect(read(new HeaderDecoder(), encodeHeaders(fields))).toEqual({ ...fields });
+      expect(decodeOrThrow(new HeaderDecoder(), encodeHeaders(fields))).toEqual({ ...fields });
     }),
   );
 });
@@ -52,9 +52,9 @@ test('evicts the oldest fields when the table is full, or when the client shrink
   const indexedLiteral = (name: string) =>
     Buffer.concat([hex('40 01'), Buffer.from(name), hex('7f d1 0e'), Buffer.alloc(2_000, name)]);
   decoder.decode(Buffer.concat([indexedLiteral('a'), indexedLiteral('b')]));
-  expect(Object.keys(read(decoder, hex('bf be')))).toEqual(['a', 'b']);
+  expect(Object.keys(decodeOrThrow(decoder, hex('bf be')))).toEqual(['a', 'b']);
   decoder.decode(indexedLiteral('c'));
-  expect(Object.keys(read(decoder, hex('bf be')))).toEqual(['b', 'c']);
+  expect(Object.keys(decodeOrThrow(decoder, hex('bf be')))).toEqual(['b', 'c']);
   expect(() => decoder.decode(hex('c0'))).toThrow('there is no field 64');
   expect(() => decoder.decode(hex('20 be'))).toThrow('there is no field 62');
 });
@@ -63,7 +63,7 @@ test('an HPACK bomb costs no memory, and later blocks are still decoded', () => 
   const decoder = new HeaderDecoder();
   const field = Buffer.concat([hex('40 01 61 7f a1 1e'), Buffer.alloc(4_000, 'x')]);
   expect(decoder.decode(Buffer.concat([field, Buffer.alloc(1_000_000, 0xbe)]))).toBe(ErrorCode.enhanceYourCalm);
-  expect(read(decoder, hex('be')).a).toHaveLength(4_000);
+  expect(decodeOrThrow(decoder, hex('be')).a).toHaveLength(4_000);
   expect(MAX_HEADER_LIST_BYTES).toBeLessThan(4_000 * 1_000_000);
 });
 

@@ -45,9 +45,9 @@ export const MAX_HEADER_LIST_BYTES = 64 * 1024;
  */
 export class HeaderDecoder {
   /** The dynamic table, oldest field first. */
-  #fields: Field[] = [];
-  #fieldsBytes = 0;
-  #maxBytes = TABLE_BYTES;
+  #dynamicTable: Field[] = [];
+  #tableBytes = 0;
+  #maxTableBytes = TABLE_BYTES;
   #block: Uint8Array = new Uint8Array(0);
   #offset = 0;
 
@@ -61,7 +61,7 @@ export class HeaderDecoder {
     const headers: Record<string, string> = Object.create(null);
     let bytes = 0;
     let isMalformed = false;
-    let hasRegular = false;
+    let sawRegularField = false;
     while (this.#offset < block.length) {
       const field = this.#readField(bytes > 0);
       if (field === null) continue;
@@ -70,8 +70,8 @@ export class HeaderDecoder {
       if (bytes > MAX_HEADER_LIST_BYTES) continue;
       const { name, value, type } = field;
       const previousValue = headers[name];
-      if (type === 'regular') hasRegular = true;
-      else if (type === 'malformed' || hasRegular || previousValue !== undefined) isMalformed = true;
+      if (type === 'regular') sawRegularField = true;
+      else if (type === 'malformed' || sawRegularField || previousValue !== undefined) isMalformed = true;
       headers[name] = previousValue === undefined ? value : `${previousValue}, ${value}`;
     }
     if (bytes > MAX_HEADER_LIST_BYTES) return ErrorCode.enhanceYourCalm;
@@ -80,18 +80,18 @@ export class HeaderDecoder {
 
   /** Returns null for a dynamic table size update, which must precede all fields. */
   #readField(isAfterField: boolean): Field | null {
-    const first = this.#block[this.#offset] as number;
-    if (first >= 0x80) return this.#fieldAt(this.#readInteger(7));
-    if (first >= 0x40) {
+    const firstByte = this.#block[this.#offset] as number;
+    if (firstByte >= 0x80) return this.#fieldAt(this.#readInteger(7));
+    if (firstByte >= 0x40) {
       const field = this.#readLiteral(6);
-      this.#add(field);
+      this.#addToTable(field);
       return field;
     }
-    if (first < 0x20) return this.#readLiteral(4);
+    if (firstByte < 0x20) return this.#readLiteral(4);
     const maxBytes = this.#readInteger(5);
     if (isAfterField) throw compressionError('a table size update follows a field');
     if (maxBytes > TABLE_BYTES) throw compressionError('the table is larger than allowed');
-    this.#maxBytes = maxBytes;
+    this.#maxTableBytes = maxBytes;
     this.#evict();
     return null;
   }
@@ -109,21 +109,23 @@ export class HeaderDecoder {
 
   #fieldAt(index: number): Field {
     const dynamicIndex = index - STATIC_TABLE.length;
-    const field = dynamicIndex > 0 ? this.#fields[this.#fields.length - dynamicIndex] : STATIC_TABLE[index - 1];
+    const field =
+      dynamicIndex > 0 ? this.#dynamicTable[this.#dynamicTable.length - dynamicIndex] : STATIC_TABLE[index - 1];
     if (field === undefined) throw compressionError(`there is no field ${index}`);
     return field;
   }
 
-  #add(field: Field): void {
-    this.#fields.push(field);
-    this.#fieldsBytes += fieldSize(field);
+  #addToTable(field: Field): void {
+    this.#dynamicTable.push(field);
+    this.#tableBytes += fieldSize(field);
     this.#evict();
   }
 
   #evict(): void {
-    let dropped = 0;
-    while (this.#fieldsBytes > this.#maxBytes) this.#fieldsBytes -= fieldSize(this.#fields[dropped++] as Field);
-    if (dropped > 0) this.#fields = this.#fields.slice(dropped);
+    let evictedCount = 0;
+    while (this.#tableBytes > this.#maxTableBytes)
+      this.#tableBytes -= fieldSize(this.#dynamicTable[evictedCount++] as Field);
+    if (evictedCount > 0) this.#dynamicTable = this.#dynamicTable.slice(evictedCount);
   }
 
   /** Decodes an integer with an N-bit prefix (§5.1). */
@@ -202,13 +204,13 @@ export function encodeHeaders(headers: Readonly<Record<string, string | number>>
 
 function encodeString(text: string): Buffer {
   const bytes = Buffer.from(text, 'latin1');
-  const length: number[] = [];
-  if (bytes.length < 127) length.push(bytes.length);
+  const lengthPrefix: number[] = [];
+  if (bytes.length < 127) lengthPrefix.push(bytes.length);
   else {
-    length.push(127);
+    lengthPrefix.push(127);
     let rest = bytes.length - 127;
-    for (; rest >= 128; rest = Math.floor(rest / 128)) length.push((rest % 128) + 128);
-    length.push(rest);
+    for (; rest >= 128; rest = Math.floor(rest / 128)) lengthPrefix.push((rest % 128) + 128);
+    lengthPrefix.push(rest);
   }
-  return Buffer.concat([Buffer.from(length), bytes]);
+  return Buffer.concat([Buffer.from(lengthPrefix), bytes]);
 }

@@ -3,27 +3,27 @@ import { ErrorCode, Http2Error } from './frames.ts';
 
 const MAX_BITS = 30;
 /** The code length of each byte value, as one base-36 digit each. The code is canonical, so the lengths define it. */
-const LENGTHS =
+const CODE_LENGTHS =
   'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca' +
   'd67777777777777777777777878djde6f56565666577666567655677777fbeds' +
   'kmkkmmmnmnnnnnonoomnonnnnlmnmnnomlkmmnnlnmmolmnnllmlnmnnkmmmnmmn' +
   'qqkjmnmpqqqrrqopjlqrrqrollqqsrrrkoklmllnmmppooqnqrqqrrrrrsrrrrrq';
 
 /** Number of codes of each length. */
-const COUNTS = new Uint32Array(MAX_BITS + 1);
+const CODE_COUNTS = new Uint32Array(MAX_BITS + 1);
 /** The lowest code of each length. */
 const FIRST_CODES = new Uint32Array(MAX_BITS + 1);
 /** Where the symbols of each length begin in `SYMBOLS`. */
-const FIRST_SYMBOLS = new Uint32Array(MAX_BITS + 1);
+const SYMBOL_OFFSETS = new Uint32Array(MAX_BITS + 1);
 const SYMBOLS: number[] = [];
 
 for (let bits = 1; bits <= MAX_BITS; bits++) {
-  FIRST_CODES[bits] = ((FIRST_CODES[bits - 1] as number) + (COUNTS[bits - 1] as number)) * 2;
-  FIRST_SYMBOLS[bits] = SYMBOLS.length;
-  for (let symbol = 0; symbol < LENGTHS.length; symbol++) {
-    if (Number.parseInt(LENGTHS.charAt(symbol), 36) === bits) SYMBOLS.push(symbol);
+  FIRST_CODES[bits] = ((FIRST_CODES[bits - 1] as number) + (CODE_COUNTS[bits - 1] as number)) * 2;
+  SYMBOL_OFFSETS[bits] = SYMBOLS.length;
+  for (let symbol = 0; symbol < CODE_LENGTHS.length; symbol++) {
+    if (Number.parseInt(CODE_LENGTHS.charAt(symbol), 36) === bits) SYMBOLS.push(symbol);
   }
-  COUNTS[bits] = SYMBOLS.length - (FIRST_SYMBOLS[bits] as number);
+  CODE_COUNTS[bits] = SYMBOLS.length - (SYMBOL_OFFSETS[bits] as number);
 }
 
 /**
@@ -32,9 +32,9 @@ for (let bits = 1; bits <= MAX_BITS; bits++) {
  */
 const SHORT_CODES = new Uint16Array(256);
 for (let bits = 1; bits <= 8; bits++) {
-  for (let i = 0; i < (COUNTS[bits] as number); i++) {
+  for (let i = 0; i < (CODE_COUNTS[bits] as number); i++) {
     const first = ((FIRST_CODES[bits] as number) + i) << (8 - bits);
-    const symbol = SYMBOLS[(FIRST_SYMBOLS[bits] as number) + i] as number;
+    const symbol = SYMBOLS[(SYMBOL_OFFSETS[bits] as number) + i] as number;
     SHORT_CODES.fill((bits << 8) | symbol, first, first + (1 << (8 - bits)));
   }
 }
@@ -47,8 +47,9 @@ export function decodeHuffman(bytes: Uint8Array): string {
   let length = 0;
   for (let bitOffset = 0; bitOffset < end; ) {
     // The last byte is padded with ones, a prefix of the EOS code.
-    const next = (bitOffset >> 3) + 1;
-    const twoBytes = ((bytes[next - 1] as number) << 8) | (next < bytes.length ? (bytes[next] as number) : 0xff);
+    const nextIndex = (bitOffset >> 3) + 1;
+    const twoBytes =
+      ((bytes[nextIndex - 1] as number) << 8) | (nextIndex < bytes.length ? (bytes[nextIndex] as number) : 0xff);
     const shortEntry = SHORT_CODES[(twoBytes >> (8 - (bitOffset & 7))) & 0xff] as number;
     const tableEntry = shortEntry === 0 ? decodeLongCode(bytes, bitOffset) : shortEntry;
     if (tableEntry === 0) break;
@@ -71,8 +72,8 @@ function decodeLongCode(bytes: Uint8Array, start: number): number {
     }
     code = code * 2 + ((byte >> (7 - (bitOffset & 7))) & 1);
     const offset = code - (FIRST_CODES[bits] as number);
-    if (offset < (COUNTS[bits] as number)) {
-      return (bits << 8) | (SYMBOLS[(FIRST_SYMBOLS[bits] as number) + offset] as number);
+    if (offset < (CODE_COUNTS[bits] as number)) {
+      return (bits << 8) | (SYMBOLS[(SYMBOL_OFFSETS[bits] as number) + offset] as number);
     }
   }
   throw invalidCodeError();

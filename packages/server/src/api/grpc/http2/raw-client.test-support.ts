@@ -40,7 +40,7 @@ export interface ReceivedFrame extends FrameHeader {
 export class RawClient {
   readonly socket: Socket;
   readonly frames: ReceivedFrame[] = [];
-  #onChange: () => void = () => undefined;
+  #wakeWaiter: () => void = () => undefined;
 
   constructor(port: number) {
     this.socket = connect(port, '127.0.0.1');
@@ -48,9 +48,9 @@ export class RawClient {
     this.socket.on('error', () => undefined);
     this.socket.on('data', (chunk: Buffer) => {
       for (let offset = 0; offset < chunk.length; ) offset = splitter.consume(chunk, offset);
-      this.#onChange();
+      this.#wakeWaiter();
     });
-    this.socket.on('close', () => this.#onChange());
+    this.socket.on('close', () => this.#wakeWaiter());
   }
 
   send(...frames: Uint8Array[]): void {
@@ -58,7 +58,7 @@ export class RawClient {
   }
 
   /** Waits for a frame, and removes it and all earlier frames from `frames`. */
-  next(type: number, stream: number): Promise<ReceivedFrame> {
+  nextFrame(type: number, stream: number): Promise<ReceivedFrame> {
     return this.waitForFrame((frame) => frame.type === type && frame.stream === stream);
   }
 
@@ -68,7 +68,7 @@ export class RawClient {
       if (index !== -1) return this.frames.splice(0, index + 1)[index] as ReceivedFrame;
       if (this.socket.closed) throw new Error('the connection closed before the expected frame arrived');
       await new Promise<void>((resolve) => {
-        this.#onChange = resolve;
+        this.#wakeWaiter = resolve;
       });
     }
   }

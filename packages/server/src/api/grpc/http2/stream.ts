@@ -44,10 +44,10 @@ class ReceiveBuffer {
 
   /** Removes and returns up to `maxBytes`. The result is never overwritten later. */
   shift(maxBytes: number): Uint8Array {
-    const first = this.#bytes.subarray(this.#start, Math.min(this.#end, this.#start + maxBytes));
-    this.#start += first.length;
+    const chunk = this.#bytes.subarray(this.#start, Math.min(this.#end, this.#start + maxBytes));
+    this.#start += chunk.length;
     if (this.length === 0) this.clear();
-    return first;
+    return chunk;
   }
 
   clear(): void {
@@ -74,9 +74,9 @@ export class ServerStream {
   #hasDeliveredEnd = false;
   #receiveWindow = STREAM_WINDOW_BYTES;
   /** Bytes that were consumed, but not yet credited back to the client in a WINDOW_UPDATE. */
-  #consumedBytes = 0;
+  #pendingWindowUpdate = 0;
   /** The send window, relative to the client's initial window size. */
-  #sendWindow = 0;
+  #sendWindowDelta = 0;
   #unsentChunks: Uint8Array[] = [];
   /** The trailers, or null until the response has been ended. */
   #trailers: Uint8Array | null = null;
@@ -109,7 +109,7 @@ export class ServerStream {
     this.#deliver();
   }
 
-  onData(payload: Uint8Array, frameBytes: number, isLast: boolean): void {
+  onData(payload: Uint8Array, frameBytes: number, endStream: boolean): void {
     if (this.isRequestComplete) return this.reset(ErrorCode.streamClosed);
     this.#receiveWindow -= frameBytes;
     if (this.#receiveWindow < 0) throw new Http2Error(ErrorCode.flowControl, 'a request exceeds its window');
@@ -122,7 +122,7 @@ export class ServerStream {
       this.#replenishWindow(frameBytes);
       if (payload.length > 0) this.#reader.onData(payload);
     }
-    if (isLast) this.onEnd();
+    if (endStream) this.onEnd();
   }
 
   onEnd(): void {
@@ -165,10 +165,10 @@ export class ServerStream {
   /** Replenishes the client's window, in steps of half its size. */
   #replenishWindow(bytes: number): void {
     this.#receiveWindow += bytes;
-    this.#consumedBytes += bytes;
-    if (this.isRequestComplete || this.#consumedBytes < STREAM_WINDOW_BYTES / 2) return;
-    this.connection.sendWindowUpdate(this.id, this.#consumedBytes);
-    this.#consumedBytes = 0;
+    this.#pendingWindowUpdate += bytes;
+    if (this.isRequestComplete || this.#pendingWindowUpdate < STREAM_WINDOW_BYTES / 2) return;
+    this.connection.sendWindowUpdate(this.id, this.#pendingWindowUpdate);
+    this.#pendingWindowUpdate = 0;
   }
 
   // ── the response ─────────────────────────────────────────────────────────────────────────────────────
@@ -186,7 +186,7 @@ export class ServerStream {
   write(bytes: Uint8Array): boolean {
     if (this.isClosed) return false;
     if (bytes.length > 0) this.#unsentChunks.push(bytes);
-    this.#needsDrain = !this.#send();
+    this.#needsDrain = !this.#tryFlush();
     return !this.#needsDrain;
   }
 
@@ -197,7 +197,7 @@ export class ServerStream {
   end(trailers = EMPTY): void {
     if (this.isClosed) return;
     this.#trailers = trailers;
-    if (this.#send()) this.#finish(trailers);
+    if (this.#tryFlush()) this.#finish(trailers);
   }
 
   /** Aborts the stream with RST_STREAM. */
@@ -209,14 +209,15 @@ export class ServerStream {
 
   /** Handles a WINDOW_UPDATE for this stream. */
   onWindowUpdate(bytes: number): void {
-    this.#sendWindow += bytes;
-    if (this.#sendWindow + this.connection.initialStreamWindow > MAX_WINDOW_BYTES) this.reset(ErrorCode.flowControl);
+    this.#sendWindowDelta += bytes;
+    if (this.#sendWindowDelta + this.connection.initialStreamWindow > MAX_WINDOW_BYTES)
+      this.reset(ErrorCode.flowControl);
     else this.resumeSending();
   }
 
   /** Resumes sending after a window has grown or the socket has drained. */
   resumeSending(): void {
-    if (!this.#send()) return;
+    if (!this.#tryFlush()) return;
     if (this.#trailers !== null) return this.#finish(this.#trailers);
     if (!this.#needsDrain) return;
     this.#needsDrain = false;
@@ -224,20 +225,20 @@ export class ServerStream {
   }
 
   /** Sends as much as flow control and the connection allow. Returns true if nothing is left unsent. */
-  #send(): boolean {
+  #tryFlush(): boolean {
     const { connection } = this;
     while (this.#unsentChunks.length > 0) {
-      const first = this.#unsentChunks[0] as Uint8Array;
-      const window = this.#sendWindow + connection.initialStreamWindow;
-      const bytes = Math.min(first.length, window, connection.sendableBytes);
+      const chunk = this.#unsentChunks[0] as Uint8Array;
+      const window = this.#sendWindowDelta + connection.initialStreamWindow;
+      const bytes = Math.min(chunk.length, window, connection.sendableBytes);
       if (bytes <= 0) {
         connection.waitUntilWritable(this, window > 0);
         return false;
       }
-      this.#sendWindow -= bytes;
-      connection.sendData(this.id, first.subarray(0, bytes));
-      if (bytes === first.length) this.#unsentChunks.shift();
-      else this.#unsentChunks[0] = first.subarray(bytes);
+      this.#sendWindowDelta -= bytes;
+      connection.sendData(this.id, chunk.subarray(0, bytes));
+      if (bytes === chunk.length) this.#unsentChunks.shift();
+      else this.#unsentChunks[0] = chunk.subarray(bytes);
     }
     return true;
   }

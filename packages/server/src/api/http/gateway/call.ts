@@ -4,13 +4,13 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../../metrics/tracing.ts';
-import { DEADLINE_EXCEEDED, finalStatus, serverTimeoutMs } from '../../grpc/final-status.ts';
+import { DEADLINE_EXCEEDED, serverTimeoutMs, toFinalStatus } from '../../grpc/final-status.ts';
 import type { LongResponse } from '../../grpc/long-response.ts';
 import type { CallMeter, GrpcMethod } from '../../grpc/server.ts';
 import { send, waitForDrain } from '../bodies.ts';
 import type { HttpRequest, HttpResponse } from '../exchange.ts';
 import { readJsonObjects } from './json-objects.ts';
-import type { JsonMessages } from './messages.ts';
+import type { JsonCodec } from './messages.ts';
 
 /** Avoids the startup cost of importing node:http (see `http1-server.ts`). */
 const { STATUS_CODES } = process.getBuiltinModule('node:http');
@@ -23,7 +23,7 @@ const HTTP_STATUS = [200, 408, 500, 400, 504, 404, 409, 403, 429, 412, 409, 400,
 export interface JsonCallOptions {
   /** The gRPC method, such as `/etcdserverpb.KV/Put`. */
   readonly path: string;
-  readonly messages: JsonMessages;
+  readonly codec: JsonCodec;
   readonly meter: CallMeter;
   readonly onBug: (error: unknown) => void;
   readonly maxMessageBytes: number;
@@ -33,13 +33,13 @@ export class JsonCall {
   readonly #request: HttpRequest;
   readonly #response: HttpResponse;
   readonly #path: string;
-  readonly #messages: JsonMessages;
+  readonly #codec: JsonCodec;
   readonly #meter: CallMeter;
   readonly #onBug: (error: unknown) => void;
   readonly #maxMessageBytes: number;
-  readonly #abort = new AbortController();
+  readonly #abortController = new AbortController();
   readonly #startedMs = performance.now();
-  #timer: NodeJS.Timeout | undefined;
+  #deadlineTimer: NodeJS.Timeout | undefined;
   #timeoutMs: number | null = null;
   #hasEnded = false;
   #onEnded: () => void = () => undefined;
@@ -47,12 +47,12 @@ export class JsonCall {
   constructor(
     request: HttpRequest,
     response: HttpResponse,
-    { path, messages, meter, onBug, maxMessageBytes }: JsonCallOptions,
+    { path, codec, meter, onBug, maxMessageBytes }: JsonCallOptions,
   ) {
     this.#request = request;
     this.#response = response;
     this.#path = path;
-    this.#messages = messages;
+    this.#codec = codec;
     this.#meter = meter;
     this.#onBug = onBug;
     this.#maxMessageBytes = maxMessageBytes;
@@ -60,7 +60,7 @@ export class JsonCall {
     response.once('close', () => {
       if (this.#hasEnded) return;
       this.#settle(GrpcCode.cancelled);
-      this.#abort.abort();
+      this.#abortController.abort();
     });
   }
 
@@ -79,33 +79,33 @@ export class JsonCall {
 
   async #runUnary(handle: Extract<GrpcMethod, { type: 'unary' }>['handle']): Promise<void> {
     const message = this.#encodeRequest(await this.#readSingleRequest());
-    const { signal } = this.#abort;
+    const { signal } = this.#abortController;
     const { headers } = this.#request;
     const result = await withCallerContext(headers, () =>
       handle(message, signal, this.#timeoutMs, toMetadata(headers)),
     );
-    if (!(result instanceof Uint8Array)) return this.#sendPieces(result);
+    if (!(result instanceof Uint8Array)) return this.#sendChunks(result);
     if (this.#hasEnded) return;
     this.#meter.onSent(result.length);
     this.#settle(GrpcCode.ok);
-    send(this.#response, 200, 'application/json', this.#messages.formatResponse(result));
+    send(this.#response, 200, 'application/json', this.#codec.formatResponse(result));
   }
 
   /**
    * Converts and sends a long response in chunks. A failure after the first chunk can only be signaled by aborting the
    * response.
    */
-  async #sendPieces(result: LongResponse): Promise<void> {
+  async #sendChunks(result: LongResponse): Promise<void> {
     this.#onEnded = () => result.close();
     if (this.#hasEnded) return result.close();
     const response = this.#response;
     this.#meter.onSent(result.length);
     try {
-      const jsonWriter = this.#messages.createPieceWriter();
-      for (let piece = await nextWholeMessage(result); piece !== null; piece = await nextWholeMessage(result)) {
+      const jsonWriter = this.#codec.createChunkWriter();
+      for (let chunk = await nextWholeMessage(result); chunk !== null; chunk = await nextWholeMessage(result)) {
         if (this.#hasEnded) break;
         this.#writeHeadOnce();
-        if (!response.write(jsonWriter.next(piece))) await waitForDrain(response);
+        if (!response.write(jsonWriter.formatChunk(chunk))) await waitForDrain(response);
         // Yield to the event loop, because converting a chunk takes several milliseconds.
         await nextTurn();
       }
@@ -157,7 +157,7 @@ export class JsonCall {
   }
 
   #encodeRequest(json: string): Uint8Array {
-    const message = this.#messages.encodeRequest(json);
+    const message = this.#codec.encodeRequest(json);
     if (message.length > this.#maxMessageBytes) {
       const text = `grpc: received message larger than max (${message.length} vs. ${this.#maxMessageBytes})`;
       throw new GrpcError(GrpcCode.resourceExhausted, text);
@@ -171,7 +171,7 @@ export class JsonCall {
     if (this.#hasEnded) return false;
     this.#meter.onSent(message.length);
     this.#writeHeadOnce();
-    return this.#response.write(`{"result":${this.#messages.formatResponse(message)}}\n`);
+    return this.#response.write(`{"result":${this.#codec.formatResponse(message)}}\n`);
   }
 
   #writeHeadOnce(): void {
@@ -183,7 +183,7 @@ export class JsonCall {
     if (this.#hasEnded) return;
     // The client disconnected before its request was complete, so no response can be sent.
     if (error === this.#request.errored) return this.#settle(GrpcCode.cancelled);
-    const knownStatus = finalStatus(this.#path, error);
+    const knownStatus = toFinalStatus(this.#path, error);
     const { code, message } = knownStatus ?? new GrpcError(GrpcCode.internal, 'internal error');
     this.#settle(code);
     if (knownStatus === null) this.#onBug(error);
@@ -204,16 +204,16 @@ export class JsonCall {
     if (this.#timeoutMs === null) throw new GrpcError(GrpcCode.invalidArgument, `invalid grpc-timeout: ${timeout}`);
     const onDeadline = (): void => {
       this.#fail(DEADLINE_EXCEEDED);
-      this.#abort.abort();
+      this.#abortController.abort();
     };
-    this.#timer = setTimeout(onDeadline, serverTimeoutMs(this.#path, this.#timeoutMs));
+    this.#deadlineTimer = setTimeout(onDeadline, serverTimeoutMs(this.#path, this.#timeoutMs));
   }
 
   #settle(code: number): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#meter.onEnded(code, (performance.now() - this.#startedMs) / 1_000);
-    clearTimeout(this.#timer);
+    clearTimeout(this.#deadlineTimer);
     this.#onEnded();
   }
 }
@@ -221,7 +221,7 @@ export class JsonCall {
 /** Resolves with the next chunk that is a valid message on its own. */
 async function nextWholeMessage(result: LongResponse): Promise<Uint8Array | null> {
   const first = await result.next();
-  if (result.hasWholeFields || first === null) return first;
+  if (result.isFieldAligned || first === null) return first;
   const parts = [first];
   for (let part = await result.next(); part !== null; part = await result.next()) parts.push(part);
   return new Uint8Array(Buffer.concat(parts));

@@ -5,28 +5,28 @@ import { utf8 } from '@polder/core';
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startMember } from '../../../embed/member/member.ts';
-import { collectGatewayFacts, ETCD_GATEWAY_FACTS } from '../../../testing/gateway-facts.ts';
+import { ETCD_GATEWAY_TRANSCRIPT, recordGatewayTranscript } from '../../../testing/gateway-transcript.ts';
 import { MemoryStore } from '../../../testing/memory-store.ts';
 import { etcdMethods } from '../../etcd/service.ts';
 import { type ClientListener, startClientListener } from '../listener.ts';
 import { gatewayMethods } from './index.ts';
-import { createJsonMessages } from './messages.ts';
+import { createJsonCodec } from './messages.ts';
 
 const isEtcdInstalled = await hasEtcd();
-const ALL = { key: 'AA==', range_end: 'AA==' };
+const ALL_KEYS = { key: 'AA==', range_end: 'AA==' };
 
 describe('the JSON gateway', () => {
   test('gives the same responses as etcd 3.4.23, byte for byte', async () => {
     const member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] });
     try {
-      expect(await collectGatewayFacts(new URL(member.clientUrl ?? '').host)).toEqual(ETCD_GATEWAY_FACTS);
+      expect(await recordGatewayTranscript(new URL(member.clientUrl ?? '').host)).toEqual(ETCD_GATEWAY_TRANSCRIPT);
     } finally {
       await member.close();
     }
   });
 
   test.skipIf(!isEtcdInstalled)('the recorded responses match those of a real etcd', async () => {
-    expect(await withEtcd(collectGatewayFacts)).toEqual(ETCD_GATEWAY_FACTS);
+    expect(await withEtcd(recordGatewayTranscript)).toEqual(ETCD_GATEWAY_TRANSCRIPT);
   });
 
   test('has a path for every method of etcd’s API that a member serves', () => {
@@ -38,9 +38,7 @@ describe('the JSON gateway', () => {
 
   test('escapes text as Go does, so that it is harmless inside HTML', () => {
     const response = { ...WatchResponse.decode(new Uint8Array(0)), cancelReason: '</script>\u2028&' };
-    const json = createJsonMessages('/etcdserverpb.Watch/Watch').formatResponse(
-      WatchResponse.encode(response).finish(),
-    );
+    const json = createJsonCodec('/etcdserverpb.Watch/Watch').formatResponse(WatchResponse.encode(response).finish());
     expect(json).toBe('{"cancel_reason":"\\u003c/script\\u003e\\u2028\\u0026"}');
   });
 });
@@ -66,7 +64,7 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
     const body = typeof request === 'string' ? request : JSON.stringify(request);
     return fetch(`http://127.0.0.1:${listener.port}${path}`, { method: 'POST', body, headers });
   };
-  const metric = async (name: string): Promise<number> => {
+  const fetchMetric = async (name: string): Promise<number> => {
     const metrics = await (await fetch(`http://127.0.0.1:${listener.port}/metrics`)).text();
     return Number(new RegExp(`^${name.replace(/[{}]/g, '\\$&')} (.*)$`, 'm').exec(metrics)?.[1]);
   };
@@ -104,9 +102,9 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
     expect(await larger.json()).toMatchObject({ code: 8, error: expect.stringContaining('larger than max') });
 
     const socket = connect(listener.port, '127.0.0.1');
-    const head = (length: number): string =>
+    const requestHead = (length: number): string =>
       `POST /v3/kv/range HTTP/1.1\r\nhost: a\r\ncontent-length: ${length}\r\n\r\n`;
-    socket.write(`${head(1_000_000)}${'{'.repeat(1_000_000)}${head(14)}{"key":"Zg=="}`);
+    socket.write(`${requestHead(1_000_000)}${'{'.repeat(1_000_000)}${requestHead(14)}{"key":"Zg=="}`);
     let received = '';
     while (!received.includes('200 OK')) received += String((await once(socket, 'data'))[0]);
     expect(received).toContain('429 Too Many Requests');
@@ -125,7 +123,7 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
 
   test('an expired deadline causes an error, which a stream sends as its last line', async () => {
     const headers = { 'grpc-timeout': '50m' };
-    const lines = (await (await post('/v3/watch', { create_request: ALL }, headers)).text()).split('\n');
+    const lines = (await (await post('/v3/watch', { create_request: ALL_KEYS }, headers)).text()).split('\n');
     expect(lines[0]).toContain('"created":true');
     const status = { grpc_code: 4, http_code: 504, http_status: 'Gateway Timeout' };
     expect(JSON.parse(lines[1] ?? '')).toEqual({ error: { ...status, message: 'context deadline exceeded' } });
@@ -135,20 +133,20 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
   });
 
   test('a request that requires a leader gets an error if there is none', async () => {
-    store.failure = 'NoLeader';
-    const response = await post('/v3/watch', { create_request: ALL }, { 'grpc-metadata-hasleader': 'true' });
+    store.failureCode = 'NoLeader';
+    const response = await post('/v3/watch', { create_request: ALL_KEYS }, { 'grpc-metadata-hasleader': 'true' });
     expect([response.status, await response.json()]).toMatchObject([503, { error: 'etcdserver: no leader' }]);
   });
 
   test('an unread watch stream buffers a bounded amount, and ends with the connection', async () => {
     const socket = connect(listener.port, '127.0.0.1');
-    const body = JSON.stringify({ create_request: ALL });
+    const body = JSON.stringify({ create_request: ALL_KEYS });
     socket.write(`POST /v3/watch HTTP/1.1\r\nhost: a\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
     await once(socket, 'readable');
     for (let i = 0; i < 80; i++) await put('k', new Uint8Array(100_000));
-    await expect.poll(() => metric('etcd_debugging_mvcc_slow_watcher_total')).toBe(1);
-    expect(await metric('etcd_network_client_grpc_sent_bytes_total')).toBeLessThan(6_000_000);
+    await expect.poll(() => fetchMetric('etcd_debugging_mvcc_slow_watcher_total')).toBe(1);
+    expect(await fetchMetric('etcd_network_client_grpc_sent_bytes_total')).toBeLessThan(6_000_000);
     socket.destroy();
-    await expect.poll(() => metric('etcd_debugging_mvcc_watcher_total')).toBe(0);
+    await expect.poll(() => fetchMetric('etcd_debugging_mvcc_watcher_total')).toBe(0);
   });
 });

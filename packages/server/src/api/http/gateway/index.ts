@@ -4,7 +4,7 @@ import type { GrpcMeter, GrpcMethods } from '../../grpc/server.ts';
 import { send } from '../bodies.ts';
 import type { HttpRequest, HttpResponse } from '../exchange.ts';
 import { JsonCall } from './call.ts';
-import { createJsonMessages } from './messages.ts';
+import { createJsonCodec } from './messages.ts';
 import { findMethod } from './paths.ts';
 
 export { gatewayMethods } from './paths.ts';
@@ -31,7 +31,7 @@ export async function serveGateway(
   if (method === undefined) return sendError(response, 501, GrpcCode.unimplemented, `unknown method ${name}`);
   await new JsonCall(request, response, {
     path: name,
-    messages: createJsonMessages(name),
+    codec: createJsonCodec(name),
     meter: meter.forMethod(name),
     onBug,
     maxMessageBytes,

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JsonSplitter } from './json-objects.ts';
 
-const splitError = (text: string, maxBytes = 100): unknown => {
+const getSplitError = (text: string, maxBytes = 100): unknown => {
   try {
     const splitter = new JsonSplitter(maxBytes);
     Array.from(splitter.push(Buffer.from(text)));
@@ -37,15 +37,15 @@ describe('a stream of JSON objects', () => {
 
   it('is rejected if a value is not an object, is incomplete or is too large', () => {
     for (const text of ['[]', 'null', '"a"', '}', '{} x', '{', '{"a":"}', '{"a":{}']) {
-      expect(splitError(text)).toMatchObject({ code: 3 });
+      expect(getSplitError(text)).toMatchObject({ code: 3 });
     }
-    expect(splitError('{"a":1}', 7)).toBeNull();
-    expect(splitError('{"a":1}', 6)).toMatchObject({ code: 8 });
+    expect(getSplitError('{"a":1}', 7)).toBeNull();
+    expect(getSplitError('{"a":1}', 6)).toMatchObject({ code: 8 });
     const objectWithList = (text: string, count: number): string =>
       `{"a":[${Array.from({ length: count }).fill(text).join()}]}`;
-    expect(splitError(objectWithList('0', 49_000), 1_000_000)).toBeNull();
+    expect(getSplitError(objectWithList('0', 49_000), 1_000_000)).toBeNull();
     for (const text of ['0', '""', '{}', '[]'])
-      expect(splitError(objectWithList(text, 50_000), 1_000_000)).toMatchObject({ code: 8 });
-    expect(splitError(`{"a":1} ${'{'.repeat(7)}`, 6)).toMatchObject({ code: 8 });
+      expect(getSplitError(objectWithList(text, 50_000), 1_000_000)).toMatchObject({ code: 8 });
+    expect(getSplitError(`{"a":1} ${'{'.repeat(7)}`, 6)).toMatchObject({ code: 8 });
   });
 });

@@ -3,10 +3,10 @@ import { decodeStrictUtf8 } from '../../../base/unicode.ts';
 import type { HttpRequest } from '../exchange.ts';
 import { invalidArgumentError } from './json-request.ts';
 
-const [QUOTE, BACKSLASH, OPEN, CLOSE] = [0x22, 0x5c, 0x7b, 0x7d];
-const SPACES = [0x20, 0x09, 0x0a, 0x0d];
+const [QUOTE, BACKSLASH, OPEN_BRACE, CLOSE_BRACE] = [0x22, 0x5c, 0x7b, 0x7d];
+const WHITESPACE = [0x20, 0x09, 0x0a, 0x0d];
 /** Bytes that start a value or precede the next one: `{`, `[` and `,`. */
-const VALUE_DELIMITERS = [OPEN, 0x5b, 0x2c];
+const VALUE_DELIMITERS = [OPEN_BRACE, 0x5b, 0x2c];
 /**
  * Maximum number of values in one object. Millions of tiny values would keep the member busy for seconds. Realistic
  * requests stay below a tenth of this limit.
@@ -18,7 +18,7 @@ const MAX_VALUES = 50_000;
  */
 export class JsonSplitter {
   readonly #maxBytes: number;
-  #buffered: Uint8Array[] = [];
+  #chunks: Uint8Array[] = [];
   #bufferedBytes = 0;
   #depth = 0;
   #valueCount = 0;
@@ -36,15 +36,15 @@ export class JsonSplitter {
     let start = 0;
     for (let offset = 0; offset < chunk.length; offset++) {
       const byte = chunk[offset] as number;
-      if (this.#depth === 0 && SPACES.includes(byte)) {
+      if (this.#depth === 0 && WHITESPACE.includes(byte)) {
         start = offset + 1;
       } else if (this.#consumeByte(byte)) {
-        this.#buffer(chunk.subarray(start, offset + 1));
+        this.#appendChunk(chunk.subarray(start, offset + 1));
         start = offset + 1;
         yield this.#takeObject();
       }
     }
-    this.#buffer(chunk.subarray(start));
+    this.#appendChunk(chunk.subarray(start));
   }
 
   end(): void {
@@ -58,25 +58,25 @@ export class JsonSplitter {
       this.#isEscaped = byte === BACKSLASH && !this.#isEscaped;
       return false;
     }
-    if (this.#depth === 0 && byte !== OPEN) throw invalidArgumentError('a request must be a JSON object');
+    if (this.#depth === 0 && byte !== OPEN_BRACE) throw invalidArgumentError('a request must be a JSON object');
     if (byte === QUOTE) this.#inString = true;
     if (VALUE_DELIMITERS.includes(byte) && ++this.#valueCount > MAX_VALUES) throw tooLargeError(`${MAX_VALUES} values`);
-    if (byte === OPEN) this.#depth++;
-    if (byte !== CLOSE) return false;
+    if (byte === OPEN_BRACE) this.#depth++;
+    if (byte !== CLOSE_BRACE) return false;
     this.#depth--;
     return this.#depth === 0;
   }
 
-  #buffer(bytes: Uint8Array): void {
+  #appendChunk(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     this.#bufferedBytes += bytes.length;
     if (this.#bufferedBytes > this.#maxBytes) throw tooLargeError(`${this.#maxBytes} bytes`);
-    this.#buffered.push(bytes);
+    this.#chunks.push(bytes);
   }
 
   #takeObject(): string {
-    const json = decodeStrictUtf8(Buffer.concat(this.#buffered));
-    this.#buffered = [];
+    const json = decodeStrictUtf8(Buffer.concat(this.#chunks));
+    this.#chunks = [];
     this.#bufferedBytes = 0;
     this.#valueCount = 0;
     if (json === null) throw invalidArgumentError('the request is not valid UTF-8');

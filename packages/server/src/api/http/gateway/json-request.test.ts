@@ -2,10 +2,10 @@
 import { PutRequest } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode } from '@polder/client/grpc/status';
 import { expect, test } from 'vitest';
-import { createJsonMessages } from './messages.ts';
+import { createJsonCodec } from './messages.ts';
 
 const parsePut = (json: string): PutRequest =>
-  PutRequest.decode(createJsonMessages('/etcdserverpb.KV/Put').encodeRequest(json));
+  PutRequest.decode(createJsonCodec('/etcdserverpb.KV/Put').encodeRequest(json));
 const INVALID = expect.objectContaining({ code: GrpcCode.invalidArgument });
 
 test.each([
@@ -47,7 +47,7 @@ test.each([
 });
 
 test('the rules hold in nested messages, and unknown fields may occur twice', () => {
-  const txn = createJsonMessages('/etcdserverpb.KV/Txn');
+  const txn = createJsonCodec('/etcdserverpb.KV/Txn');
   expect(() => txn.encodeRequest('{"success":[{"request_put":{"key":"YQ="}}]}')).toThrow(INVALID);
   expect(() => txn.encodeRequest('{"compare":[{"version":1,"version":2}]}')).toThrow(INVALID);
   expect(parsePut('{"x":"\\":","x":{"a":1},"lease" : 5}').lease).toBe(5n);

@@ -39,7 +39,7 @@ const parseWithSource = JSON.parse as (
 
 /** Returns the request in the canonical form that `fromJson` reads correctly. Throws a GrpcError. */
 export function parseRequest(type: DescMessage, json: string): JsonValue {
-  return canonicalizeMessage(type, parse(json));
+  return canonicalizeMessage(type, parseWithNumberedKeys(json));
 }
 
 export function invalidArgumentError(text: string): GrpcError {
@@ -49,7 +49,7 @@ export function invalidArgumentError(text: string): GrpcError {
 /**
  * Parses JSON with each field name prefixed by a serial number and a colon, so that duplicate fields remain detectable.
  */
-function parse(json: string): unknown {
+function parseWithNumberedKeys(json: string): unknown {
   let isValid = true;
   let serial = 0;
   try {
@@ -102,11 +102,12 @@ function canonicalizeInteger(field: DescField, text: string): string {
   const [, sign, whole, fraction = '', exponent = '0'] = NUMBER.exec(text) ?? [];
   if (whole === undefined) throw wrongTypeError(field);
   const digits = `${whole}${fraction}`;
-  const first = digits.search(/[1-9]/);
-  if (first === -1) return '0';
-  const point = whole.length + Number(exponent);
-  if (point <= first || point - first > MAX_DIGITS || /[1-9]/.test(digits.slice(point))) throw wrongTypeError(field);
-  return `${sign}${digits.slice(first, point).padEnd(point - first, '0')}`;
+  const firstNonZero = digits.search(/[1-9]/);
+  if (firstNonZero === -1) return '0';
+  const pointIndex = whole.length + Number(exponent);
+  if (pointIndex <= firstNonZero || pointIndex - firstNonZero > MAX_DIGITS || /[1-9]/.test(digits.slice(pointIndex)))
+    throw wrongTypeError(field);
+  return `${sign}${digits.slice(firstNonZero, pointIndex).padEnd(pointIndex - firstNonZero, '0')}`;
 }
 
 /**
@@ -114,10 +115,10 @@ function canonicalizeInteger(field: DescField, text: string): string {
  * count towards the length that decides whether padding is required.
  */
 function canonicalizeBase64(field: DescField, text: string): string {
-  const joined = text.replace(/[\r\n]/g, '');
+  const unwrapped = text.replace(/[\r\n]/g, '');
   const isPadded = text.length % 4 === 0;
-  const digits = isPadded ? joined.slice(0, joined.length - paddingLength(joined)) : joined;
-  const hasValidLength = isPadded ? joined.length % 4 === 0 : joined.length % 4 !== 1;
+  const digits = isPadded ? unwrapped.slice(0, unwrapped.length - paddingLength(unwrapped)) : unwrapped;
+  const hasValidLength = isPadded ? unwrapped.length % 4 === 0 : unwrapped.length % 4 !== 1;
   if (!hasValidLength || (/[^A-Za-z0-9+/]/.test(digits) && /[^\w-]/.test(digits))) throw wrongTypeError(field);
   return digits;
 }

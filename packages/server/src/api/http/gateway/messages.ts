@@ -8,23 +8,23 @@ import { invalidArgumentError, parseRequest } from './json-request.ts';
 const file = descriptors.map(({ base64 }) => fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64')));
 const registry = createFileRegistry(create(FileDescriptorSetSchema, { file }));
 
-export interface JsonMessages {
+export interface JsonCodec {
   /** Encodes a JSON request. Throws a GrpcError. */
   encodeRequest(json: string): Uint8Array;
   formatResponse(message: Uint8Array): string;
   /** Returns an incremental converter for a long response whose chunks consist of whole fields. */
-  createPieceWriter(): JsonPieceWriter;
+  createChunkWriter(): JsonChunkWriter;
 }
 
-export interface JsonPieceWriter {
+export interface JsonChunkWriter {
   /** Returns the JSON fragment for the next chunk. */
-  next(message: Uint8Array): string;
+  formatChunk(message: Uint8Array): string;
   /** Returns the closing JSON fragment. */
   end(): string;
 }
 
 /** Creates the JSON converters of a method. `path` is the method's path, such as `/etcdserverpb.KV/Range`. */
-export function createJsonMessages(path: string): JsonMessages {
+export function createJsonCodec(path: string): JsonCodec {
   const [, service = '', name = ''] = path.split('/');
   const method = registry.getService(service)?.methods.find((each) => each.name === name);
   const { input, output } = defined(method, 'every served method must have a descriptor');
@@ -38,42 +38,42 @@ export function createJsonMessages(path: string): JsonMessages {
       }
     },
     formatResponse: (message) => stringify(toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
-    createPieceWriter: () =>
+    createChunkWriter: () =>
       new JsonObjectWriter((message) => toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
   };
 }
 
 /** Writes an object whose fields arrive in chunks. A list can continue in the next chunk. */
-class JsonObjectWriter implements JsonPieceWriter {
+class JsonObjectWriter implements JsonChunkWriter {
   readonly #parse: (message: Uint8Array) => JsonValue;
   /** Name of the list field that is still open, or null. */
-  #openList: string | null = null;
+  #openListName: string | null = null;
   #isEmpty = true;
 
   constructor(parse: (message: Uint8Array) => JsonValue) {
     this.#parse = parse;
   }
 
-  next(message: Uint8Array): string {
+  formatChunk(message: Uint8Array): string {
     let text = '';
     for (const [name, value] of Object.entries(this.#parse(message) as Record<string, JsonValue>)) {
-      if (name === this.#openList) {
+      if (name === this.#openListName) {
         text += `,${stringify(value).slice(1, -1)}`;
         continue;
       }
-      text += `${this.#separator()}${stringify(name)}:`;
-      this.#openList = Array.isArray(value) ? name : null;
-      text += this.#openList === null ? stringify(value) : stringify(value).slice(0, -1);
+      text += `${this.#nextSeparator()}${stringify(name)}:`;
+      this.#openListName = Array.isArray(value) ? name : null;
+      text += this.#openListName === null ? stringify(value) : stringify(value).slice(0, -1);
     }
     return text;
   }
 
   end(): string {
-    return `${this.#isEmpty ? '{' : this.#openList === null ? '' : ']'}}`;
+    return `${this.#isEmpty ? '{' : this.#openListName === null ? '' : ']'}}`;
   }
 
-  #separator(): string {
-    const separator = this.#isEmpty ? '{' : this.#openList === null ? ',' : '],';
+  #nextSeparator(): string {
+    const separator = this.#isEmpty ? '{' : this.#openListName === null ? ',' : '],';
     this.#isEmpty = false;
     return separator;
   }

@@ -12,10 +12,10 @@ export function jsonCodec<Value>(): ValueCodec<Value> {
 }
 
 /** Immutable values, which need not be encoded to protect them from later mutation. */
-export type Constant = string | number | boolean | null | undefined;
+export type Primitive = string | number | boolean | null | undefined;
 
 /** Returns whether the codec is the default one and the value is a primitive that it would round-trip unchanged. */
-export function isConstant(codec: ValueCodec<unknown>, value: unknown): value is Constant {
+export function isJsonSafePrimitive(codec: ValueCodec<unknown>, value: unknown): value is Primitive {
   if (codec.encode !== encodeJson) return false;
   if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
   return value === null || value === undefined || typeof value === 'string' || typeof value === 'boolean';
@@ -60,45 +60,45 @@ export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): Sta
     // Copy the bytes, because the codec may reuse its buffer.
     startEncoding: (state) => singleChunkEncoding(new Uint8Array(userCodec.encode(state))),
     startDecoding: () => {
-      const pieces: Uint8Array[] = [];
-      return { write: (bytes) => pieces.push(bytes.slice()), end: () => userCodec.decode(concatBytes(pieces)) };
+      const chunks: Uint8Array[] = [];
+      return { write: (bytes) => chunks.push(bytes.slice()), end: () => userCodec.decode(concatBytes(chunks)) };
     },
   };
 }
 
 /** Buffers the bytes outside V8's heap and decodes them only at the end. Each chunk is released once it is decoded. */
 export function bufferThenDecode<State>(newDecoding: () => StateDecoding<State>): StateDecoding<State> {
-  let pieces: Uint8Array[] = [];
+  let chunks: Uint8Array[] = [];
   return {
-    write: (bytes) => pieces.push(bytes.slice()),
+    write: (bytes) => chunks.push(bytes.slice()),
     end: () => {
       const decoding = newDecoding();
-      const remaining = pieces.reverse();
-      pieces = [];
-      for (let piece = remaining.pop(); piece !== undefined; piece = remaining.pop()) decoding.write(piece);
+      const remaining = chunks.reverse();
+      chunks = [];
+      for (let chunk = remaining.pop(); chunk !== undefined; chunk = remaining.pop()) decoding.write(chunk);
       return decoding.end();
     },
   };
 }
 
 export function singleChunkEncoding(bytes: Uint8Array): StateEncoding {
-  const pieces = [bytes];
-  return { isCopied: true, next: () => pieces.pop() ?? null };
+  const chunks = [bytes];
+  return { isStateCopied: true, next: () => chunks.pop() ?? null };
 }
 
 /** Runs an encoding to completion. */
 export function encodeAll(encoding: StateEncoding): Uint8Array[] {
-  const pieces: Uint8Array[] = [];
-  for (let piece = encoding.next(); piece !== null; piece = encoding.next()) pieces.push(piece);
-  return pieces;
+  const chunks: Uint8Array[] = [];
+  for (let chunk = encoding.next(); chunk !== null; chunk = encoding.next()) chunks.push(chunk);
+  return chunks;
 }
 
-export function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
+export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
+  const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
   let offset = 0;
-  for (const piece of pieces) {
-    bytes.set(piece, offset);
-    offset += piece.length;
+  for (const chunk of chunks) {
+    bytes.set(chunk, offset);
+    offset += chunk.length;
   }
   return bytes;
 }

@@ -20,13 +20,13 @@ const [QUOTE, BACKSLASH, COMMA] = [0x22, 0x5c, 0x2c];
 const [OPEN_BRACKET, OPEN_BRACE] = [0x5b, 0x7b];
 const [CLOSE_BRACKET, CLOSE_BRACE] = [0x5d, 0x7d];
 /** Longest escape sequence in a string: `\ud83d`. */
-const ESCAPE_BYTES = 6;
+const MAX_ESCAPE_BYTES = 6;
 
 /** An unfinished large value that is being assembled from parts. */
 interface OpenValue {
   readonly value: unknown[] | Record<string, unknown>;
   /** Decoded fragments of a long string, or null for a container. If set, `value` is unused. */
-  readonly pieces: string[] | null;
+  readonly stringFragments: string[] | null;
   /** This value's field name in its parent. */
   readonly name: string;
 }
@@ -35,7 +35,7 @@ interface OpenValue {
 export class JsonDecoding implements StateDecoding<unknown> {
   readonly #partBytes: number;
   /** The stack of open values. The outermost is an array that receives the result. */
-  readonly #openValues: OpenValue[] = [{ value: [], pieces: null, name: '' }];
+  readonly #openValues: OpenValue[] = [{ value: [], stringFragments: null, name: '' }];
   /** Bytes that are not decoded yet. They begin with an element of the innermost open value. */
   #undecodedBytes: Uint8Array = EMPTY_BYTES;
   /**
@@ -51,7 +51,11 @@ export class JsonDecoding implements StateDecoding<unknown> {
   write(bytes: Uint8Array): void {
     for (let from = 0; from < bytes.length; from += this.#partBytes) {
       this.#undecodedBytes = concatBytes(this.#undecodedBytes, bytes.subarray(from, from + this.#partBytes));
-      while (this.#innermost.pieces === null ? this.#readElements() : this.#readString(this.#innermost.pieces)) {
+      while (
+        this.#innermost.stringFragments === null
+          ? this.#readElements()
+          : this.#readString(this.#innermost.stringFragments)
+      ) {
         // Keep going, because a value was opened or closed.
       }
     }
@@ -62,7 +66,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
   /** Returns undefined if there were no bytes. */
   end(): unknown {
     if (this.#openValues.length > 1) throw new SyntaxError('The JSON is incomplete.');
-    this.#add(this.#undecodedBytes);
+    this.#addElements(this.#undecodedBytes);
     return (this.#innermost.value as unknown[])[0];
   }
 
@@ -79,18 +83,18 @@ export class JsonDecoding implements StateDecoding<unknown> {
     for (; offset < bytes.length; offset++) {
       const byte = bytes[offset];
       if (byte === QUOTE) {
-        const close = endOfString(bytes, offset);
-        if (close === -1) break;
-        offset = close;
+        const closingQuote = endOfString(bytes, offset);
+        if (closingQuote === -1) break;
+        offset = closingQuote;
       } else if (byte === OPEN_BRACKET || byte === OPEN_BRACE) this.#depth++;
       else if (byte === CLOSE_BRACKET || byte === CLOSE_BRACE) {
-        if (this.#depth === 0) return this.#close(offset);
+        if (this.#depth === 0) return this.#closeContainer(offset);
         this.#depth--;
       } else if (byte === COMMA && this.#depth === 0) end = offset;
     }
     this.#scanOffset = offset;
     if (end > 0 || bytes[0] === COMMA) {
-      this.#add(bytes.subarray(0, end));
+      this.#addElements(bytes.subarray(0, end));
       this.#skip(end + 1);
     }
     return this.#undecodedBytes.length > this.#partBytes && this.#openElement();
@@ -103,7 +107,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
   }
 
   /** Decodes complete elements and adds them to the innermost open value. */
-  #add(bytes: Uint8Array): void {
+  #addElements(bytes: Uint8Array): void {
     // A leading comma is left over from an element that was assembled from parts.
     const elements = text(bytes[0] === COMMA ? bytes.subarray(1) : bytes);
     const { value } = this.#innermost;
@@ -111,8 +115,8 @@ export class JsonDecoding implements StateDecoding<unknown> {
     else for (const [name, each] of Object.entries(JSON.parse(`{${elements}}`) as object)) setField(value, name, each);
   }
 
-  #close(offset: number): boolean {
-    this.#add(this.#undecodedBytes.subarray(0, offset));
+  #closeContainer(offset: number): boolean {
+    this.#addElements(this.#undecodedBytes.subarray(0, offset));
     this.#undecodedBytes = this.#undecodedBytes.subarray(offset + 1);
     const { value, name } = this.#openValues.pop() as OpenValue;
     this.#addToParent(value, name);
@@ -139,21 +143,25 @@ export class JsonDecoding implements StateDecoding<unknown> {
     }
     const first = this.#undecodedBytes[start];
     if (first !== OPEN_BRACKET && first !== OPEN_BRACE && first !== QUOTE) return false;
-    this.#openValues.push({ value: first === OPEN_BRACE ? {} : [], pieces: first === QUOTE ? [] : null, name });
+    this.#openValues.push({
+      value: first === OPEN_BRACE ? {} : [],
+      stringFragments: first === QUOTE ? [] : null,
+      name,
+    });
     this.#undecodedBytes = this.#undecodedBytes.subarray(start + 1);
     [this.#scanOffset, this.#depth] = [0, 0];
     return true;
   }
 
   /** Decodes the next fragment of a long string. Returns whether the string is now complete. */
-  #readString(pieces: string[]): boolean {
-    const close = endOfString(this.#undecodedBytes, -1);
-    const end = close === -1 ? endOfPiece(this.#undecodedBytes) : close;
-    pieces.push(JSON.parse(`"${text(this.#undecodedBytes.subarray(0, end))}"`) as string);
-    this.#undecodedBytes = this.#undecodedBytes.subarray(close === -1 ? end : end + 1);
-    if (close === -1) return false;
+  #readString(fragments: string[]): boolean {
+    const closingQuote = endOfString(this.#undecodedBytes, -1);
+    const end = closingQuote === -1 ? findSafeSplitPoint(this.#undecodedBytes) : closingQuote;
+    fragments.push(JSON.parse(`"${text(this.#undecodedBytes.subarray(0, end))}"`) as string);
+    this.#undecodedBytes = this.#undecodedBytes.subarray(closingQuote === -1 ? end : end + 1);
+    if (closingQuote === -1) return false;
     const { name } = this.#openValues.pop() as OpenValue;
-    this.#addToParent(pieces.join(''), name);
+    this.#addToParent(fragments.join(''), name);
     return true;
   }
 }
@@ -181,11 +189,11 @@ function backslashesBefore(bytes: Uint8Array, offset: number): number {
 }
 
 /** Returns the last position at which a string can be split: not within a character or an escape sequence. */
-function endOfPiece(bytes: Uint8Array): number {
+function findSafeSplitPoint(bytes: Uint8Array): number {
   let end = bytes.length;
   while (end > 0 && ((bytes[end - 1] as number) & 0xc0) === 0x80) end--;
   if ((bytes[end - 1] as number) >= 0xc0) end--;
-  for (let offset = end - 1; offset >= Math.max(0, end - ESCAPE_BYTES); offset--) {
+  for (let offset = end - 1; offset >= Math.max(0, end - MAX_ESCAPE_BYTES); offset--) {
     if (bytes[offset] === BACKSLASH) return backslashesBefore(bytes, offset) % 2 === 0 ? offset : end;
   }
   return end;

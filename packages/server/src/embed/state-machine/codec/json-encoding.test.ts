@@ -8,10 +8,10 @@ import { JsonEncoding } from './json-encoding.ts';
 const encode = (value: unknown, partLength?: number): Uint8Array =>
   concatBytes(encodeAll(new JsonEncoding(value, partLength)));
 
-function decode(bytes: Uint8Array, partBytes: number, pieceBytes: number): unknown {
+function decode(bytes: Uint8Array, partBytes: number, chunkBytes: number): unknown {
   const decoding = new JsonDecoding(partBytes);
-  for (let offset = 0; offset < bytes.length; offset += pieceBytes)
-    decoding.write(bytes.subarray(offset, offset + pieceBytes));
+  for (let offset = 0; offset < bytes.length; offset += chunkBytes)
+    decoding.write(bytes.subarray(offset, offset + chunkBytes));
   return decoding.end();
 }
 
@@ -25,10 +25,10 @@ const values = fc.jsonValue({
 describe('incremental JSON', () => {
   it('produces the same bytes as JSON.stringify and the same values as JSON.parse', () => {
     fc.assert(
-      fc.property(values, sizes, sizes, sizes, (value, partLength, partBytes, pieceBytes) => {
+      fc.property(values, sizes, sizes, sizes, (value, partLength, partBytes, chunkBytes) => {
         const expected = JSON.stringify(value);
         expect(text(encode(value, partLength))).toBe(expected);
-        expect(decode(new TextEncoder().encode(expected), partBytes, pieceBytes)).toEqual(JSON.parse(expected));
+        expect(decode(new TextEncoder().encode(expected), partBytes, chunkBytes)).toEqual(JSON.parse(expected));
       }),
       { numRuns: 2_000 },
     );
@@ -61,7 +61,7 @@ describe('incremental JSON', () => {
     const state = { jobs: Array.from({ length: 50 }, (_, id) => ({ id, tags: ['new'] })) };
     const before = JSON.stringify(state);
     const encoding = new JsonEncoding(state, 10);
-    while (!encoding.isCopied) encoding.next();
+    while (!encoding.isStateCopied) encoding.next();
     for (const job of state.jobs) job.tags.push('late');
     state.jobs.length = 3;
     expect(text(concatBytes(encodeAll(encoding)))).toBe(before);
@@ -70,10 +70,10 @@ describe('incremental JSON', () => {
   it('encodes copied parts immediately while memory is low', () => {
     const state = Array.from({ length: 5_000 }, (_, id) => ({ id }));
     const encoding = new JsonEncoding(state, 10, () => true);
-    const pieces: Uint8Array[] = [];
-    while (!encoding.isCopied) pieces.push(encoding.next() as Uint8Array);
-    expect(concatBytes(pieces).length).toBeGreaterThan(10_000);
-    expect(text(concatBytes([...pieces, ...encodeAll(encoding)]))).toBe(JSON.stringify(state));
+    const chunks: Uint8Array[] = [];
+    while (!encoding.isStateCopied) chunks.push(encoding.next() as Uint8Array);
+    expect(concatBytes(chunks).length).toBeGreaterThan(10_000);
+    expect(text(concatBytes([...chunks, ...encodeAll(encoding)]))).toBe(JSON.stringify(state));
   });
 
   it('rejects an object that contains itself', () => {

@@ -14,7 +14,7 @@ export const EMPTY_BYTES = new Uint8Array(0);
 /** An encoding in progress. */
 export interface StateEncoding {
   /** Whether the state has been copied, so that it may be mutated without affecting the encoding. */
-  readonly isCopied: boolean;
+  readonly isStateCopied: boolean;
   /** Runs one step. Returns the next bytes, which may be empty, or null at the end. */
   next(): Uint8Array | null;
 }
@@ -29,7 +29,7 @@ const ENCODE_PARTS_PER_STEP = 16;
  */
 const LOW_MEMORY_FRACTION = 0.6;
 /** Estimated overhead per value in characters, on top of any string content. */
-const VALUE_LENGTH = 8;
+const VALUE_OVERHEAD = 8;
 /** Deeper values are copied in parts, to avoid a stack overflow. */
 const MAX_DEPTH = 200;
 const TOO_LARGE = Symbol('too large');
@@ -44,12 +44,12 @@ type Part =
 interface Container {
   readonly value: object;
   readonly names: readonly string[] | null;
-  readonly size: number;
+  readonly elementCount: number;
   /** Position of the next element. */
   nextIndex: number;
   /** Copies of the elements in the current part. */
   copies: unknown[];
-  length: number;
+  currentPartLength: number;
 }
 
 export class JsonEncoding implements StateEncoding {
@@ -74,30 +74,30 @@ export class JsonEncoding implements StateEncoding {
     this.#containers = [createContainer([value], null)];
   }
 
-  get isCopied(): boolean {
+  get isStateCopied(): boolean {
     return this.#containers.length === 0;
   }
 
   /** Throws the errors of `JSON.stringify`. */
   next(): Uint8Array | null {
     const hasParts = this.#partIndex < this.#parts.length;
-    if (!this.isCopied && !(hasParts && this.#isMemoryLow())) {
-      this.#copy();
+    if (!this.isStateCopied && !(hasParts && this.#isMemoryLow())) {
+      this.#copyNextParts();
       return EMPTY_BYTES;
     }
     if (!hasParts) return null;
     const fragments: string[] = [];
     for (let remaining = ENCODE_PARTS_PER_STEP; remaining > 0 && this.#partIndex < this.#parts.length; remaining--)
-      fragments.push(this.#encode());
+      fragments.push(this.#encodeNextPart());
     return utf8(fragments.join(''));
   }
 
   // ── copying ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  #copy(): void {
+  #copyNextParts(): void {
     let remaining = COPY_PARTS_PER_STEP * this.#partLength;
     for (let last = this.#containers.at(-1); last !== undefined && remaining > 0; last = this.#containers.at(-1)) {
-      remaining -= last.nextIndex < last.size ? this.#copyElement(last) : this.#close(last);
+      remaining -= last.nextIndex < last.elementCount ? this.#copyElement(last) : this.#close(last);
     }
   }
 
@@ -118,8 +118,8 @@ export class JsonEncoding implements StateEncoding {
     container.nextIndex++;
     container.copies.push(copy);
     const length = this.#partLength - this.#budget + (names === null ? 0 : name.length);
-    container.length += length;
-    if (container.length >= this.#partLength) this.#endPart(container);
+    container.currentPartLength += length;
+    if (container.currentPartLength >= this.#partLength) this.#endPart(container);
     return length;
   }
 
@@ -141,7 +141,7 @@ export class JsonEncoding implements StateEncoding {
     this.#openContainers.delete(container.value);
     // The outermost container only holds the state.
     if (this.#containers.length > 0) this.#parts.push({ type: 'close', text: container.names === null ? ']' : '}' });
-    return VALUE_LENGTH;
+    return VALUE_OVERHEAD;
   }
 
   #endPart(container: Container): void {
@@ -149,24 +149,24 @@ export class JsonEncoding implements StateEncoding {
     if (copies.length === 0) return;
     this.#parts.push({ type: 'values', names: names?.slice(nextIndex - copies.length, nextIndex) ?? null, copies });
     container.copies = [];
-    container.length = 0;
+    container.currentPartLength = 0;
   }
 
   /** Returns `TOO_LARGE` if the value must be copied in parts. */
   #copyValue(value: unknown, depth: number): unknown {
-    this.#budget -= VALUE_LENGTH;
+    this.#budget -= VALUE_OVERHEAD;
     if (typeof value === 'string') {
       this.#budget -= value.length;
       return this.#budget < 0 ? TOO_LARGE : value;
     }
     if (typeof value === 'function') return undefined;
-    if (typeof value !== 'object' || value === null || isAtom(value)) return value;
+    if (typeof value !== 'object' || value === null || isEncodedAsPrimitive(value)) return value;
     if (this.#budget < 0 || depth === MAX_DEPTH) return TOO_LARGE;
     return Array.isArray(value) ? this.#copyArray(value, depth) : this.#copyObject(value, depth);
   }
 
   #copyArray(value: readonly unknown[], depth: number): unknown {
-    if (value.length * VALUE_LENGTH > this.#budget) return TOO_LARGE;
+    if (value.length * VALUE_OVERHEAD > this.#budget) return TOO_LARGE;
     const copy: unknown[] = [];
     for (let index = 0; index < value.length; index++) {
       const element = this.#copyValue(applyToJson(value[index], index), depth + 1);
@@ -178,7 +178,7 @@ export class JsonEncoding implements StateEncoding {
 
   #copyObject(value: object, depth: number): unknown {
     const names = Object.keys(value);
-    if (names.length * VALUE_LENGTH > this.#budget) {
+    if (names.length * VALUE_OVERHEAD > this.#budget) {
       this.#cachedKeys = { source: value, names };
       return TOO_LARGE;
     }
@@ -196,9 +196,9 @@ export class JsonEncoding implements StateEncoding {
   // ── encoding ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Returns the JSON of the next part, or of the next fragment of a long string. */
-  #encode(): string {
+  #encodeNextPart(): string {
     const part = this.#parts[this.#partIndex] as Part;
-    if (part.type === 'string') return this.#encodePiece(part.value);
+    if (part.type === 'string') return this.#encodeStringFragment(part.value);
     const text = part.type === 'values' ? stringifyValues(part) : part.text;
     this.#releasePart();
     if (text === '') return '';
@@ -207,18 +207,18 @@ export class JsonEncoding implements StateEncoding {
     return comma + text;
   }
 
-  #encodePiece(value: string): string {
+  #encodeStringFragment(value: string): string {
     const start = this.#stringOffset;
     let end = Math.min(value.length, start + Math.max(2, this.#partLength));
     // Do not split a surrogate pair.
     if (end < value.length && isHighSurrogate(value.charCodeAt(end - 1))) end--;
     this.#stringOffset = end;
     const opening = start > 0 ? '' : `${this.#needsComma ? ',' : ''}"`;
-    const piece = JSON.stringify(value.slice(start, end)).slice(1, -1);
-    if (end < value.length) return opening + piece;
+    const fragment = JSON.stringify(value.slice(start, end)).slice(1, -1);
+    if (end < value.length) return opening + fragment;
     this.#releasePart();
     this.#needsComma = true;
-    return `${opening}${piece}"`;
+    return `${opening}${fragment}"`;
   }
 
   /** Releases the part's memory. */
@@ -229,7 +229,14 @@ export class JsonEncoding implements StateEncoding {
 }
 
 function createContainer(value: object, names: readonly string[] | null): Container {
-  return { value, names, size: (names ?? (value as unknown[])).length, nextIndex: 0, copies: [], length: 0 };
+  return {
+    value,
+    names,
+    elementCount: (names ?? (value as unknown[])).length,
+    nextIndex: 0,
+    copies: [],
+    currentPartLength: 0,
+  };
 }
 
 function stringifyValues({ names, copies }: Extract<Part, { type: 'values' }>): string {
@@ -250,7 +257,7 @@ function applyToJson(value: unknown, name: string | number): unknown {
 }
 
 /** Whether `JSON.stringify` treats the object as one value, such as `new Number(1)`. */
-function isAtom(value: object): boolean {
+function isEncodedAsPrimitive(value: object): boolean {
   if (Object.getPrototypeOf(value) === Object.prototype || Array.isArray(value)) return false;
   return types.isBoxedPrimitive(value) || (JSON as { isRawJSON?(it: object): boolean }).isRawJSON?.(value) === true;
 }

@@ -14,34 +14,34 @@ import { stateMachineError } from '../execution.ts';
 const LENGTH_BYTES = 4;
 const DIGEST_BYTES = 32;
 /** Maximum size of a chunk, which must fit in memory. */
-const MAX_PIECE_BYTES = 64 * 1024 * 1024;
+const MAX_CHUNK_BYTES = 64 * 1024 * 1024;
 
-export class CopySource implements SnapshotSource {
+export class DiskSnapshotSource implements SnapshotSource {
   readonly index: number;
-  readonly #pieces: Iterator<Uint8Array>;
+  readonly #chunks: Iterator<Uint8Array>;
   readonly #hash = createHash('sha256');
-  #unread: Uint8Array[] = [];
+  #unreadBuffers: Uint8Array[] = [];
   #isFinished = false;
 
-  constructor(index: number, pieces: Iterable<Uint8Array>) {
+  constructor(index: number, chunks: Iterable<Uint8Array>) {
     this.index = index;
-    this.#pieces = pieces[Symbol.iterator]();
+    this.#chunks = chunks[Symbol.iterator]();
     // Pull the first chunk now: a generator runs only on its first `next`, and must capture its view before the state
     // changes again.
-    this.#next();
+    this.#queueNextChunk();
   }
 
   read(maxBytes: number): Uint8Array {
     const parts: Uint8Array[] = [];
     for (let remaining = maxBytes; remaining > 0; ) {
-      const first = this.#unread.shift();
+      const first = this.#unreadBuffers.shift();
       if (first === undefined) {
         if (this.#isFinished) break;
-        this.#next();
+        this.#queueNextChunk();
         continue;
       }
       const part = first.subarray(0, remaining);
-      if (part.length < first.length) this.#unread.unshift(first.subarray(part.length));
+      if (part.length < first.length) this.#unreadBuffers.unshift(first.subarray(part.length));
       // Copied, because the state machine may reuse this memory for its next chunk.
       parts.push(new Uint8Array(part));
       remaining -= part.length;
@@ -50,11 +50,11 @@ export class CopySource implements SnapshotSource {
   }
 
   /** Queues the next chunk, or the digest at the end. Throws `SnapshotFailed`. */
-  #next(): void {
-    let piece: Uint8Array | null;
+  #queueNextChunk(): void {
+    let chunk: Uint8Array | null;
     try {
-      do piece = this.#pull();
-      while (piece?.length === 0);
+      do chunk = this.#pull();
+      while (chunk?.length === 0);
     } catch (cause) {
       if (isCorruptStore(cause)) throw cause;
       const description = `the state machine failed to copy its state after entry ${this.index}`;
@@ -66,17 +66,17 @@ export class CopySource implements SnapshotSource {
       );
     }
     const length = new Uint8Array(LENGTH_BYTES);
-    new DataView(length.buffer).setUint32(0, piece?.length ?? 0, true);
+    new DataView(length.buffer).setUint32(0, chunk?.length ?? 0, true);
     this.#hash.update(length);
-    if (piece !== null) this.#hash.update(piece);
-    this.#isFinished = piece === null;
-    this.#unread.push(length, piece ?? this.#hash.digest());
+    if (chunk !== null) this.#hash.update(chunk);
+    this.#isFinished = chunk === null;
+    this.#unreadBuffers.push(length, chunk ?? this.#hash.digest());
   }
 
   #pull(): Uint8Array | null {
-    const { done, value } = this.#pieces.next();
+    const { done, value } = this.#chunks.next();
     if (done === true) return null;
-    if (value.length > MAX_PIECE_BYTES) throw new RangeError(`A chunk must have at most ${MAX_PIECE_BYTES} bytes`);
+    if (value.length > MAX_CHUNK_BYTES) throw new RangeError(`A chunk must have at most ${MAX_CHUNK_BYTES} bytes`);
     return value;
   }
 
@@ -85,27 +85,27 @@ export class CopySource implements SnapshotSource {
   }
 
   close(): void {
-    if (!this.#isFinished) this.#pieces.return?.();
+    if (!this.#isFinished) this.#chunks.return?.();
     this.#isFinished = true;
-    this.#unread = [];
+    this.#unreadBuffers = [];
   }
 }
 
 /** Passes the chunks of a received snapshot to the state machine that restores it. */
-export class CopyReceiver implements AsyncIterable<Uint8Array> {
+export class DiskSnapshotReceiver implements AsyncIterable<Uint8Array> {
   readonly #hash: Hash = createHash('sha256');
   /** The bytes of the next chunk that have arrived so far. */
-  #parts: Uint8Array[] = [];
-  #partsBytes = 0;
+  #buffers: Uint8Array[] = [];
+  #bufferedBytes = 0;
   /** Size of the next chunk, or null until its length prefix has arrived. */
-  #pieceBytes: number | null = null;
-  #isLast = false;
-  #pieces: Uint8Array[] = [];
-  #waitingBytes = 0;
+  #nextChunkBytes: number | null = null;
+  #isDigestNext = false;
+  #chunks: Uint8Array[] = [];
+  #unconsumedBytes = 0;
   #isComplete = false;
   #isEnded = false;
   #isAborted = false;
-  #changed = Promise.withResolvers<void>();
+  #changeSignal = Promise.withResolvers<void>();
 
   /** Whether all chunks and their digest have arrived. */
   get whole(): boolean {
@@ -113,47 +113,47 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   }
 
   /** Size of the chunks that the state machine has not consumed yet. */
-  get waitingBytes(): number {
-    return this.#waitingBytes;
+  get unconsumedBytes(): number {
+    return this.#unconsumedBytes;
   }
 
   /** Consumes received bytes. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
     if (this.#isComplete && bytes.length > 0) throw malformedCopyError('trailing bytes after its digest');
-    this.#parts.push(bytes.slice());
-    this.#partsBytes += bytes.length;
-    while (!this.#isComplete && this.#partsBytes >= (this.#pieceBytes ?? LENGTH_BYTES)) this.#advance();
+    this.#buffers.push(bytes.slice());
+    this.#bufferedBytes += bytes.length;
+    while (!this.#isComplete && this.#bufferedBytes >= (this.#nextChunkBytes ?? LENGTH_BYTES)) this.#advance();
   }
 
   #advance(): void {
-    const bytes = this.#take(this.#pieceBytes ?? LENGTH_BYTES);
-    if (this.#pieceBytes === null) {
+    const bytes = this.#take(this.#nextChunkBytes ?? LENGTH_BYTES);
+    if (this.#nextChunkBytes === null) {
       this.#hash.update(bytes);
       const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
-      if (length > MAX_PIECE_BYTES) throw malformedCopyError('a chunk that is too long');
-      this.#isLast = length === 0;
-      this.#pieceBytes = this.#isLast ? DIGEST_BYTES : length;
+      if (length > MAX_CHUNK_BYTES) throw malformedCopyError('a chunk that is too long');
+      this.#isDigestNext = length === 0;
+      this.#nextChunkBytes = this.#isDigestNext ? DIGEST_BYTES : length;
       return;
     }
-    this.#pieceBytes = null;
-    if (this.#isLast) return this.#finish(bytes);
+    this.#nextChunkBytes = null;
+    if (this.#isDigestNext) return this.#verifyDigest(bytes);
     this.#hash.update(bytes);
-    this.#pieces.push(bytes);
-    this.#waitingBytes += bytes.length;
+    this.#chunks.push(bytes);
+    this.#unconsumedBytes += bytes.length;
     this.#notify();
   }
 
-  #finish(digest: Uint8Array): void {
+  #verifyDigest(digest: Uint8Array): void {
     if (!this.#hash.digest().equals(digest)) throw malformedCopyError('parts of different copies');
-    if (this.#partsBytes > 0) throw malformedCopyError('trailing bytes after its digest');
+    if (this.#bufferedBytes > 0) throw malformedCopyError('trailing bytes after its digest');
     this.#isComplete = true;
   }
 
   #take(length: number): Uint8Array {
-    const buffered = concatBytes(this.#parts);
+    const buffered = concatBytes(this.#buffers);
     const rest = buffered.subarray(length);
-    this.#parts = rest.length === 0 ? [] : [rest];
-    this.#partsBytes = rest.length;
+    this.#buffers = rest.length === 0 ? [] : [rest];
+    this.#bufferedBytes = rest.length;
     return buffered.subarray(0, length);
   }
 
@@ -171,25 +171,25 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   }
 
   #notify(): void {
-    this.#changed.resolve();
-    this.#changed = Promise.withResolvers<void>();
+    this.#changeSignal.resolve();
+    this.#changeSignal = Promise.withResolvers<void>();
   }
 
   /** Resolves once the state machine has consumed all chunks received so far. */
   async whenDrained(): Promise<void> {
-    while (this.#waitingBytes > 0 && !this.#isAborted) await this.#changed.promise;
+    while (this.#unconsumedBytes > 0 && !this.#isAborted) await this.#changeSignal.promise;
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     for (;;) {
-      const piece = this.#pieces.shift();
+      const chunk = this.#chunks.shift();
       if (this.#isAborted) throw malformedCopyError('been truncated');
-      if (piece !== undefined) {
-        yield piece;
-        this.#waitingBytes -= piece.length;
+      if (chunk !== undefined) {
+        yield chunk;
+        this.#unconsumedBytes -= chunk.length;
         this.#notify();
       } else if (this.#isEnded) return;
-      else await this.#changed.promise;
+      else await this.#changeSignal.promise;
     }
   }
 }

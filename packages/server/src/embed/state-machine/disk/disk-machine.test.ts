@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { encodePlain } from '../../sessions/envelope.ts';
 import { jsonCodec } from '../codec/codec.ts';
 import type { DiskStateMachine } from '../state-machine.ts';
-import { CopySource } from './disk-copy.ts';
+import { DiskSnapshotSource } from './disk-copy.ts';
 import { DiskMachine } from './disk-machine.ts';
 
 type UserMachine = DiskStateMachine<number, number, null>;
@@ -59,7 +59,7 @@ function createAdapter(overrides: Partial<UserMachine>) {
 }
 
 /** Returns the start of a snapshot stream: one chunk, without the final digest. */
-const firstPiece = (): Uint8Array => new CopySource(9, [Uint8Array.of(1, 2, 3)]).read(7);
+const firstChunk = (): Uint8Array => new DiskSnapshotSource(9, [Uint8Array.of(1, 2, 3)]).read(7);
 
 test('a state that cannot be opened fails with RestoreFailed', async () => {
   expect(await createAdapter({ open: fail }).open()).toMatchObject({ type: 'error', code: 'RestoreFailed' });
@@ -84,24 +84,24 @@ test('entries count as durable only after a sync has succeeded', async () => {
 });
 
 test('abandoning a snapshot fails its restore and removes its directory, but keeps the old state', async () => {
-  const ended = Promise.withResolvers<unknown>();
+  const restoreOutcome = Promise.withResolvers<unknown>();
   const received: Uint8Array[] = [];
   const restore: UserMachine['restore'] = async (_, copy) => {
     try {
-      for await (const piece of copy) received.push(piece);
-      ended.resolve('complete');
+      for await (const chunk of copy) received.push(chunk);
+      restoreOutcome.resolve('complete');
     } catch (error) {
-      ended.resolve(error);
+      restoreOutcome.resolve(error);
     }
   };
   const { directory, machine, run, open } = createAdapter({ restore });
   await open();
   await run(() => machine.stage(2, 'store-9-1'));
-  machine.staging.write(firstPiece());
+  machine.staging.write(firstChunk());
   await run(() => machine.flushStage(3));
   expect([received, machine.stagedBytes]).toEqual([[Uint8Array.of(1, 2, 3)], 0]);
   machine.discardStage();
-  expect(await ended.promise).toMatchObject({ code: 'MalformedBytes' });
+  expect(await restoreOutcome.promise).toMatchObject({ code: 'MalformedBytes' });
   await expect.poll(() => readdirSync(directory)).toEqual(['store-0-0']);
   expect(machine.store).toBe('store-0-0');
 });
@@ -113,7 +113,7 @@ test('a restore that fails halfway is reported by the next flush', async () => {
   const { machine, run, open } = createAdapter({ restore });
   await open();
   await run(() => machine.stage(2, 'store-9-1'));
-  machine.staging.write(firstPiece());
+  machine.staging.write(firstChunk());
   expect(await run(() => machine.flushStage(3))).toMatchObject({ type: 'error', code: 'ENOSPC' });
 });
 
@@ -121,6 +121,6 @@ test('a flush that begins after the restore has failed reports that failure too'
   const { machine, run, open } = createAdapter({ restore: () => Promise.reject(NO_SPACE) });
   await open();
   await run(() => machine.stage(2, 'store-9-1'));
-  machine.staging.write(firstPiece());
+  machine.staging.write(firstChunk());
   expect(await run(() => machine.flushStage(3))).toMatchObject({ type: 'error', code: 'ENOSPC' });
 });

@@ -21,12 +21,12 @@ import {
 import { asError } from '../../../base/errors.ts';
 import { syncDirectory } from '../../../storage/disk/sync-directory.ts';
 import { DAMAGED_STORE, isStoreName } from '../../../storage/store-name.ts';
-import { type Applied, Execution, type ExecutionOptions, stateMachineError } from '../execution.ts';
+import { type ApplyOutcome, Execution, type ExecutionOptions, stateMachineError } from '../execution.ts';
 import { type Query, type QueryResult, runQuery } from '../replicated-machine.ts';
 import type { DiskStateMachine, ValueCodec } from '../state-machine.ts';
-import { CopyReceiver, CopySource } from './disk-copy.ts';
+import { DiskSnapshotReceiver, DiskSnapshotSource } from './disk-copy.ts';
 
-const NOTHING_LOST = 'Nothing is lost. Fix the cause and restart.';
+const RESTART_ADVICE = 'Nothing is lost. Fix the cause and restart.';
 
 /** A state machine that detects corruption in its files, and is then replaced by a snapshot from the leader. */
 export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMachine<Command, Result, View> {
@@ -65,20 +65,22 @@ interface OpenState<Command, Result, View> {
   readonly machine: DiskStateMachine<Command, Result, View>;
   readonly execution: Execution<Result>;
   /** The last entry included in a commit. */
-  committed: Position;
+  lastCommitted: Position;
 }
 
-interface Staging<Command, Result, View> {
+interface IncomingSnapshot<Command, Result, View> {
   readonly name: string;
   readonly machine: DiskStateMachine<Command, Result, View>;
-  readonly copy: CopyReceiver;
-  readonly restored: Promise<void>;
+  readonly receiver: DiskSnapshotReceiver;
+  readonly restoreDone: Promise<void>;
 }
 
-export class DiskMachine<Command, Result, View> implements DiskBackedStateMachine<Applied, Query<View>, QueryResult> {
+export class DiskMachine<Command, Result, View>
+  implements DiskBackedStateMachine<ApplyOutcome, Query<View>, QueryResult>
+{
   readonly #options: DiskMachineOptions<Command, Result, View>;
   #openState: OpenState<Command, Result, View> | null = null;
-  #staging: Staging<Command, Result, View> | null = null;
+  #staging: IncomingSnapshot<Command, Result, View> | null = null;
   #stagedState: OpenState<Command, Result, View> | null = null;
   /** Resolves when the restore of a discarded snapshot has stopped writing to its directory. */
   #discardFinished: Promise<unknown> = Promise.resolve();
@@ -96,7 +98,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   /** Name of the state's directory, even if it could not be opened. */
   #storeName = '';
   /** Tracks the state-machine version, which is needed even while no state is open. */
-  #rules: RulesVersion;
+  #rulesVersion: RulesVersion;
   /** Quarantines the corrupt state. Defined only for a self-checking state machine. */
   readonly quarantine?: (token: number) => void;
 
@@ -105,8 +107,8 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     const run = (): never => {
       throw new Error('the state is not open');
     };
-    this.#rules = new Execution<Result>({ ...options, run }).rules;
-    if (options.isSelfChecking === true) this.quarantine = (token) => this.#setAside(token);
+    this.#rulesVersion = new Execution<Result>({ ...options, run }).rules;
+    if (options.isSelfChecking === true) this.quarantine = (token) => this.#quarantineFiles(token);
   }
 
   #asSelfChecking(
@@ -166,14 +168,14 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       await this.#asSelfChecking(machine)?.load(this.#storePath(name));
       const record = machine.open(this.#storePath(name));
       this.#loadingMachine = machine;
-      if (record === null) return { name, machine, execution, committed: { index: 0, term: 0 } };
+      if (record === null) return { name, machine, execution, lastCommitted: { index: 0, term: 0 } };
       const reader = new ByteReader(record);
       const term = reader.varint();
-      execution.adopt(execution.read(reader));
-      return { name, machine, execution, committed: { index: execution.appliedIndex, term } };
+      execution.restore(execution.readRecord(reader));
+      return { name, machine, execution, lastCommitted: { index: execution.appliedIndex, term } };
     } catch (cause) {
       if (cause instanceof PolderError) throw cause;
-      throw stateMachineError('RestoreFailed', 'the state machine failed to open its state', cause, NOTHING_LOST);
+      throw stateMachineError('RestoreFailed', 'the state machine failed to open its state', cause, RESTART_ADVICE);
     }
   }
 
@@ -181,14 +183,14 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.#openState = state;
     this.#loadingMachine = null;
     this.#storeName = state.name;
-    this.#rules = state.execution.rules;
-    this.durable = state.committed;
-    this.#lastTerm = state.committed.term;
+    this.#rulesVersion = state.execution.rules;
+    this.durable = state.lastCommitted;
+    this.#lastTerm = state.lastCommitted.term;
     this.overlayBytes = 0;
   }
 
   /** Moves the corrupt files aside for diagnosis, replacing any that were quarantined earlier. */
-  #setAside(token: number): void {
+  #quarantineFiles(token: number): void {
     for (const machine of [this.#openState?.machine, this.#loadingMachine]) machine?.close();
     this.#openState = null;
     this.#loadingMachine = null;
@@ -220,8 +222,8 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   /** Commits everything applied so far, without syncing it. Throws `CommitFailed`. */
   commit(): void {
-    const { machine, execution, committed } = this.#state;
-    if (execution.appliedIndex === committed.index) return;
+    const { machine, execution, lastCommitted } = this.#state;
+    if (execution.appliedIndex === lastCommitted.index) return;
     const writer = new ByteWriter();
     writer.varint(this.#lastTerm);
     execution.save(writer);
@@ -230,19 +232,19 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     } catch (cause) {
       if (isCorruptStore(cause)) throw cause;
       const description = `the state machine failed to commit its state after entry ${execution.appliedIndex}`;
-      throw stateMachineError('CommitFailed', description, cause, NOTHING_LOST);
+      throw stateMachineError('CommitFailed', description, cause, RESTART_ADVICE);
     }
-    this.#state.committed = { index: execution.appliedIndex, term: this.#lastTerm };
+    this.#state.lastCommitted = { index: execution.appliedIndex, term: this.#lastTerm };
     this.overlayBytes = 0;
   }
 
   checkpoint(token: number): void {
     this.commit();
-    const { machine, committed } = this.#state;
+    const { machine, lastCommitted } = this.#state;
     this.#runOperation(token, async () => {
       await machine.sync?.();
       return () => {
-        this.durable = committed;
+        this.durable = lastCommitted;
       };
     });
   }
@@ -278,45 +280,45 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       const path = this.#storePath(store);
       await rm(path, { recursive: true, force: true });
       await mkdir(path);
-      const [machine, copy] = [this.#options.create(), new CopyReceiver()];
-      const restored = machine.restore(path, copy);
+      const [machine, receiver] = [this.#options.create(), new DiskSnapshotReceiver()];
+      const restoreDone = machine.restore(path, receiver);
       // A failure is reported later, by the operation that awaits `restoreDone`.
-      restored.catch(() => copy.abort());
+      restoreDone.catch(() => receiver.abort());
       return () => {
-        this.#staging = { name: store, machine, copy, restored };
+        this.#staging = { name: store, machine, receiver, restoreDone };
       };
     });
   }
 
-  get #activeStaging(): Staging<Command, Result, View> {
+  get #activeStaging(): IncomingSnapshot<Command, Result, View> {
     assert(this.#staging !== null, 'a copy must be in progress');
     return this.#staging;
   }
 
   get staging(): Pick<SnapshotStage, 'write' | 'whole'> {
-    return this.#activeStaging.copy;
+    return this.#activeStaging.receiver;
   }
 
   get stagedBytes(): number {
-    return this.#staging?.copy.waitingBytes ?? 0;
+    return this.#staging?.receiver.unconsumedBytes ?? 0;
   }
 
   flushStage(token: number): void {
-    const { copy, restored } = this.#activeStaging;
+    const { receiver, restoreDone } = this.#activeStaging;
     this.#runOperation(token, async () => {
       // List `restoreDone` first: once it rejects, both promises are settled, and the race must report the failure.
-      await Promise.race([restored, copy.whenDrained()]);
+      await Promise.race([restoreDone, receiver.whenDrained()]);
       return () => undefined;
     });
   }
 
   finishStage(token: number): void {
-    const { name, machine, copy, restored } = this.#activeStaging;
-    copy.end();
+    const { name, machine, receiver, restoreDone } = this.#activeStaging;
+    receiver.end();
     this.#runOperation(token, async () => {
-      await restored;
+      await restoreDone;
       const state = await this.#load(name, machine);
-      assert(name.startsWith(`store-${state.committed.index}-`), 'the index of a copy must match its name');
+      assert(name.startsWith(`store-${state.lastCommitted.index}-`), 'the index of a copy must match its name');
       return () => {
         this.#stagedState = state;
         this.#loadingMachine = null;
@@ -326,14 +328,14 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   }
 
   discardStage(): void {
-    this.#dropCopy();
+    this.#dropSnapshot();
     this.#removeOtherStores(this.store);
   }
 
-  #dropCopy(): void {
+  #dropSnapshot(): void {
     if (this.#staging !== null) {
-      this.#staging.copy.abort();
-      this.#discardFinished = this.#staging.restored.catch(() => undefined);
+      this.#staging.receiver.abort();
+      this.#discardFinished = this.#staging.restoreDone.catch(() => undefined);
     }
     this.#stagedState?.machine.close();
     this.#staging = null;
@@ -343,7 +345,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   /** Replaces the current state with the staged snapshot. */
   adopt(): void {
     const staged = this.#stagedState;
-    assert(staged !== null && staged.committed.index > this.appliedIndex(), 'a copy must advance the state');
+    assert(staged !== null && staged.lastCommitted.index > this.appliedIndex(), 'a copy must advance the state');
     this.#openState?.machine.close();
     const successor = this.#asSelfChecking(staged.machine);
     if (successor !== undefined) this.#asSelfChecking(this.#openState?.machine)?.onReplaced(successor);
@@ -356,20 +358,20 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   /** The state-machine versions: the initial one, the one agreed by the cluster, and the newest one supported. */
   get rules(): Pick<RulesVersion, 'first' | 'agreed' | 'supported'> {
-    return this.#rules;
+    return this.#rulesVersion;
   }
 
   appliedIndex(): number {
     return this.#openState?.execution.appliedIndex ?? 0;
   }
 
-  apply(entry: Entry): Applied | null {
+  apply(entry: Entry): ApplyOutcome | null {
     this.#lastTerm = entry.term;
     this.overlayBytes += entry.command.length;
-    const { agreed } = this.#rules;
+    const { agreed } = this.#rulesVersion;
     const applied = this.#state.execution.apply(entry);
     // Commit at a version change, because a state machine may store the new version's state elsewhere.
-    if (this.#rules.agreed !== agreed) this.commit();
+    if (this.#rulesVersion.agreed !== agreed) this.commit();
     return applied;
   }
 
@@ -392,11 +394,11 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   openSnapshot(): SnapshotSource {
     this.commit();
-    return new CopySource(this.appliedIndex(), this.#state.machine.copy());
+    return new DiskSnapshotSource(this.appliedIndex(), this.#state.machine.copy());
   }
 
   async close(): Promise<void> {
-    this.#dropCopy();
+    this.#dropSnapshot();
     await Promise.all([this.#discardFinished, this.#operation]);
     for (const machine of [this.#openState?.machine, this.#loadingMachine]) machine?.close();
   }

@@ -56,7 +56,7 @@ class Words implements DiskStateMachine<string, number, readonly string[]> {
 }
 
 let directory = '';
-let running: Replicated<string, number, readonly string[]>[] = [];
+let runningMembers: Replicated<string, number, readonly string[]>[] = [];
 const network = new LocalNetwork();
 const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 /** Short logs, so that a member that was down needs a snapshot. */
@@ -76,17 +76,17 @@ async function start(
     ...extraOptions,
   };
   const member = await startReplicatedOnDisk(options, { sizes });
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
 beforeEach(() => {
   directory = temporaryDirectory();
-  running = [];
+  runningMembers = [];
 });
 
 afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
+  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
 });
 
 it('resumes from its last commit, and replays the rest of the log', async () => {

@@ -7,14 +7,14 @@ import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOp
 import { machineKind } from '../../../storage/disk/state-kind.ts';
 import { jsonCodec, withCopiedInput } from '../codec/codec.ts';
 import { encodeCommand } from '../commands.ts';
-import type { Applied } from '../execution.ts';
+import type { ApplyOutcome } from '../execution.ts';
 import { checkedFactory } from '../machine-factory.ts';
 import {
   type MachineOptions,
   REPLICATED_OPTIONS,
   Replicated,
   UNSUPPORTED_OPTIONS,
-  withSnapshots,
+  withSnapshotOptions,
 } from '../replicated.ts';
 import type { Query, QueryResult } from '../replicated-machine.ts';
 import type { CodecsOption, DiskStateMachine, NotAsync } from '../state-machine.ts';
@@ -34,14 +34,14 @@ export type OnDiskOptions<Command, Result, View> = EmbeddedOptions &
 const { compareStatesMs: _, verifyDeterminism: __, ...OPTIONS } = REPLICATED_OPTIONS;
 
 export interface HostedOnDisk<Command, Result, View> {
-  readonly host: Host<Applied, Query<View>, QueryResult, DiskMachine<Command, Result, View>>;
+  readonly host: Host<ApplyOutcome, Query<View>, QueryResult, DiskMachine<Command, Result, View>>;
   readonly member: Replicated<Command, Result, View>;
   /** Makes the driver check again whether the state is corrupt, and whether it may apply entries. */
   readonly wake: () => void;
 }
 
 /** Starts the member, but leaves calling `host.begin` to the caller. */
-export async function hostOnDisk<Command, Result, View>(
+export async function startOnDiskHost<Command, Result, View>(
   options: OnDiskOptions<Command, Result, View>,
   environment: MemberEnvironment = {},
   { isSelfChecking = false } = {},
@@ -64,14 +64,14 @@ export async function hostOnDisk<Command, Result, View>(
     const machine = new DiskMachine({ create, commands, results, version, skips, directory, deliver, isSelfChecking });
     return { machine, durable: machine, revision: () => machine.appliedIndex(), close: () => machine.close() };
   };
-  const host = await Host.start<Applied, Query<View>, QueryResult, DiskMachine<Command, Result, View>>(
+  const host = await Host.start<ApplyOutcome, Query<View>, QueryResult, DiskMachine<Command, Result, View>>(
     { ...resolved, state: machineKind(options.stateName), skips },
     createHosted,
-    withSnapshots(options, environment),
+    withSnapshotOptions(options, environment),
   );
-  const rules = { codec: codecs.command, check: options.check, isCommandRequired: true };
+  const encodingOptions = { codec: codecs.command, check: options.check, isCommandRequired: true };
   const member = new Replicated<Command, Result, View>(host, {
-    encode: (command) => encodeCommand(command, rules),
+    encode: (command) => encodeCommand(command, encodingOptions),
     decode: (result) => results.decode(result),
   });
   return { host, member, wake };
@@ -85,7 +85,7 @@ export async function startReplicatedOnDisk<Command, Result, View>(
   options: OnDiskOptions<Command, Result, View>,
   environment: MemberEnvironment = {},
 ): Promise<Replicated<Command, Result, View>> {
-  const { host, member } = await hostOnDisk(options, environment);
+  const { host, member } = await startOnDiskHost(options, environment);
   await host.begin();
   return member;
 }

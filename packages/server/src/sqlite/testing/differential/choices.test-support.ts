@@ -61,23 +61,23 @@ export const FEATURES = Object.keys(FEATURE_PROBABILITIES) as Feature[];
 const WORDS = ['apple', 'berry', 'cherry', 'date', 'elder', 'fig', 'grape', 'äpfel'];
 
 export class Choices extends SeededRandom {
-  readonly #enabled: ReadonlySet<Feature>;
+  readonly #enabledFeatures: ReadonlySet<Feature>;
 
   constructor(seed: number, disabled: readonly string[]) {
     super(seed);
-    this.#enabled = new Set(
+    this.#enabledFeatures = new Set(
       FEATURES.filter((feature) => this.chance(FEATURE_PROBABILITIES[feature]) && !disabled.includes(feature)),
     );
   }
 
   isEnabled(feature: Feature): boolean {
-    return this.#enabled.has(feature);
+    return this.#enabledFeatures.has(feature);
   }
 
   /** Decides whether to use a feature here, and if so appends it to `usedFeatures`. */
-  maybeUse(feature: Feature, probability: number, used: Feature[]): boolean {
+  maybeUse(feature: Feature, probability: number, usedFeatures: Feature[]): boolean {
     const isUsed = this.chance(probability) && this.isEnabled(feature);
-    if (isUsed) used.push(feature);
+    if (isUsed) usedFeatures.push(feature);
     return isUsed;
   }
 

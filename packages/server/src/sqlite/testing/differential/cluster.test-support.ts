@@ -6,9 +6,9 @@ import { waitFor } from '@polder/test-support/waiting';
 import { LocalNetwork } from '../../../index.ts';
 import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite, type Sql } from '../../index.ts';
 import { reportsDamage } from '../member-log.ts';
-import { JOURNAL } from './contents.test-support.ts';
+import { JOURNAL_TABLE } from './contents.test-support.ts';
 import type { Call, Fault } from './scenario.test-support.ts';
-import { definedCounters, runAsyncScript, runScript, type Script } from './script.test-support.ts';
+import { pickDefinedCounters, runAsyncScript, runScript, type Script } from './script.test-support.ts';
 
 /** Timeout of every call. A call that times out counts as a hang. */
 export const CALL_OPTIONS = { timeoutMs: 60_000 };
@@ -22,25 +22,27 @@ const SIZES = { snapshotEntries: 200, trailingEntries: 4 };
  * Appends a call to the journal, a table that records the commit order of each round of concurrent calls. It fails once
  * the round is closed, so that a call with an unknown outcome cannot take effect later.
  */
-const RECORD_CALL = `update ${JOURNAL} set calls = case round when ? then json_insert(calls, '$[#]', cast(? as integer)) end`;
+const RECORD_CALL = `update ${JOURNAL_TABLE} set calls = case round when ? then json_insert(calls, '$[#]', cast(? as integer)) end`;
 
 /** Identifies one of several concurrent calls in the journal. */
-export type Ticket = [round: number, call: number];
+export type JournalKey = [round: number, call: number];
 
 export class Member {
   readonly db: ReplicatedSqlite;
   /** Starts the next round, and returns the calls that took effect in the current round, in commit order. */
   readonly closeRound: (round: number) => Promise<number[]>;
   /** `common` has the same version on all members. `own` has a different version on each member. */
-  readonly #transactions: Record<'common' | 'own', (script: Script, ticket: Ticket | null) => Promise<unknown>>;
+  readonly #transactions: Record<'common' | 'own', (script: Script, journalKey: JournalKey | null) => Promise<unknown>>;
 
   constructor(db: ReplicatedSqlite) {
-    const run = (sql: Sql, script: Script, ticket: Ticket | null): unknown => {
-      if (ticket !== null) sql.prepare(RECORD_CALL).run(...ticket);
+    const run = (sql: Sql, script: Script, journalKey: JournalKey | null): unknown => {
+      if (journalKey !== null) sql.prepare(RECORD_CALL).run(...journalKey);
       return script.isAsync ? runAsyncScript(sql, script) : runScript(sql, script);
     };
     const closeRound = db.transaction('closeRound', (sql, round: number) => {
-      sql.prepare(`update ${JOURNAL} set round = round + 1, closed = calls, calls = '[]' where round = ?`).run(round);
+      sql
+        .prepare(`update ${JOURNAL_TABLE} set round = round + 1, closed = calls, calls = '[]' where round = ?`)
+        .run(round);
       return readJournal(sql, 'closed');
     });
     this.db = db;
@@ -51,27 +53,27 @@ export class Member {
     };
   }
 
-  async call({ api, script, features }: Call, ticket: Ticket | null = null): Promise<unknown> {
+  async call({ api, script, features }: Call, journalKey: JournalKey | null = null): Promise<unknown> {
     if (api === 'transaction')
-      return this.#transactions[features.includes('mixedVersions') ? 'own' : 'common'](script, ticket);
+      return this.#transactions[features.includes('mixedVersions') ? 'own' : 'common'](script, journalKey);
     const boundStatements = script.statements.map(({ text, values = [] }) => ({ text, values, readBigInts: true }));
     const options = { ...CALL_OPTIONS, readBigInts: true };
     if (api === 'query')
       return Promise.all(boundStatements.map(({ text, values }) => this.db.query(text, values, options)));
-    const record = ticket === null ? [] : [{ text: RECORD_CALL, values: ticket }];
+    const journalWrites = journalKey === null ? [] : [{ text: RECORD_CALL, values: journalKey }];
     const results =
       api === 'batch'
-        ? (await this.db.batch([...record, ...boundStatements], CALL_OPTIONS)).slice(record.length)
+        ? (await this.db.batch([...journalWrites, ...boundStatements], CALL_OPTIONS)).slice(journalWrites.length)
         : await Promise.all(boundStatements.map(({ text, values }) => this.db.execute(text, values, options)));
     return script.statements.map((statement, index) => {
       const result = results[index];
-      return result && { columns: result.columns, rows: result.rows, ...definedCounters(statement, result) };
+      return result && { columns: result.columns, rows: result.rows, ...pickDefinedCounters(statement, result) };
     });
   }
 }
 
 export function readJournal(sql: Sql, column: 'calls' | 'closed'): number[] {
-  return JSON.parse(String(sql.prepare(`select ${column} from ${JOURNAL}`).get()?.[column])) as number[];
+  return JSON.parse(String(sql.prepare(`select ${column} from ${JOURNAL_TABLE}`).get()?.[column])) as number[];
 }
 
 export class Cluster {
@@ -83,7 +85,7 @@ export class Cluster {
   /** The current round of the journal. */
   round = 0;
   readonly #onCrash: (error: Error) => void;
-  readonly #running = new Map<string, Member>();
+  readonly #runningMembers = new Map<string, Member>();
   #directory = temporaryDirectory();
   #network = new LocalNetwork();
   /** The member that is stopped or partitioned. There is at most one, so a majority remains. */
@@ -99,8 +101,8 @@ export class Cluster {
   async start(): Promise<void> {
     await this.heal();
     const columns = 'round integer primary key, calls text not null, closed text';
-    const create = `create table ${JOURNAL} (${columns}); insert into ${JOURNAL} values (0, '[]', '[]')`;
-    await this.member(0).db.migrate(create, CALL_OPTIONS);
+    const create = `create table ${JOURNAL_TABLE} (${columns}); insert into ${JOURNAL_TABLE} values (0, '[]', '[]')`;
+    await this.pickMember(0).db.migrate(create, CALL_OPTIONS);
     await this.#writeThroughEachMember();
   }
 
@@ -111,23 +113,23 @@ export class Cluster {
 
   /** The members that are running and can reach a majority. */
   get availableMembers(): Member[] {
-    return MEMBERS.flatMap(({ name }) => (name === this.#faultyMember ? [] : (this.#running.get(name) ?? [])));
+    return MEMBERS.flatMap(({ name }) => (name === this.#faultyMember ? [] : (this.#runningMembers.get(name) ?? [])));
   }
 
-  member(index: number, except: Member | null = null): Member {
+  pickMember(index: number, except: Member | null = null): Member {
     const members = this.availableMembers.filter((member) => member !== except);
     return members[index % members.length] as Member;
   }
 
   /** Returns the member that a fault will hit. Call `injectFault` next. */
-  async prepare({ type, target }: Fault): Promise<Member> {
+  async prepareFault({ type, target }: Fault): Promise<Member> {
     if (type === 'memberStop' || type === 'partition') await this.heal();
     const leader = await this.#waitForLeader();
-    return target === 0 ? leader : this.member(target, leader);
+    return target === 0 ? leader : this.pickMember(target, leader);
   }
 
   /** Injects the fault. A stop or partition lasts until `heal`. */
-  async inject({ type }: Fault, { db }: Member): Promise<void> {
+  async injectFault({ type }: Fault, { db }: Member): Promise<void> {
     if (type === 'snapshot') {
       await Promise.all(this.availableMembers.map((member) => member.db.snapshot(CALL_OPTIONS)));
     } else if (type === 'leaderTransfer') {
@@ -139,7 +141,7 @@ export class Cluster {
       this.#network.cut(db.name);
     } else {
       this.#faultyMember = db.name;
-      this.#running.delete(db.name);
+      this.#runningMembers.delete(db.name);
       // Disconnect the member first, so that it sends nothing while it closes.
       this.#network.cut(db.name);
       await db.close({ handOver: false });
@@ -151,15 +153,20 @@ export class Cluster {
     this.#network.heal();
     this.#faultyMember = null;
     await Promise.all(
-      MEMBERS.filter(({ name }) => !this.#running.has(name)).map(({ name }) => this.#startMember(name)),
+      MEMBERS.filter(({ name }) => !this.#runningMembers.has(name)).map(({ name }) => this.#startMember(name)),
     );
   }
 
   async #startMember(name: string): Promise<void> {
-    const placement = { name, members: MEMBERS, network: this.#network, dataDirectory: join(this.#directory, name) };
+    const memberOptions = {
+      name,
+      members: MEMBERS,
+      network: this.#network,
+      dataDirectory: join(this.#directory, name),
+    };
     const logTo = { write: (line: string) => void (reportsDamage(line) && this.#onCrash(new Error(line))) };
-    const db = await replicatedSqlite({ ...placement, timing: TIMING, logLevel: 'warn', logTo }, { sizes: SIZES });
-    this.#running.set(name, new Member(db));
+    const db = await replicatedSqlite({ ...memberOptions, timing: TIMING, logLevel: 'warn', logTo }, { sizes: SIZES });
+    this.#runningMembers.set(name, new Member(db));
     void db.stopped.then((cause) => {
       if (cause !== null) this.#onCrash(new Error(`Member ${name} stopped: ${cause.message}`, { cause }));
     });
@@ -192,8 +199,8 @@ export class Cluster {
   }
 
   async #closeMembers(): Promise<void> {
-    const members = [...this.#running.values()];
-    this.#running.clear();
+    const members = [...this.#runningMembers.values()];
+    this.#runningMembers.clear();
     await Promise.all(members.map(({ db }) => db.close({ handOver: false })));
   }
 

@@ -4,7 +4,7 @@ import { canonicalize } from './script.test-support.ts';
 import { NOISE_COLUMN } from './special-objects.test-support.ts';
 
 /** The table in which concurrent calls record their order. It exists in the cluster, but not in the oracle. */
-export const JOURNAL = 'journal';
+export const JOURNAL_TABLE = 'journal';
 
 export interface Contents {
   /** One line per row and per schema object. These lines must match those of plain SQLite. */
@@ -17,16 +17,16 @@ export interface Contents {
   readonly integrity: string;
 }
 
-const IS_GENERATED = `name not glob 'polder_*' and name not glob 'sqlite_*' and name <> '${JOURNAL}'`;
-const SCHEMA = `select type, name, tbl_name, sql from sqlite_schema where ${IS_GENERATED} order by name`;
-const TABLES = `select name, type, wr from pragma_table_list
-  where schema = 'main' and type <> 'view' and (${IS_GENERATED} or name in ('sqlite_sequence', 'sqlite_stat1')) order by name`;
+const IS_SCENARIO_OBJECT = `name not glob 'polder_*' and name not glob 'sqlite_*' and name <> '${JOURNAL_TABLE}'`;
+const SELECT_SCHEMA = `select type, name, tbl_name, sql from sqlite_schema where ${IS_SCENARIO_OBJECT} order by name`;
+const SELECT_TABLES = `select name, type, wr from pragma_table_list
+  where schema = 'main' and type <> 'view' and (${IS_SCENARIO_OBJECT} or name in ('sqlite_sequence', 'sqlite_stat1')) order by name`;
 
 export function readContents(sql: Sql): Contents {
   const queryAll = (text: string) => sql.prepare(text, { readBigInts: true }).all();
-  const logical = [...queryAll(SCHEMA), ...queryAll('select * from pragma_user_version')].map(canonicalize);
+  const logical = [...queryAll(SELECT_SCHEMA), ...queryAll('select * from pragma_user_version')].map(canonicalize);
   const physical: string[] = [];
-  for (const { name, type, wr } of queryAll(TABLES)) {
+  for (const { name, type, wr } of queryAll(SELECT_TABLES)) {
     const table = String(name);
     for (const { [NOISE_COLUMN]: noise, ...row } of queryAll(selectAll(table, wr === 0n))) {
       (type === 'shadow' ? physical : logical).push(`${table} ${canonicalize(row)}`);
@@ -45,15 +45,15 @@ function selectAll(table: string, hasRowid: boolean): string {
 
 /** Returns the statements that remove what a scenario has created. They work with foreign keys on and off. */
 export function buildCleanupStatements(sql: Sql): string[] {
-  const names = (text: string) =>
+  const queryNames = (text: string) =>
     sql
       .prepare(text)
       .all()
       .map(({ name }) => String(name));
   const namesOfType = (type: string) =>
-    names(`select name from sqlite_schema where type = '${type}' and ${IS_GENERATED}`);
-  const tables = names(
-    `select name from (${TABLES}) where type <> 'shadow' and name <> 'sqlite_sequence' order by name desc`,
+    queryNames(`select name from sqlite_schema where type = '${type}' and ${IS_SCENARIO_OBJECT}`);
+  const tables = queryNames(
+    `select name from (${SELECT_TABLES}) where type <> 'shadow' and name <> 'sqlite_sequence' order by name desc`,
   );
   return [
     ...namesOfType('trigger').map((name) => `drop trigger ${name}`),

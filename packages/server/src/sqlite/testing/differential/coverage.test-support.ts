@@ -10,18 +10,18 @@ export class Coverage {
   /** The extended result codes of SQLite's errors. */
   readonly errcodes = new Set<unknown>();
   readonly migrations = { applied: 0, failed: 0, brokeForeignKey: 0 };
-  statements = 0;
-  committedStatements = 0;
+  statementCount = 0;
+  committedCount = 0;
 
   addCall({ script, features }: Call, expected: ExpectedOutcome): void {
-    this.statements += script.statements.length;
+    this.statementCount += script.statements.length;
     for (const feature of features) this.features.add(feature);
     if ('errors' in expected) return void this.errcodes.add(expected.errors[0]?.errcode);
     for (const [index, statement] of script.statements.entries()) {
       const error = (expected.value as ({ error?: Failure } | undefined)[])[index]?.error;
       if (error !== undefined) this.errcodes.add(error.errcode);
       else {
-        this.committedStatements++;
+        this.committedCount++;
         for (const feature of statement.features) this.features.add(feature);
       }
     }

@@ -17,8 +17,8 @@ import { ScenarioRun } from './scenario-run.test-support.ts';
 
 const { POLDER_SEED, POLDER_SEEDS, POLDER_WITHOUT } = process.env;
 const FIRST_SEED = Number(POLDER_SEED ?? 1);
-const SEEDS = Number(POLDER_SEEDS ?? (POLDER_SEED === undefined ? 40 : 1));
-const DISABLED = POLDER_WITHOUT?.split(',') ?? [];
+const SEED_COUNT = Number(POLDER_SEEDS ?? (POLDER_SEED === undefined ? 40 : 1));
+const DISABLED_FEATURES = POLDER_WITHOUT?.split(',') ?? [];
 /**
  * Seeds share a cluster, because starting a cluster takes longer than running a scenario. Each scenario first drops the
  * previous scenario's tables.
@@ -26,7 +26,8 @@ const DISABLED = POLDER_WITHOUT?.split(',') ?? [];
 const SEEDS_PER_CLUSTER = 50;
 const MAX_FAILURES = 20;
 /** Fewer than 200 seeds may miss a rare feature, but the default 40 seeds are known to cover them all. */
-const IS_REPRESENTATIVE = DISABLED.length === 0 && (SEEDS >= 200 || (FIRST_SEED === 1 && SEEDS >= 40));
+const MUST_COVER_ALL_FEATURES =
+  DISABLED_FEATURES.length === 0 && (SEED_COUNT >= 200 || (FIRST_SEED === 1 && SEED_COUNT >= 40));
 /** Extended result codes, from https://www.sqlite.org/rescode.html. */
 const ERRCODES = {
   error: 1,
@@ -58,9 +59,9 @@ async function runOnOneCluster(first: number, end: number, coverage: Coverage): 
     for (let seed = first; seed < end; seed++) {
       const run = new ScenarioRun(seed, cluster, coverage);
       try {
-        await Promise.race([cluster.crashed, run.run(generateScenario(seed, DISABLED))]);
+        await Promise.race([cluster.crashed, run.run(generateScenario(seed, DISABLED_FEATURES))]);
       } catch (error) {
-        const steps = (SEEDS === 1 ? run.trace : run.trace.slice(-1)).join('\n');
+        const steps = (SEED_COUNT === 1 ? run.trace : run.trace.slice(-1)).join('\n');
         const replay = `POLDER_SEED=${seed}, or on the same cluster with POLDER_SEED=${first} POLDER_SEEDS=${seed - first + 1}`;
         return [seed + 1, [`Seed ${seed}: ${(error as Error).message}\n${steps}\nRerun it with ${replay}.`]];
       }
@@ -73,25 +74,28 @@ async function runOnOneCluster(first: number, end: number, coverage: Coverage): 
   }
 }
 
-it(`a cluster under faults behaves like plain SQLite, in ${SEEDS} generated scenarios`, {
-  timeout: 240_000 + SEEDS * 10_000,
+it(`a cluster under faults behaves like plain SQLite, in ${SEED_COUNT} generated scenarios`, {
+  timeout: 240_000 + SEED_COUNT * 10_000,
 }, async () => {
-  expect(FEATURES, 'POLDER_WITHOUT must list known features').toEqual(expect.arrayContaining(DISABLED));
+  expect(FEATURES, 'POLDER_WITHOUT must list known features').toEqual(expect.arrayContaining(DISABLED_FEATURES));
   const coverage = new Coverage();
   const failures: string[] = [];
-  const end = FIRST_SEED + SEEDS;
+  const end = FIRST_SEED + SEED_COUNT;
   for (let seed = FIRST_SEED; seed < end && failures.length < MAX_FAILURES; ) {
     const [next, reports] = await runOnOneCluster(seed, Math.min(end, seed + SEEDS_PER_CLUSTER), coverage);
     for (const report of reports) console.error(report);
     failures.push(...reports.map((report) => report.split('\n')[0] ?? ''));
     seed = next;
   }
-  const { statements, committedStatements, migrations } = coverage;
-  console.info(`${SEEDS} seeds, ${committedStatements} of ${statements} statements committed; migrations:`, migrations);
+  const { statementCount, committedCount, migrations } = coverage;
+  console.info(
+    `${SEED_COUNT} seeds, ${committedCount} of ${statementCount} statements committed; migrations:`,
+    migrations,
+  );
   expect(failures).toEqual([]);
-  if (!IS_REPRESENTATIVE) return;
+  if (!MUST_COVER_ALL_FEATURES) return;
   expect(FEATURES.filter((feature) => !coverage.features.has(feature))).toEqual([]);
   expect([...coverage.errcodes]).toEqual(expect.arrayContaining(Object.values(ERRCODES)));
   expect(Object.values(migrations)).not.toContain(0);
-  expect(committedStatements / statements).toBeGreaterThan(0.6);
+  expect(committedCount / statementCount).toBeGreaterThan(0.6);
 });

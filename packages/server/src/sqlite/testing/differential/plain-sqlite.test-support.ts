@@ -4,10 +4,10 @@ import type { Sql, StatementOptions } from '../../index.ts';
 import type { Call } from './scenario.test-support.ts';
 import {
   canonicalize,
-  definedCounters,
   type Failure,
   type GeneratedStatement,
   type Outcome,
+  pickDefinedCounters,
   runScript,
   toFailure,
 } from './script.test-support.ts';
@@ -84,18 +84,18 @@ export class PlainSqlite {
     return {
       columns,
       rows,
-      ...definedCounters(statement, counters.get() as { changes: bigint; lastInsertRowid: bigint }),
+      ...pickDefinedCounters(statement, counters.get() as { changes: bigint; lastInsertRowid: bigint }),
     };
   }
 
   /** Returns SQLite's error, an empty object if the migration breaks a foreign key, or null if it succeeds. */
   migrate(statements: readonly string[]): Partial<Failure> | null {
-    const violations = (): string[] =>
+    const listViolations = (): string[] =>
       this.#prepare('pragma foreign_key_check', { readBigInts: true }).all().map(canonicalize);
     const run = (): void => {
-      const before = new Set(violations());
+      const before = new Set(listViolations());
       for (const text of statements) this.#database.exec(text);
-      if (violations().some((violation) => !before.has(violation))) throw expectedFailure({});
+      if (listViolations().some((violation) => !before.has(violation))) throw expectedFailure({});
     };
     try {
       this.#transact(run, 'off');

@@ -12,7 +12,7 @@ import { canonicalize, captureOutcome, type Outcome } from './script.test-suppor
 /** The result of a read made while calls were in flight. */
 interface Observation {
   /** The calls that had taken effect. */
-  readonly order: readonly number[];
+  readonly commitOrder: readonly number[];
   readonly rows: unknown;
 }
 
@@ -51,7 +51,7 @@ export class ScenarioRun {
     this.trace.push(`-- schema, by ${definedBy}\n${toSql(definitions)}`);
     const failure = this.#oracle.migrate(definitions);
     if (failure !== null) throw new Error(`The generated schema is invalid: ${failure.message}`);
-    const member = this.#cluster.member(this.#seed);
+    const member = this.#cluster.pickMember(this.#seed);
     const statements = [...(await member.db.read(buildCleanupStatements, CALL_OPTIONS)), ...definitions];
     if (definedBy === 'migration')
       return member.db.migrate(`-- seed ${this.#seed}\n${toSql(statements)}`, CALL_OPTIONS);
@@ -63,7 +63,7 @@ export class ScenarioRun {
       features: [],
     } as const;
     const script = { statements: [statement], ending: 'return', isAsync: false } as const;
-    const outcome = await captureOutcome(member.call({ api: 'transaction', script, member: 0, features: [] }));
+    const outcome = await captureOutcome(member.call({ api: 'transaction', script, memberIndex: 0, features: [] }));
     if (!isResultLost(outcome)) assertExpected('The schema', outcome, { value: [undefined] });
   }
 
@@ -73,7 +73,7 @@ export class ScenarioRun {
     if (step.type === 'migration') return this.#migrate(step);
     this.trace.push(`-- ${step.type}`);
     if (step.type === 'compare') return this.#compareContents();
-    const member = this.#cluster.member(step.member);
+    const member = this.#cluster.pickMember(step.member);
     if (step.type === 'restore') await this.#cluster.restore(member);
     else {
       await member.db.vacuum(CALL_OPTIONS);
@@ -84,7 +84,7 @@ export class ScenarioRun {
 
   async #call(call: Call): Promise<void> {
     this.trace.push(describeCall(call));
-    const outcome = await captureOutcome(this.#cluster.member(call.member).call(call));
+    const outcome = await captureOutcome(this.#cluster.pickMember(call.memberIndex).call(call));
     const expected = this.#oracle.call(call);
     this.#coverage.addCall(call, expected);
     if (!isResultLost(outcome)) assertExpected('The call', outcome, expected);
@@ -93,11 +93,11 @@ export class ScenarioRun {
   /** Injects the fault while `work` runs. `work` gets the member that will stop or be partitioned, if any. */
   async #withFault<Value>(fault: Fault | null, work: (victim: Member | null) => Promise<Value>): Promise<Value> {
     if (fault === null) return work(null);
-    const target = await this.#cluster.prepare(fault);
+    const target = await this.#cluster.prepareFault(fault);
     this.trace.push(`-- during the next step: ${fault.type} at ${target.db.name} (${target.db.status().role})`);
     const [value] = await Promise.all([
       work(fault.type === 'memberStop' || fault.type === 'partition' ? target : null),
-      sleep(fault.delayMs).then(() => this.#cluster.inject(fault, target)),
+      sleep(fault.delayMs).then(() => this.#cluster.injectFault(fault, target)),
     ]);
     this.#coverage.features.add(fault.type);
     return value;
@@ -106,25 +106,26 @@ export class ScenarioRun {
   async #callConcurrently({ calls, read, fault }: ConcurrentStep): Promise<void> {
     const cluster = this.#cluster;
     const round = cluster.round++;
-    const request = async (call: Call, index: number, victim: Member | null): Promise<Response> => {
+    const sendCall = async (call: Call, index: number, victim: Member | null): Promise<Response> => {
       // Avoid a partitioned member, which would respond only after the step.
-      const member = cluster.member(call.member, fault?.type === 'partition' ? victim : null);
+      const member = cluster.pickMember(call.memberIndex, fault?.type === 'partition' ? victim : null);
       const outcome = await captureOutcome(member.call(call, [round, index]));
       const isInterrupted = member === victim && 'error' in outcome && INTERRUPTED_CODES.includes(outcome.error.code);
       if (isInterrupted || isResultLost(outcome)) return { call, outcome: null, observation: null };
-      const observation = await cluster
-        .member(call.member + 1, victim)
-        .db.read(
-          (sql) => ({ order: readJournal(sql, 'calls'), rows: sql.prepare(read.text, { readBigInts: true }).all() }),
-          CALL_OPTIONS,
-        );
+      const observation = await cluster.pickMember(call.memberIndex + 1, victim).db.read(
+        (sql) => ({
+          commitOrder: readJournal(sql, 'calls'),
+          rows: sql.prepare(read.text, { readBigInts: true }).all(),
+        }),
+        CALL_OPTIONS,
+      );
       return { call, outcome, observation };
     };
     const responses = await this.#withFault(fault, (victim) => {
       this.trace.push(calls.map((call, index) => describeCall(call, `concurrent call ${index}: `)).join('\n'));
-      return Promise.all(calls.map((call, index) => request(call, index, victim)));
+      return Promise.all(calls.map((call, index) => sendCall(call, index, victim)));
     });
-    const closeRound = () => cluster.member(round).closeRound(round);
+    const closeRound = () => cluster.pickMember(round).closeRound(round);
     const order = await retryOn(closeRound, ({ code }) => code === 'ResultLost');
     this.trace[this.trace.length - 1] += `\n-- committed in the order ${canonicalize(order)}`;
     assertOrder(responses, order);
@@ -136,7 +137,7 @@ export class ScenarioRun {
    * Replays the calls on plain SQLite in commit order. A failed call has no position in that order, so it counts as
    * correct if plain SQLite fails in the same way at any position.
    */
-  #replay(responses: readonly Response[], order: readonly number[], read: string): void {
+  #replay(responses: readonly Response[], order: readonly number[], readSql: string): void {
     const unexplainedFailures = new Set(responses.filter(({ outcome }) => outcome !== null && 'error' in outcome));
     for (let position = 0; position <= order.length; position++) {
       for (const response of unexplainedFailures) {
@@ -148,9 +149,9 @@ export class ScenarioRun {
         }
       }
       for (const { observation } of responses) {
-        if (observation?.order.length !== position) continue;
-        const value = this.#oracle.sql.prepare(read, { readBigInts: true }).all();
-        assertExpected(`After ${position} calls, "${read}"`, { value: observation.rows }, { value });
+        if (observation?.commitOrder.length !== position) continue;
+        const value = this.#oracle.sql.prepare(readSql, { readBigInts: true }).all();
+        assertExpected(`After ${position} calls, "${readSql}"`, { value: observation.rows }, { value });
       }
       const next = responses[order[position] ?? -1];
       if (next === undefined) break;
@@ -170,7 +171,7 @@ export class ScenarioRun {
     const migration = toMigration(step, `seed-${this.#seed}-step-${this.trace.length}`);
     const outcomes = await this.#withFault(step.fault, (victim) => {
       this.trace.push(`-- migration (${step.form}) at ${step.members.length} members\n${toSql(step.statements)}`);
-      const members = step.members.map((index) => this.#cluster.member(index, victim));
+      const members = step.members.map((index) => this.#cluster.pickMember(index, victim));
       return Promise.all(members.map(({ db }) => captureOutcome(db.migrate(migration, CALL_OPTIONS))));
     });
     const failure = this.#oracle.migrate(step.statements);
@@ -239,9 +240,9 @@ function assertOrder(responses: readonly Response[], order: readonly number[]): 
       throw new Error(`Call ${index} took effect ${times} times, with the outcome ${canonicalize(outcome)}.`);
     }
     if (observation === null) continue;
-    const isPrefix = observation.order.every((call, position) => order[position] === call);
-    if (!isPrefix || observation.order.includes(index) !== hasSucceeded) {
-      throw new Error(`A read after call ${index} saw the calls ${canonicalize(observation.order)}.`);
+    const isPrefix = observation.commitOrder.every((call, position) => order[position] === call);
+    if (!isPrefix || observation.commitOrder.includes(index) !== hasSucceeded) {
+      throw new Error(`A read after call ${index} saw the calls ${canonicalize(observation.commitOrder)}.`);
     }
   }
 }

@@ -9,7 +9,7 @@ export interface Call {
   readonly api: 'transaction' | 'batch' | 'execute' | 'query';
   readonly script: Script;
   /** An index into the available members. */
-  readonly member: number;
+  readonly memberIndex: number;
   /**
    * With `mixedVersions`, each member has a different version of the transaction, so followers execute their own calls.
    */
@@ -80,14 +80,16 @@ class ScenarioGenerator {
   generate(): Scenario {
     const choices = this.#choices;
     const audit = `create table audit (${choices.isEnabled('keyless') ? '' : 'id integer primary key, '}event, subject)`;
-    const initialInserts = this.#tables.map((table) => this.#createCall([table.fill(), table.insert()], 'transaction'));
+    const initialInserts = this.#tables.map((table) =>
+      this.#createCall([table.generateBulkInsert(), table.generateInsert()], 'transaction'),
+    );
     const steps = choices.list(10, 16, () => this.#generateStep());
-    const insert = (step: Step): void => void steps.splice(choices.below(steps.length), 0, step);
+    const insertAtRandom = (step: Step): void => void steps.splice(choices.below(steps.length), 0, step);
     if (choices.isEnabled('migration'))
-      for (const step of choices.list(1, 2, () => this.#generateMigration())) insert(step);
+      for (const step of choices.list(1, 2, () => this.#generateMigration())) insertAtRandom(step);
     for (const type of ['vacuum', 'restore'] as const)
-      if (choices.isEnabled(type)) insert({ type, member: choices.below(3) });
-    if (choices.chance(0.3)) insert({ type: 'compare' });
+      if (choices.isEnabled(type)) insertAtRandom({ type, member: choices.below(3) });
+    if (choices.chance(0.3)) insertAtRandom({ type: 'compare' });
     return {
       definitions: [audit, ...this.#objects.flatMap(({ definitions }) => definitions)],
       definedBy: choices.isEnabled('transactionalDdl') ? 'transaction' : 'migration',
@@ -124,16 +126,16 @@ class ScenarioGenerator {
   #createCall(generated: readonly GeneratedStatement[], api: Call['api']): Call {
     const choices = this.#choices;
     const features: Feature[] = api === 'transaction' ? [] : [api];
-    const use = (feature: Feature, probability: number): boolean =>
+    const maybeUse = (feature: Feature, probability: number): boolean =>
       api === 'transaction' && choices.maybeUse(feature, probability, features);
-    const catchesErrors = use('caughtError', 0.5);
+    const catchesErrors = maybeUse('caughtError', 0.5);
     const statements = generated.map((each) => ({ ...each, method: this.#pickMethod(each), isCaught: catchesErrors }));
     let ending: Script['ending'] = 'return';
-    if (use('thrownError', 0.08)) ending = 'throw';
-    else if (use('lateStatement', 0.1)) ending = choices.pick(['await', 'leak']);
-    const isAsync = ending === 'await' || use('asyncFunction', 0.4);
-    use('mixedVersions', 0.4);
-    return { api, script: { statements, ending, isAsync }, member: choices.below(3), features };
+    if (maybeUse('thrownError', 0.08)) ending = 'throw';
+    else if (maybeUse('lateStatement', 0.1)) ending = choices.pick(['await', 'leak']);
+    const isAsync = ending === 'await' || maybeUse('asyncFunction', 0.4);
+    maybeUse('mixedVersions', 0.4);
+    return { api, script: { statements, ending, isAsync }, memberIndex: choices.below(3), features };
   }
 
   #pickMethod({ kind, features, values = [] }: GeneratedStatement): ScriptStatement['method'] {
@@ -167,7 +169,8 @@ class ScenarioGenerator {
         ...end.map(toStatement),
       ];
     }
-    if (choices.maybeUse('transactionalDdl', 0.05, features)) return [...table.alter().map(toStatement), table.read()];
+    if (choices.maybeUse('transactionalDdl', 0.05, features))
+      return [...table.generateAlter().map(toStatement), table.generateRead()];
     if (choices.maybeUse('temporaryTable', 0.05, features)) {
       return [
         `create temp table if not exists picked as select id from ${table.name} order by id limit 2`,
@@ -181,18 +184,18 @@ class ScenarioGenerator {
         'recursive_triggers = on',
         `user_version = ${choices.below(99)}`,
       ]);
-      return [toStatement(`pragma ${pragma}`), table.write()];
+      return [toStatement(`pragma ${pragma}`), table.generateWrite()];
     }
     if (choices.chance(0.01)) return [{ text: choices.pick(INVALID_STATEMENTS), kind: 'read', features }];
     return [choices.chance(0.2) ? this.#generateRead() : this.#generateWrite()];
   }
 
   #generateWrite(): GeneratedStatement {
-    return this.#choices.pick([...this.#tables, ...this.#objects]).write();
+    return this.#choices.pick([...this.#tables, ...this.#objects]).generateWrite();
   }
 
   #generateRead(): GeneratedStatement {
-    return this.#choices.pick(this.#objects).read();
+    return this.#choices.pick(this.#objects).generateRead();
   }
 
   #generateMigration(): MigrationStep {
@@ -200,9 +203,9 @@ class ScenarioGenerator {
     const generatePart = (): string[] => {
       const table = choices.pick(this.#tables);
       return choices.pick([
-        () => table.alter(),
-        () => table.alter(),
-        () => table.rebuild(),
+        () => table.generateAlter(),
+        () => table.generateAlter(),
+        () => table.generateRebuild(),
         () => [inlineValues(this.#generateWrite())],
         () => [inlineValues(this.#generateWrite())],
         // Nothing cascades in a migration, so these two break foreign keys if the table has any.

@@ -76,14 +76,14 @@ function callMethod(sql: Sql, statement: ScriptStatement): unknown {
   const { text, values = [], method } = statement;
   if (method === 'exec') return sql.exec(text);
   const prepared = sql.prepare(text, { readBigInts: true });
-  if (method === 'run') return definedCounters(statement, prepared.run(...values));
+  if (method === 'run') return pickDefinedCounters(statement, prepared.run(...values));
   if (method !== 'iterate') return prepared[method](...values);
   const rows: unknown[] = [];
   for (const row of prepared.iterate(...values)) if (rows.push(row) === MAX_ITERATED_ROWS) break;
   return rows;
 }
 
-export function definedCounters(
+export function pickDefinedCounters(
   { kind }: GeneratedStatement,
   { changes, lastInsertRowid }: { readonly changes: number | bigint; readonly lastInsertRowid: number | bigint },
 ): object {

@@ -16,9 +16,10 @@ interface Template {
 }
 
 const TEMPLATES = {
-  fts3: (choices) => fullText(choices, 'search3', choices.pick(['fts3(body)', 'fts4(body)', 'fts4(body, prefix="2")'])),
+  fts3: (choices) =>
+    fullTextTemplate(choices, 'search3', choices.pick(['fts3(body)', 'fts4(body)', 'fts4(body, prefix="2")'])),
   fts5: (choices) =>
-    fullText(choices, 'search5', `fts5(body${choices.pick(['', ', tokenize=porter', ", prefix='2'"])})`),
+    fullTextTemplate(choices, 'search5', `fts5(body${choices.pick(['', ', tokenize=porter', ", prefix='2'"])})`),
   externalContent,
   rtree,
   view,
@@ -34,13 +35,13 @@ export function generateSpecialObjects(choices: Choices, tables: readonly Table[
     const { definitions, writes, reads } = TEMPLATES[feature](choices, choices.pick(tables));
     return {
       definitions,
-      write: () => ({ text: choices.pick(writes()), kind: 'write', features: [feature] }),
-      read: () => ({ text: choices.pick(reads()), kind: 'read', features: [feature] }),
+      generateWrite: () => ({ text: choices.pick(writes()), kind: 'write', features: [feature] }),
+      generateRead: () => ({ text: choices.pick(reads()), kind: 'read', features: [feature] }),
     };
   });
 }
 
-function fullText(choices: Choices, name: string, module: string): Template {
+function fullTextTemplate(choices: Choices, name: string, module: string): Template {
   return {
     definitions: [`create virtual table ${name} using ${module}`],
     writes: () => [
@@ -80,14 +81,14 @@ function externalContent(choices: Choices): Template {
 }
 
 function rtree(choices: Choices): Template {
-  const box = (): string => `${choices.below(50)}, ${choices.between(48, 99)}.5`;
+  const randomRange = (): string => `${choices.below(50)}, ${choices.between(48, 99)}.5`;
   return {
     definitions: [
       `create virtual table boxes using ${choices.pick(['rtree', 'rtree_i32'])}(id, x0, x1, y0, y1, +label)`,
     ],
     writes: () => [
-      `insert into boxes values (null, ${box()}, ${box()}, '${choices.word()}')`,
-      `insert or replace into boxes values (${choices.between(1, 20)}, ${box()}, ${box()}, null)`,
+      `insert into boxes values (null, ${randomRange()}, ${randomRange()}, '${choices.word()}')`,
+      `insert or replace into boxes values (${choices.between(1, 20)}, ${randomRange()}, ${randomRange()}, null)`,
       // More boxes than fit into one node.
       `with recursive n (i) as (values (1) union all select i + 1 from n where i < 60)
         insert into boxes select null, i, i + ${choices.below(9)}, i % 7, 9, i from n`,

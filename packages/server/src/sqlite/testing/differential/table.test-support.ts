@@ -7,15 +7,15 @@ import type { GeneratedStatement } from './script.test-support.ts';
 export interface SchemaObject {
   /** The statements that create the object. */
   readonly definitions: readonly string[];
-  write(): GeneratedStatement;
-  read(): GeneratedStatement;
+  generateWrite(): GeneratedStatement;
+  generateRead(): GeneratedStatement;
 }
 
-type Key = 'integer' | 'autoincrement' | 'keyless' | 'textKey' | 'untypedKey' | 'compositeKey';
+type KeyKind = 'integer' | 'autoincrement' | 'keyless' | 'textKey' | 'untypedKey' | 'compositeKey';
 
-const KEYS = ['autoincrement', 'keyless', 'textKey', 'untypedKey', 'compositeKey'] as const;
-const RESOLUTIONS = ['replace', 'replace', 'ignore', 'ignore', 'fail', 'abort', 'rollback'];
-const ACTIONS = ['cascade', 'cascade', 'cascade', 'set null', 'set default', 'restrict', 'no action'];
+const KEY_KINDS = ['autoincrement', 'keyless', 'textKey', 'untypedKey', 'compositeKey'] as const;
+const CONFLICT_RESOLUTIONS = ['replace', 'replace', 'ignore', 'ignore', 'fail', 'abort', 'rollback'];
+const FOREIGN_KEY_ACTIONS = ['cascade', 'cascade', 'cascade', 'set null', 'set default', 'restrict', 'no action'];
 const MAX_ROWID = 2n ** 63n - 1n;
 
 /**
@@ -27,7 +27,7 @@ export class Table implements SchemaObject {
   readonly definitions: readonly string[];
   readonly #choices: Choices;
   readonly #features: Feature[] = [];
-  readonly #key: Key;
+  readonly #keyKind: KeyKind;
   readonly #hasRowid: boolean;
   readonly #parent: Table | null;
   /** The part of `create table` after the name. */
@@ -38,12 +38,12 @@ export class Table implements SchemaObject {
     const usedFeatures = this.#features;
     this.name = `t${earlierTables.length}`;
     this.#choices = choices;
-    const key = choices.pick(KEYS);
-    this.#key = choices.maybeUse(key, 0.9, usedFeatures) ? key : 'integer';
+    const key = choices.pick(KEY_KINDS);
+    this.#keyKind = choices.maybeUse(key, 0.9, usedFeatures) ? key : 'integer';
     this.#hasRowid =
-      ['autoincrement', 'keyless'].includes(this.#key) || !choices.maybeUse('withoutRowid', 0.45, usedFeatures);
+      ['autoincrement', 'keyless'].includes(this.#keyKind) || !choices.maybeUse('withoutRowid', 0.45, usedFeatures);
     const parents = [...earlierTables, ...earlierTables, this].filter(
-      (each) => !['keyless', 'compositeKey'].includes(each.#key),
+      (each) => !['keyless', 'compositeKey'].includes(each.#keyKind),
     );
     this.#parent = parents.length > 0 && choices.maybeUse('cascade', 0.8, usedFeatures) ? choices.pick(parents) : null;
     this.#body = this.#generateBody();
@@ -61,8 +61,8 @@ export class Table implements SchemaObject {
     const collate = () =>
       choices.maybeUse('collation', 0.7, usedFeatures) ? ` collate ${choices.pick(['nocase', 'rtrim'])}` : '';
     const onConflict = () =>
-      choices.maybeUse('conflictClause', 0.3, usedFeatures) ? ` on conflict ${choices.pick(RESOLUTIONS)}` : '';
-    const keys: Record<Key, () => string> = {
+      choices.maybeUse('conflictClause', 0.3, usedFeatures) ? ` on conflict ${choices.pick(CONFLICT_RESOLUTIONS)}` : '';
+    const keys: Record<KeyKind, () => string> = {
       integer: () => `integer primary key${onConflict()}`,
       autoincrement: () => 'integer primary key autoincrement',
       keyless: () => 'integer',
@@ -71,7 +71,7 @@ export class Table implements SchemaObject {
       compositeKey: () => 'integer',
     };
     const columns = [
-      `id ${keys[this.#key]()}`,
+      `id ${keys[this.#keyKind]()}`,
       `a integer not null${onConflict()} default 7${choices.pick(['', ' check (a < 98)'])}`,
       `b text${collate()}${choices.chance(0.3) ? ` unique${onConflict()}` : ''}`,
       `c ${isStrict ? 'any' : choices.pick(['', 'blob', 'real', 'numeric', 'text'])}`,
@@ -80,7 +80,7 @@ export class Table implements SchemaObject {
     if (choices.maybeUse('generatedColumn', 0.6, usedFeatures)) {
       columns.push(`g text as (${choices.pick(['a * 2', 'upper(b) || a'])}) ${choices.pick(['stored', 'virtual'])}`);
     }
-    if (this.#key === 'compositeKey') columns.push(`primary key (id, a desc)${onConflict()}`);
+    if (this.#keyKind === 'compositeKey') columns.push(`primary key (id, a desc)${onConflict()}`);
     const options = [...(isStrict ? ['strict'] : []), ...(this.#hasRowid ? [] : ['without rowid'])];
     return `(${columns.join(', ')}) ${options.join(', ')}`;
   }
@@ -89,7 +89,7 @@ export class Table implements SchemaObject {
     if (this.#parent === null) return '';
     const choices = this.#choices;
     const deferred = choices.maybeUse('deferredKey', 0.6, this.#features) ? ' deferrable initially deferred' : '';
-    return ` references ${this.#parent.name} (id) on delete ${choices.pick(ACTIONS)} on update ${choices.pick(ACTIONS)}${deferred}`;
+    return ` references ${this.#parent.name} (id) on delete ${choices.pick(FOREIGN_KEY_ACTIONS)} on update ${choices.pick(FOREIGN_KEY_ACTIONS)}${deferred}`;
   }
 
   #createIndex(usedFeatures: Feature[]): string {
@@ -97,14 +97,14 @@ export class Table implements SchemaObject {
     const terms = choices.maybeUse('expressionIndex', 0.7, usedFeatures)
       ? choices.pick(['(lower(b), a)', '(a % 10, length(c), id)', '(b collate nocase desc) where a > 50'])
       : choices.pick(['(a, b)', '(parent, id)', '(c, b)']);
-    return `create ${choices.pick(['', '', 'unique '])}index if not exists ${this.#dependentName('index')} on ${this.name} ${terms}`;
+    return `create ${choices.pick(['', '', 'unique '])}index if not exists ${this.#pickObjectName('index')} on ${this.name} ${terms}`;
   }
 
   #createTrigger(usedFeatures: Feature[]): string[] {
     const choices = this.#choices;
     const event = choices.pick(['insert', 'update', 'update of b', 'delete']);
     const row = event === 'delete' ? 'old' : 'new';
-    const head = `create trigger if not exists ${this.#dependentName('trigger')}`;
+    const head = `create trigger if not exists ${this.#pickObjectName('trigger')}`;
     if (choices.maybeUse('raise', 0.4, usedFeatures)) {
       const raise = choices.pick(['ignore', "abort, 'aborted'", "fail, 'failed'", "rollback, 'rolled back'"]);
       const when = `${choices.pick(['before', 'after'])} ${event} on ${this.name} when ${row}.a % 13 = ${choices.below(13)}`;
@@ -119,21 +119,21 @@ export class Table implements SchemaObject {
     return [`${head} after ${event} on ${this.name} begin ${body}; end`];
   }
 
-  #dependentName(type: 'index' | 'trigger'): string {
+  #pickObjectName(type: 'index' | 'trigger'): string {
     return `${this.name}_${type}${this.#choices.below(4)}`;
   }
 
-  write(): GeneratedStatement {
+  generateWrite(): GeneratedStatement {
     const choices = this.#choices;
-    if (choices.chance(0.5)) return this.insert();
+    if (choices.chance(0.5)) return this.generateInsert();
     const features = [...this.#features];
     const text = choices.chance(0.75)
-      ? `update${this.#resolution(features)} ${this.name} set ${this.#assignment(features)} where ${this.#condition()}`
+      ? `update${this.#conflictClause(features)} ${this.name} set ${this.#assignment(features)} where ${this.#condition()}`
       : `delete from ${this.name} where ${this.#condition()}`;
-    return { text: `${text}${this.#returning(features)}`, kind: 'write', features };
+    return { text: `${text}${this.#returningClause(features)}`, kind: 'write', features };
   }
 
-  insert(): GeneratedStatement {
+  generateInsert(): GeneratedStatement {
     const choices = this.#choices;
     const features = [...this.#features];
     const values: SQLInputValue[] = [];
@@ -142,28 +142,28 @@ export class Table implements SchemaObject {
       return '?';
     };
     const row = (): string => {
-      const columnValues = [this.#keyValue(features), this.#integer(), choices.label(), this.#anyValue(features)];
+      const columnValues = [this.#keyValue(features), this.#integerValue(), choices.label(), this.#anyValue(features)];
       return `(${columnValues.map(choices.chance(0.5) ? bind : toLiteral).join(', ')}, ${this.#parentValue()})`;
     };
-    const head = `insert${this.#resolution(features)} into ${this.name} (id, a, b, c, parent)`;
+    const head = `insert${this.#conflictClause(features)} into ${this.name} (id, a, b, c, parent)`;
     const isUpsert = choices.maybeUse('upsert', 0.3, features);
     const action = choices.pick(['nothing', 'update set c = excluded.c', 'update set a = a + 1 where a < excluded.a']);
-    const tail = `${isUpsert ? ` on conflict do ${action}` : ''}${this.#returning(features)}`;
+    const tail = `${isUpsert ? ` on conflict do ${action}` : ''}${this.#returningClause(features)}`;
     const text = `${head} values ${choices.list(1, 3, row).join(', ')}${tail}`;
     return { text, values, kind: this.#hasRowid && !isUpsert ? 'insert' : 'write', features };
   }
 
   /** Returns an insert of enough rows to split pages. */
-  fill(): GeneratedStatement {
+  generateBulkInsert(): GeneratedStatement {
     const [first, count] = [this.#choices.between(100, 5_000), this.#choices.pick([5, 20, 120])];
     const series = `with recursive n (i) as (values (${first}) union all select i + 1 from n where i < ${first + count})`;
-    const id = this.#key === 'textKey' ? "'Key' || i" : 'i';
+    const id = this.#keyKind === 'textKey' ? "'Key' || i" : 'i';
     const row = `${id}, i % 7 * 13, 'Row ' || i, printf('%.*c', i % 90, 'c'), ${this.#parentValue()}`;
     const text = `${series} insert or ignore into ${this.name} (id, a, b, c, parent) select ${row} from n`;
     return { text, kind: 'write', features: this.#features };
   }
 
-  read(): GeneratedStatement {
+  generateRead(): GeneratedStatement {
     const { name } = this;
     const text = this.#choices.pick([
       `select ${this.#hasRowid ? 'rowid as row, ' : ''}* from ${name} where ${this.#condition()} limit 8`,
@@ -176,15 +176,15 @@ export class Table implements SchemaObject {
   }
 
   /** Returns statements that change the schema of this table. */
-  alter(): string[] {
+  generateAlter(): string[] {
     const { name } = this;
     const choices = this.#choices;
     const alter = `alter table ${name}`;
     const column = `extra${choices.below(3)}`;
     return choices.pick([
       () => [this.#createIndex([])],
-      () => [`drop trigger if exists ${this.#dependentName('trigger')}`, ...this.#createTrigger([])],
-      () => [`drop index if exists ${this.#dependentName('index')}`, `reindex ${name}`],
+      () => [`drop trigger if exists ${this.#pickObjectName('trigger')}`, ...this.#createTrigger([])],
+      () => [`drop index if exists ${this.#pickObjectName('index')}`, `reindex ${name}`],
       () => [`${alter} add column ${column} text default '${choices.word()}'`],
       () => [`${alter} add column scratch integer default 1`, `${alter} drop column scratch`],
       () => [`${alter} rename column c to renamed`, `${alter} rename column renamed to c`],
@@ -197,7 +197,7 @@ export class Table implements SchemaObject {
    * Returns the statements with which Prisma rebuilds a table. Run them in a migration, where foreign keys are off.
    * Otherwise the drop cascades to child tables.
    */
-  rebuild(): string[] {
+  generateRebuild(): string[] {
     const { name } = this;
     return [
       `create table new_${name} ${this.#body}`,
@@ -208,11 +208,13 @@ export class Table implements SchemaObject {
     ];
   }
 
-  #resolution(usedFeatures: Feature[]): string {
-    return this.#choices.maybeUse('conflictClause', 0.4, usedFeatures) ? ` or ${this.#choices.pick(RESOLUTIONS)}` : '';
+  #conflictClause(usedFeatures: Feature[]): string {
+    return this.#choices.maybeUse('conflictClause', 0.4, usedFeatures)
+      ? ` or ${this.#choices.pick(CONFLICT_RESOLUTIONS)}`
+      : '';
   }
 
-  #returning(usedFeatures: Feature[]): string {
+  #returningClause(usedFeatures: Feature[]): string {
     return this.#choices.maybeUse('returning', 0.3, usedFeatures)
       ? ` returning ${this.#choices.pick(['*', 'id', 'a, b'])}`
       : '';
@@ -227,8 +229,9 @@ export class Table implements SchemaObject {
       () => `b = ${choices.pick(['lower(b)', 'upper(b)', "b || 'x'", 'null'])}`,
       () => `c = ${toLiteral(this.#anyValue(usedFeatures))}`,
       () => `parent = ${this.#parentValue()}`,
-      () => `id = ${this.#key === 'textKey' || this.#key === 'untypedKey' ? equalKey[this.#key] : 'id % 1000 + 40'}`,
-      () => (this.#key === 'keyless' ? 'rowid = rowid + 1000' : `(a, c) = (${toLiteral(this.#integer())}, a)`),
+      () =>
+        `id = ${this.#keyKind === 'textKey' || this.#keyKind === 'untypedKey' ? equalKey[this.#keyKind] : 'id % 1000 + 40'}`,
+      () => (this.#keyKind === 'keyless' ? 'rowid = rowid + 1000' : `(a, c) = (${toLiteral(this.#integerValue())}, a)`),
     ])();
   }
 
@@ -246,17 +249,17 @@ export class Table implements SchemaObject {
   #keyValue(usedFeatures: Feature[]): SQLInputValue {
     const choices = this.#choices;
     const smallInteger = choices.between(1, 60);
-    if (this.#key === 'textKey') return choices.chance(0.03) ? null : choices.label();
-    if (this.#key === 'untypedKey') return choices.pick([BigInt(smallInteger), smallInteger, String(smallInteger)]);
+    if (this.#keyKind === 'textKey') return choices.chance(0.03) ? null : choices.label();
+    if (this.#keyKind === 'untypedKey') return choices.pick([BigInt(smallInteger), smallInteger, String(smallInteger)]);
     if (choices.maybeUse('largeId', 0.1, usedFeatures)) {
       // After the largest rowid, AUTOINCREMENT fails with SQLITE_FULL. Other tables would pick rowids at random.
-      if (this.#key === 'autoincrement' && choices.chance(0.15)) return MAX_ROWID;
+      if (this.#keyKind === 'autoincrement' && choices.chance(0.15)) return MAX_ROWID;
       return choices.pick([2n ** 53n, 2n ** 62n, -(2n ** 62n)]) + BigInt(smallInteger);
     }
     return this.#hasRowid && choices.chance(0.5) ? null : BigInt(smallInteger);
   }
 
-  #integer(): SQLInputValue {
+  #integerValue(): SQLInputValue {
     return this.#choices.chance(0.02) ? this.#choices.pick([null, 'many']) : BigInt(this.#choices.below(100));
   }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { noSabotage } from '../../store/sabotage.ts';
+import { createEmptyBugHooks } from '../../store/sabotage.ts';
 import { detect } from '../../zoo/bug.ts';
 import { PAXOS_BUGS } from './bugs.ts';
 import {
@@ -56,6 +56,6 @@ describe('injected bugs in Paxos', () => {
     ['R25', paxosLeaseSchedules.restart],
     ['R25', paxosLeaseSchedules.handOver],
   ])('the schedule for %s passes without an injected bug', (_, schedule) => {
-    for (const seed of [1, 2, 3]) schedule(noSabotage(), seed);
+    for (const seed of [1, 2, 3]) schedule(createEmptyBugHooks(), seed);
   });
 });

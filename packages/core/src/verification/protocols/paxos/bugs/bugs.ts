@@ -4,7 +4,7 @@
  * names a schedule or scenario that does.
  */
 import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';
-import { noSabotage } from '../../store/sabotage.ts';
+import { createEmptyBugHooks } from '../../store/sabotage.ts';
 import { ZOO_SEARCH_SETTINGS } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { createWrappers, withHalfQuorum } from '../../zoo/broken-parts.ts';
@@ -32,7 +32,7 @@ const MASTER_LEASES = 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007)
 
 export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, StoreTypes>(
   {
-    breakWith: (change) => ({ ...noSabotage(), ...change }),
+    breakWith: (change) => ({ ...createEmptyBugHooks(), ...change }),
     search: (sabotage) => generalPaxos({ sabotage }, ZOO_SEARCH_SETTINGS),
   },
   {

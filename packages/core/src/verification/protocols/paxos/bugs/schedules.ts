@@ -130,7 +130,7 @@ export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2]);
   mustWrite(cluster, 1, 1_000_000, 'though two of three members are connected');
-  cluster.excuse(2);
+  cluster.markDamaged(2);
   cluster.crash(2);
   cluster.wipe(2);
   cluster.restart(2);

@@ -1,4 +1,4 @@
-import { noSabotage } from '../../store/sabotage.ts';
+import { createEmptyBugHooks } from '../../store/sabotage.ts';
 import { ZOO_SEARCH_SETTINGS } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { type Bug, type BugDefinition, defineBugs } from '../../zoo/bug.ts';
@@ -11,7 +11,7 @@ type Change = Partial<RaftSabotage>;
 export function defineRaftBugs(
   table: Readonly<Record<string, BugDefinition<Change, RaftSabotage, StoreTypes>>>,
 ): readonly Bug[] {
-  const breakWith = (change: Change): RaftSabotage => ({ ...noSabotage(), ...change });
+  const breakWith = (change: Change): RaftSabotage => ({ ...createEmptyBugHooks(), ...change });
   const search = (sabotage: RaftSabotage) => generalRaft({ sabotage }, ZOO_SEARCH_SETTINGS);
   return defineBugs({ breakWith, search }, table).map(({ change, caughtBy, ...otherFields }) => ({
     ...otherFields,

@@ -77,7 +77,7 @@ function quorumWithUnconfirmedReads(members: number, purpose: QuorumPurpose): nu
 
 const LEASE_ID = 2n ** 62n;
 const TTL_US = 1_000_000;
-/** The minimum election timeout; see `QUICK`. */
+/** The minimum election timeout; see `FAST_TIMING`. */
 const ELECTION_TIMEOUT_US = 100_000;
 
 interface LeasedCluster {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { noSabotage } from '../../store/sabotage.ts';
+import { createEmptyBugHooks } from '../../store/sabotage.ts';
 import { keepAliveAtDeposedLeader, lateRevocation } from './leases.ts';
 import { raftLeaseSchedules } from './schedules.ts';
 
@@ -10,5 +10,5 @@ it.each([
   ['a late revocation does not shorten a lease', lateRevocation],
   ['a keep-alive sent to a deposed leader does not cause an early expiry', keepAliveAtDeposedLeader],
 ])('%s (R10, R25, LE9)', (_, schedule) => {
-  for (let seed = 1; seed <= 10; seed++) expect(() => schedule(noSabotage(), seed)).not.toThrow();
+  for (let seed = 1; seed <= 10; seed++) expect(() => schedule(createEmptyBugHooks(), seed)).not.toThrow();
 });

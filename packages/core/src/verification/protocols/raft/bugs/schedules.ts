@@ -251,7 +251,7 @@ export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) =>
   const previousLastIndex = cluster.member(2).status()?.lastIndex ?? 0;
   cluster.member(2).world.files.failNext('sync', 'EIO');
   // Allow the member to stop after the failed sync, which is the correct behaviour.
-  cluster.excuse(2);
+  cluster.markDamaged(2);
   cluster.propose(1, put('x'));
   cluster.runUntil(() => (cluster.member(2).status()?.lastIndex ?? 0) > previousLastIndex, 100_000);
   cluster.run(5_000);

@@ -64,7 +64,7 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
     200,
     recording,
   );
-  cluster.setWeather({
+  cluster.setNetworkConditions({
     ...NORMAL_NETWORK,
     lossPerMillion: 50_000,
     duplicatePerMillion: 200_000,
@@ -110,7 +110,7 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
  */
 export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
   const cluster = createLaggingCluster({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
-  cluster.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 500_000 });
+  cluster.setNetworkConditions({ ...NORMAL_NETWORK, bytesPerSecond: 500_000 });
   while (cluster.invariants.snapshotsInstalled < 5) {
     const leader = cluster.leader();
     if (leader !== 0) for (let i = 0; i < 2; i++) cluster.propose(leader, put(i, 20));

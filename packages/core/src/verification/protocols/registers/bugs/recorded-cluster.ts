@@ -4,7 +4,7 @@ import type { Registers } from '../../../../registers/replica.ts';
 import type { RegisterRequest } from '../../../../registers/request.ts';
 import type { Fault } from '../../../simulation/faults/index.ts';
 import type { StoryMessage } from '../../../simulation/story/step.ts';
-import type { Intent } from '../../../simulation/workloads/index.ts';
+import type { ClientOperation } from '../../../simulation/workloads/index.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { type ClusterSettings, MS, RegistersCluster, type RegistersTracer } from '../manual-cluster.ts';
 import { summarizeContent, summarizeState } from '../protocol.ts';
@@ -22,7 +22,7 @@ class RecordingTracer implements RegistersTracer {
   readonly #cluster: RegistersCluster;
   readonly #recording: Recording;
   /** Pending requests by ID, which also serves as the client number. */
-  readonly #pendingRequests = new Map<number, Intent>();
+  readonly #pendingRequests = new Map<number, ClientOperation>();
   /**
    * For each member, the recorded step in which it last received a version. The member's state changes only once that
    * version is durable.
@@ -119,7 +119,7 @@ function toStoryMessage(message: RegisterMessage): StoryMessage {
   return { kind: message.type, content: summarizeContent(message) };
 }
 
-function toIntent(request: RegisterRequest): Intent {
+function toIntent(request: RegisterRequest): ClientOperation {
   const key = request.type === 'range' ? request.prefix : request.key;
   if (!('value' in request)) return { f: `${request.level} read`, key, value: null };
   if (request.value === null) return { f: `${request.level} delete`, key, value: null };

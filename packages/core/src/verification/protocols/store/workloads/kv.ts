@@ -1,8 +1,14 @@
 /** Workloads for the key-value store. Each names a checker model and uses that model's operations. */
 
-import { COUNT, checkArgument, FLAG, fields, NON_NEGATIVE, POSITIVE } from '../../../../base/argument-checks.ts';
+import { BOOLEAN, COUNT, checkArgument, fields, NON_NEGATIVE, POSITIVE } from '../../../../base/argument-checks.ts';
 import type { Json } from '../../../simulation/protocol.ts';
-import { type Choice, done, type Intent, type Step, type Workload } from '../../../simulation/workloads/workload.ts';
+import {
+  type ClientOperation,
+  done,
+  type Step,
+  type Workload,
+  type WorkloadContext,
+} from '../../../simulation/workloads/workload.ts';
 import type { StoreRequest } from '../types.ts';
 import {
   findValue,
@@ -19,7 +25,7 @@ import {
   succeeded,
 } from './kv-requests.ts';
 
-const KEY_FIELDS = { keys: POSITIVE, hot: FLAG };
+const KEY_FIELDS = { keys: POSITIVE, hot: BOOLEAN };
 const KEY_OPTIONS = fields<KeyOptions>(KEY_FIELDS);
 const MIX = fields<Mix>({ reads: NON_NEGATIVE, writes: NON_NEGATIVE }, 'reads', 'writes');
 
@@ -46,7 +52,7 @@ export interface KeyOptions {
   readonly hot?: boolean;
 }
 
-function chooseKey(options: KeyOptions, { draw }: Choice): string {
+function chooseKey(options: KeyOptions, { draw }: WorkloadContext): string {
   const { keys = 3, hot = false } = options;
   return `key-${hot && draw(2) === 0 ? 0 : draw(keys)}`;
 }
@@ -229,7 +235,7 @@ export const kv = {
   },
 };
 
-function chooseReadOr(writeFunction: string, key: string, { draw, fresh }: Choice): Intent {
+function chooseReadOr(writeFunction: string, key: string, { draw, fresh }: WorkloadContext): ClientOperation {
   return draw(3) === 0 ? { f: 'read', key, value: null } : { f: writeFunction, key, value: fresh() };
 }
 
@@ -244,7 +250,12 @@ function readModifyWrite(key: string, answers: readonly Json[], change: (old: Js
   return succeeded(answers[1]) ? done(value) : done(value, 'fail');
 }
 
-function nextBankStep({ f, value }: Intent, answers: readonly Json[], accounts: number, total: number): KvStep {
+function nextBankStep(
+  { f, value }: ClientOperation,
+  answers: readonly Json[],
+  accounts: number,
+  total: number,
+): KvStep {
   const openingBalance = total / accounts;
   const names = Array.from({ length: accounts }, (_, i) => `bank/${i}`);
   if (answers.length === 0) return readStep(list('bank/'));
@@ -269,7 +280,7 @@ function nextBankStep({ f, value }: Intent, answers: readonly Json[], accounts: 
  * Reads all lists first, then appends if none of the used lists has changed. This makes the transactions strictly
  * serializable.
  */
-function nextTransactionStep({ value }: Intent, answers: readonly Json[]): KvStep {
+function nextTransactionStep({ value }: ClientOperation, answers: readonly Json[]): KvStep {
   const operations = value as readonly (readonly [string, string, Json])[];
   if (answers.length === 0) return readStep(list('list-'));
   const usedKeys = [...new Set(operations.map(([, key]) => key))];

@@ -3,7 +3,12 @@
 import { checkArgument, NON_NEGATIVE } from '../../../../base/argument-checks.ts';
 import { utf8 } from '../../../../base/bytes.ts';
 import { WORKLOAD } from '../../../simulation/argument-kinds.ts';
-import { type Choice, done, type Intent, type Workload } from '../../../simulation/workloads/workload.ts';
+import {
+  type ClientOperation,
+  done,
+  type Workload,
+  type WorkloadContext,
+} from '../../../simulation/workloads/workload.ts';
 import type { StoreRequest } from '../types.ts';
 import { proposeStep, readStep } from './kv-requests.ts';
 
@@ -32,7 +37,7 @@ export function withLeases(workload: Workload<StoreRequest>, share = 15): Worklo
   };
 }
 
-function chooseLeaseOperation({ draw, fresh, known }: Choice): Intent {
+function chooseLeaseOperation({ draw, fresh, known }: WorkloadContext): ClientOperation {
   const lastLeaseOperation = known(LEASE_KEY);
   const roll = draw(100);
   // Sometimes grant a new lease without revoking the old one, which then expires.
@@ -42,7 +47,10 @@ function chooseLeaseOperation({ draw, fresh, known }: Choice): Intent {
   return { f, key: LEASE_KEY, value: lastLeaseOperation.value };
 }
 
-function nextLeaseStep({ f, value }: Intent, responseCount: number): ReturnType<Workload<StoreRequest>['next']> {
+function nextLeaseStep(
+  { f, value }: ClientOperation,
+  responseCount: number,
+): ReturnType<Workload<StoreRequest>['next']> {
   if (responseCount > 0) return done(value);
   const id = FIRST_ID + BigInt(Number(value));
   switch (f) {

@@ -1,9 +1,9 @@
 /** Tests the semantics of each workload against the key-value store itself, both sequentially and interleaved. */
 import { describe, expect, it } from 'vitest';
-import { draw, scaled } from '../../../../base/random.ts';
+import { randomAt, scaleRandom } from '../../../../base/random.ts';
 import { encodeKvRequest, KvStateMachine } from '../../../../kv/index.ts';
 import type { Completion, Json } from '../../../simulation/protocol.ts';
-import { direct, type Intent, type Workload } from '../../../simulation/workloads/workload.ts';
+import { type ClientOperation, directWorkload, type Workload } from '../../../simulation/workloads/workload.ts';
 import { raft } from '../../raft/protocol.ts';
 import type { StoreRequest } from '../types.ts';
 import { kv, READ_HEAVY, WRITE_HEAVY } from './kv.ts';
@@ -40,7 +40,7 @@ interface CompletedOperation {
 function finish(
   workload: Workload<StoreRequest>,
   store: Store,
-  intent: Intent,
+  intent: ClientOperation,
   answers: Json[] = [],
 ): { readonly completion: Completion; readonly value: Json } {
   for (;;) {
@@ -64,10 +64,10 @@ class Clients {
     this.#seed = seed;
   }
 
-  nextIntent(client: number): Intent {
+  nextIntent(client: number): ClientOperation {
     const ownOperations = this.#successfulOperations.filter((operation) => operation.client === client);
     const choice = {
-      draw: (bound: number) => scaled(draw(this.#seed, 1, client, this.#drawCount++), bound),
+      draw: (bound: number) => scaleRandom(randomAt(this.#seed, 1, client, this.#drawCount++), bound),
       fresh: () => ++this.#lastUniqueValue,
       known: (key: string) => ownOperations.findLast((operation) => operation.key === key) ?? null,
       last: () => ownOperations.at(-1) ?? null,
@@ -75,7 +75,7 @@ class Clients {
     return this.#workload.begin(choice);
   }
 
-  perform(client: number, intent: Intent = this.nextIntent(client), answers: Json[] = []): CompletedOperation {
+  perform(client: number, intent: ClientOperation = this.nextIntent(client), answers: Json[] = []): CompletedOperation {
     const { f, key, value: argument } = intent;
     const { completion, value } = finish(this.#workload, this.store, intent, answers);
     const operation = { client, f, key, argument, completion, value };
@@ -270,8 +270,8 @@ function dumpState(store: Store): string {
 }
 
 describe('operations of a direct workload', () => {
-  const workload = direct('registers', 'register', () => ({ f: 'read', key: 'x', value: null }));
-  const write: Intent = { f: 'write', key: 'x', value: 1 };
+  const workload = directWorkload('registers', 'register', () => ({ f: 'read', key: 'x', value: null }));
+  const write: ClientOperation = { f: 'write', key: 'x', value: 1 };
 
   it('are sent once, and return the response of the member', () => {
     expect(workload.next(write, [])).toEqual({ type: 'ask', request: write, changes: true });
@@ -280,7 +280,7 @@ describe('operations of a direct workload', () => {
 
   it('are marked read-only for `read` by default, or by a custom predicate', () => {
     expect(workload.next({ f: 'read', key: 'x', value: null }, [])).toMatchObject({ changes: false });
-    const customWorkload = direct(
+    const customWorkload = directWorkload(
       'own',
       'none',
       () => write,

@@ -4,10 +4,10 @@
  */
 import type { Participant, Self, StateInvariant } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
-import type { Intent } from '../../../simulation/workloads/index.ts';
+import type { ClientOperation } from '../../../simulation/workloads/index.ts';
 import type { BugSwitches } from './switches.ts';
 
-interface Entry extends Intent {
+interface Entry extends ClientOperation {
   readonly term: number;
   /** ID of the client's request. */
   readonly id: number;
@@ -89,7 +89,7 @@ export class NaiveRaft implements Participant<RaftMessage> {
     if (name === 'heartbeat' && role === 'leader') this.#replicate();
   }
 
-  onOperation(id: number, { f, key, value }: Intent): void {
+  onOperation(id: number, { f, key, value }: ClientOperation): void {
     const { state } = this;
     if (state.role !== 'leader') return this.#self.fail(id, 'not the leader');
     state.log.push({ term: state.term, id, f, key, value });

@@ -5,7 +5,7 @@ import { type ParticipantTypes, participants } from '../../../simulation/partici
 import { check, linearizable } from '../../../simulation/search/check.ts';
 import { type Scenario, scenario, swarm } from '../../../simulation/search/scenario.ts';
 import { milliseconds, seconds } from '../../../simulation/search/spec.ts';
-import { type Choice, direct, type Intent } from '../../../simulation/workloads/index.ts';
+import { type ClientOperation, directWorkload, type WorkloadContext } from '../../../simulation/workloads/index.ts';
 import {
   describeLag,
   ELECTION_TIMEOUT_US,
@@ -46,7 +46,9 @@ export function naiveStoreScenario(bugs: Partial<BugSwitches> = {}): Scenario<Pa
     latency: { type: 'exponential', minUs: 1_000, meanUs: milliseconds(15) },
   })
     .workload(
-      direct('levels', 'register', (choice) => readOrWrite(`${LEVELS[choice.draw(4)]} ${choice.draw(2)}`, choice)),
+      directWorkload('levels', 'register', (choice) =>
+        readOrWrite(`${LEVELS[choice.draw(4)]} ${choice.draw(2)}`, choice),
+      ),
     )
     .faults(swarm(partition(), network.any(), pause(), clock.jump(1_000)))
     .sometimes('an outcome is unknown', ({ operations }) => operations.info > 0)
@@ -72,7 +74,7 @@ export function naiveRaftScenario(bugs: Partial<BugSwitches> = {}): Scenario<Par
     paceUs: milliseconds(200),
     faultPhaseUs: seconds(3),
   })
-    .workload(direct('registers', 'register', (choice) => readOrWrite(`key-${choice.draw(3)}`, choice)))
+    .workload(directWorkload('registers', 'register', (choice) => readOrWrite(`key-${choice.draw(3)}`, choice)))
     .faults(swarm(partition(), network.any(), crash(), blackout(), pause()))
     .always({
       name: 'Terms take time',
@@ -90,6 +92,6 @@ export function naiveRaftScenario(bugs: Partial<BugSwitches> = {}): Scenario<Par
     .check(linearizable());
 }
 
-function readOrWrite(key: string, { draw, fresh }: Choice): Intent {
+function readOrWrite(key: string, { draw, fresh }: WorkloadContext): ClientOperation {
   return draw(2) === 0 ? { f: 'read', key, value: null } : { f: 'write', key, value: fresh() };
 }

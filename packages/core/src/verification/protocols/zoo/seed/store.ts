@@ -6,7 +6,7 @@
  */
 import type { Participant, Self } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
-import type { Intent } from '../../../simulation/workloads/index.ts';
+import type { ClientOperation } from '../../../simulation/workloads/index.ts';
 import type { BugSwitches } from './switches.ts';
 
 export interface DataRecord {
@@ -26,7 +26,7 @@ export type StoreMessage =
 /** A strong operation. It first queries the newest version, then writes. */
 interface Operation {
   readonly id: number;
-  readonly intent: Intent;
+  readonly intent: ClientOperation;
   /** The quorum size. */
   readonly required: number;
   /** The members that have answered in this phase, including this one. */
@@ -45,7 +45,7 @@ export interface StoreState {
   /** The peers that this member currently considers reachable. */
   reached: number[];
   /** Client operations and peer requests that wait for the lock. */
-  queue: ({ from: number; message: StoreMessage } | { id: number; intent: Intent })[];
+  queue: ({ from: number; message: StoreMessage } | { id: number; intent: ClientOperation })[];
 }
 
 const TICK_US = 50_000;
@@ -77,7 +77,7 @@ export class NaiveStore implements Participant<StoreMessage> {
     else this.#handle(from, message);
   }
 
-  onOperation(id: number, intent: Intent): void {
+  onOperation(id: number, intent: ClientOperation): void {
     if (this.#isLocked()) this.state.queue.push({ id, intent });
     else this.#startOperation(id, intent);
   }
@@ -114,7 +114,7 @@ export class NaiveStore implements Participant<StoreMessage> {
     }
   }
 
-  #startOperation(id: number, intent: Intent): void {
+  #startOperation(id: number, intent: ClientOperation): void {
     const { f, key, value } = intent;
     if (!key.startsWith('strong')) {
       if (f === 'read') return this.#self.ok(id, this.#get(key)?.value ?? null);

@@ -40,12 +40,12 @@ export type Part =
 
 export type Frame = Timeline;
 
-const UNTIL_MS = { crowd: 18_000, caller: 16_000, shop: 12_000 } as const;
+const DURATION_MS = { crowd: 18_000, caller: 16_000, shop: 12_000 } as const;
 
-export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
-  let frame = past.reduce(applyPart, { worlds: [], untilMs: 0, atMs: 0 });
-  if (next.length === 0) return [frame];
-  return next.flatMap((part) => {
+export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
+  let frame = pastParts.reduce(applyPart, { worlds: [], untilMs: 0, atMs: 0 });
+  if (nextParts.length === 0) return [frame];
+  return nextParts.flatMap((part) => {
     const before = frame;
     frame = applyPart(frame, part);
     return part.type === 'run' ? framesUntil(before, frame.atMs) : frame;
@@ -59,7 +59,7 @@ function applyPart(frame: Frame, part: Part): Frame {
 
 /** Simulates these worlds, and returns their timeline with the playhead at the end. */
 export function buildTimeline(settings: readonly Setting[]): Timeline {
-  const untilMs = Math.max(...settings.map(({ type }) => UNTIL_MS[type]));
+  const untilMs = Math.max(...settings.map(({ type }) => DURATION_MS[type]));
   return { worlds: settings.map(simulateWorld), untilMs, atMs: untilMs };
 }
 
@@ -81,11 +81,11 @@ type States = Band['states'][number][];
 /** Calls `callback` every `gapMs` in the half-open interval from `fromMs` to `toMs`. */
 function scheduleEvery(
   clock: VirtualPlatform,
-  gapMs: number,
+  intervalMs: number,
   [fromMs, toMs]: readonly [number, number],
   callback: () => void,
 ): void {
-  for (let atMs = fromMs; atMs < toMs; atMs += gapMs) clock.schedule(atMs, callback);
+  for (let atMs = fromMs; atMs < toMs; atMs += intervalMs) clock.schedule(atMs, callback);
 }
 
 const HERD = { clients: 40, maxConcurrency: 10, callMs: 250, crashAtMs: 1_000, restartMs: 2_400 } as const;
@@ -105,37 +105,37 @@ function simulateHerd({ growth, jitter, seed }: HerdSetting): WorldResult {
   const retry = new RetryCore({ maxRetries: 100, backoff, maxRetryAfterMs: 0, deadlineMs: Infinity, budget: null });
   const states: States = [{ fromMs: 0, state: 'runs' }];
   const calls: Call[] = [];
-  const running = new Set<(outcome: Call['outcome']) => void>();
+  const inFlightCalls = new Set<(outcome: Call['outcome']) => void>();
   const crash = (): void => {
     states.push({ fromMs: clock.now(), state: 'down' });
     clock.schedule(HERD.restartMs, () => states.push({ fromMs: clock.now(), state: 'runs' }));
-    for (const end of running) end('failed');
+    for (const end of inFlightCalls) end('failed');
   };
   clock.schedule(HERD.crashAtMs, crash);
   for (let row = 0; row < HERD.clients; row++) {
     const progress = { failures: 0, previousDelayMs: 0 };
     const call = (): void => {
       const fromMs = clock.now();
-      const end = (outcome: Call['outcome']): void => {
-        if (!running.delete(end)) return;
+      const finishCall = (outcome: Call['outcome']): void => {
+        if (!inFlightCalls.delete(finishCall)) return;
         calls.push({ row, kind: 'call', fromMs, toMs: clock.now(), outcome });
         if (outcome === 'answered') return;
         const decision = retry.decide(clock.now(), progress, RETRYABLE_FAILURE, () => clock.random());
         if (decision.type === 'retry') clock.schedule(decision.delayMs, call);
       };
-      running.add(end);
-      if (states.at(-1)?.state === 'down') end('failed');
-      else if (running.size > HERD.maxConcurrency) crash();
-      else clock.schedule(HERD.callMs, () => end('answered'));
+      inFlightCalls.add(finishCall);
+      if (states.at(-1)?.state === 'down') finishCall('failed');
+      else if (inFlightCalls.size > HERD.maxConcurrency) crash();
+      else clock.schedule(HERD.callMs, () => finishCall('answered'));
     };
     clock.schedule(HERD.crashAtMs, call);
   }
-  clock.advanceSynchronously(UNTIL_MS.crowd);
+  clock.advanceSynchronously(DURATION_MS.crowd);
   return {
     bands: [{ name: 'service', states }],
-    groups: [{ name: 'clients', rows: HERD.clients }],
+    rowGroups: [{ name: 'clients', rows: HERD.clients }],
     calls,
-    counts: [
+    counters: [
       { kind: 'call', outcome: 'answered', text: `of ${HERD.clients} clients answered` },
       { kind: 'call', outcome: 'failed', text: 'calls failed' },
     ],
@@ -168,7 +168,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
     ({ to }) => states.push({ fromMs: clock.now(), state: to }),
   );
   const calls: Call[] = [];
-  scheduleEvery(clock, CALLER.gapMs, [0, UNTIL_MS.caller], () => {
+  scheduleEvery(clock, CALLER.gapMs, [0, DURATION_MS.caller], () => {
     const fromMs = clock.now();
     const call = { row: calls.length % CALLER.rows, kind: 'call', fromMs } as const;
     if (kind === 'closes' && breaker.state === 'open' && breaker.retryAfterMs(fromMs) === 0) breaker.reset();
@@ -182,17 +182,17 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
     calls.push({ ...call, toMs: fromMs + durationMs, outcome: hangs ? 'failed' : 'answered' });
     clock.schedule(durationMs, () => breaker.settle(clock.now(), permit, hangs ? 'failure' : 'success', durationMs));
   });
-  clock.advanceSynchronously(UNTIL_MS.caller);
-  const service: States = [
+  clock.advanceSynchronously(DURATION_MS.caller);
+  const serviceStates: States = [
     { fromMs: 0, state: 'runs' },
     { fromMs: CALLER.hangAtMs, state: 'hangs' },
     { fromMs: CALLER.recoverAtMs, state: 'runs' },
   ];
   return {
-    bands: [{ name: 'service', states: service }, ...(kind === 'none' ? [] : [{ name: 'breaker', states }])],
-    groups: [{ name: 'calls', rows: CALLER.rows }],
+    bands: [{ name: 'service', states: serviceStates }, ...(kind === 'none' ? [] : [{ name: 'breaker', states }])],
+    rowGroups: [{ name: 'calls', rows: CALLER.rows }],
     calls,
-    counts: [
+    counters: [
       { kind: 'call', outcome: 'answered', text: 'answered' },
       { kind: 'call', outcome: 'failed', text: 'timed out' },
       { kind: 'call', outcome: 'refused', text: 'refused at once' },
@@ -205,12 +205,12 @@ const SHOP = { gapMs: 400, callMs: 300, faultAtMs: 2_000, rushGapMs: 80, rushEnd
 /** The worker pool is itself a bulkhead, shared by all calls. */
 function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): WorldResult {
   const clock = new VirtualPlatform();
-  const [workerPool, reviews] = [new BulkheadCore(workers, 0), new BulkheadCore(reviewLimit, 0)];
+  const [workerPool, reviewBulkhead] = [new BulkheadCore(workers, 0), new BulkheadCore(reviewLimit, 0)];
   const isBusy = Array.from({ length: workers }, () => false);
   const calls: Call[] = [];
   const call = (kind: 'payment' | 'review'): void => {
     const fromMs = clock.now();
-    const requiredBulkheads = kind === 'review' ? [reviews, workerPool] : [workerPool];
+    const requiredBulkheads = kind === 'review' ? [reviewBulkhead, workerPool] : [workerPool];
     const acquired: BulkheadCore[] = [];
     const release = (): void => {
       for (const bulkhead of acquired) bulkhead.release();
@@ -223,7 +223,7 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
     // Payments take workers from the opposite end, so that the two kinds of call are easy to tell apart in the picture.
     const row = kind === 'review' ? isBusy.indexOf(false) : isBusy.lastIndexOf(false);
     const hangs = kind === 'review' && fault === 'hangs' && fromMs >= SHOP.faultAtMs;
-    const durationMs = hangs ? UNTIL_MS.shop : SHOP.callMs;
+    const durationMs = hangs ? DURATION_MS.shop : SHOP.callMs;
     isBusy[row] = true;
     calls.push({ row, kind, fromMs, toMs: fromMs + durationMs, outcome: 'answered' });
     clock.schedule(durationMs, () => {
@@ -231,10 +231,10 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
       release();
     });
   };
-  scheduleEvery(clock, SHOP.gapMs, [0, UNTIL_MS.shop], () => call('review'));
-  scheduleEvery(clock, SHOP.gapMs, [50, UNTIL_MS.shop], () => call('payment'));
+  scheduleEvery(clock, SHOP.gapMs, [0, DURATION_MS.shop], () => call('review'));
+  scheduleEvery(clock, SHOP.gapMs, [50, DURATION_MS.shop], () => call('payment'));
   if (fault === 'rush') scheduleEvery(clock, SHOP.rushGapMs, [SHOP.faultAtMs, SHOP.rushEndsMs], () => call('review'));
-  clock.advanceSynchronously(UNTIL_MS.shop);
+  clock.advanceSynchronously(DURATION_MS.shop);
   const healthyState = { fromMs: 0, state: 'runs' } as const;
   return {
     bands: [
@@ -243,13 +243,13 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
         states: fault === 'hangs' ? [healthyState, { fromMs: SHOP.faultAtMs, state: 'hangs' }] : [healthyState],
       },
     ],
-    groups: [
+    rowGroups: [
       { name: 'workers', rows: workers },
       { name: 'refused', rows: 1 },
       { name: '', rows: 1 },
     ],
     calls,
-    counts: [
+    counters: [
       { kind: 'payment', outcome: 'answered', text: 'payments done' },
       { kind: 'payment', outcome: 'refused', text: 'payments refused' },
       fault === 'hangs'

@@ -2,9 +2,9 @@
 import type { ClockEvent, Frame } from './recording.ts';
 
 /** The log's sort orders. Vector clocks are not among them, because they leave concurrent events unordered. */
-export type Sorting = 'computer' | 'wall' | 'lamport';
+export type SortOrder = 'computer' | 'wall' | 'lamport';
 
-export interface Line {
+export interface LogLine {
   readonly event: ClockEvent;
   /** The event's index in the frame. */
   readonly index: number;
@@ -12,16 +12,16 @@ export interface Line {
   readonly precedesCause: boolean;
 }
 
-const COMPARATORS: Readonly<Record<Sorting, (a: ClockEvent, b: ClockEvent) => number>> = {
+const COMPARATORS: Readonly<Record<SortOrder, (a: ClockEvent, b: ClockEvent) => number>> = {
   computer: () => 0,
-  wall: (a, b) => a.wall.localeCompare(b.wall),
+  wall: (a, b) => a.wallTime.localeCompare(b.wallTime),
   lamport: (a, b) => a.lamport - b.lamport,
 };
 
-export function sortLog({ events }: Frame, by: Sorting): Line[] {
+export function sortLog({ events }: Frame, order: SortOrder): LogLine[] {
   return events
     .map((event, index) => ({ event, index }))
-    .sort((a, b) => COMPARATORS[by](a.event, b.event) || a.event.at - b.event.at)
+    .sort((a, b) => COMPARATORS[order](a.event, b.event) || a.event.at - b.event.at)
     .map((line, i, lines) => ({
       ...line,
       precedesCause: lines.slice(i + 1).some(({ index }) => line.event.causes.includes(index)),

@@ -1,7 +1,7 @@
 /** Events at three computers, timestamped by a wall clock and by Polder's logical clocks. */
 import { type Causality, LamportClock, VectorClock } from '@polder/core/clocks';
 import { memberName } from '../../../../run/scene.ts';
-import type { Sorting } from './log.ts';
+import type { SortOrder } from './log.ts';
 
 export type Clock = 'wall' | 'lamport' | 'vector';
 
@@ -28,7 +28,7 @@ export type Part =
       readonly hidesTimestamp?: boolean;
     })
   /** Shows all events as a log, in this sort order. */
-  | { readonly type: 'sort'; readonly by: Sorting }
+  | { readonly type: 'sort'; readonly by: SortOrder }
   /** Highlights events. With `showsHistory`, also highlights their causal history. */
   | { readonly type: 'mark'; readonly events: readonly EventName[]; readonly showsHistory: boolean };
 
@@ -36,7 +36,7 @@ export interface ClockEvent extends EventName {
   readonly type: 'event' | 'send' | 'receive';
   /** For a receive event, the index of the matching send event; otherwise null. */
   readonly sendIndex: number | null;
-  readonly wall: string;
+  readonly wallTime: string;
   readonly lamport: number;
   /** The vector timestamp: how many events of each computer are known here. */
   readonly vector: readonly number[];
@@ -50,12 +50,12 @@ export interface Frame {
   readonly events: readonly ClockEvent[];
   readonly hidesLastTimestamp: boolean;
   /** The indexes of the highlighted events. `causalHistory` also holds event indexes. */
-  readonly marked: readonly number[];
+  readonly highlighted: readonly number[];
   readonly causalHistory: readonly number[];
   /** The causal relation of the first highlighted event to the second, if there are two. */
   readonly relation: Causality | null;
   /** The sort order of the log, or null if the picture shows no log. */
-  readonly sortedBy: Sorting | null;
+  readonly sortedBy: SortOrder | null;
 }
 
 export const COMPUTERS = [1, 2, 3] as const;
@@ -65,16 +65,16 @@ const EMPTY_FRAME: Frame = {
   clock: 'wall',
   events: [],
   hidesLastTimestamp: false,
-  marked: [],
+  highlighted: [],
   causalHistory: [],
   relation: null,
   sortedBy: null,
 };
 
-export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
-  let frame = past.reduce(applyPart, EMPTY_FRAME);
-  if (next.length === 0) return [frame];
-  return next.map((part) => (frame = applyPart(frame, part)));
+export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
+  let frame = pastParts.reduce(applyPart, EMPTY_FRAME);
+  if (nextParts.length === 0) return [frame];
+  return nextParts.map((part) => (frame = applyPart(frame, part)));
 }
 
 function applyPart(frame: Frame, part: Part): Frame {
@@ -83,26 +83,28 @@ function applyPart(frame: Frame, part: Part): Frame {
     case 'begin':
       return { ...EMPTY_FRAME, clock: part.clock };
     case 'clock':
-      return { ...frame, clock: part.clock, hidesLastTimestamp: false, marked: [] };
+      return { ...frame, clock: part.clock, hidesLastTimestamp: false, highlighted: [] };
     case 'sort':
       return { ...frame, sortedBy: part.by };
     case 'mark': {
-      const marked = part.events.map(({ at, text }) =>
+      const highlighted = part.events.map(({ at, text }) =>
         events.findLastIndex((each) => each.at === at && each.text === text),
       );
       const causalHistory = part.showsHistory
-        ? events.flatMap((_, i) => (marked.some((mark) => mark === i || events[mark]?.causes.includes(i)) ? [i] : []))
+        ? events.flatMap((_, i) =>
+            highlighted.some((mark) => mark === i || events[mark]?.causes.includes(i)) ? [i] : [],
+          )
         : [];
-      const [first, second] = marked.map((mark) => toVectorClock(events[mark]));
+      const [first, second] = highlighted.map((mark) => toVectorClock(events[mark]));
       const relation = first === undefined || second === undefined ? null : first.compare(second);
-      return { ...frame, marked, causalHistory, relation, hidesLastTimestamp: false };
+      return { ...frame, highlighted, causalHistory, relation, hidesLastTimestamp: false };
     }
     case 'event':
     case 'send':
     case 'receive':
       return {
         ...frame,
-        marked: [],
+        highlighted: [],
         causalHistory: [],
         events: [...events, createEvent(events, part)],
         hidesLastTimestamp: part.hidesTimestamp === true,
@@ -124,7 +126,7 @@ function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventNam
     at,
     text,
     sendIndex,
-    wall: `12:${String(minute + (CLOCK_OFFSETS[at - 1] ?? 0)).padStart(2, '0')}`,
+    wallTime: `12:${String(minute + (CLOCK_OFFSETS[at - 1] ?? 0)).padStart(2, '0')}`,
     lamport: message === undefined ? lamport.tick() : lamport.receive(message.lamport),
     vector: COMPUTERS.map((computer) => vector.get(memberName(computer))),
     causes: events.flatMap((event, i) => (toVectorClock(event).compare(vector) === 'before' ? [i] : [])),

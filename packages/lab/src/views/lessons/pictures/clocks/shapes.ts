@@ -17,7 +17,7 @@ export interface EventShape {
   /** The timestamp, or a question mark. */
   readonly time: string;
   readonly width: number;
-  readonly look: 'usual' | 'marked' | 'known' | 'faded' | 'asked';
+  readonly appearance: 'usual' | 'marked' | 'known' | 'faded' | 'asked';
 }
 
 export interface DiagramShapes {
@@ -37,59 +37,65 @@ const MARGIN = 64;
 const MAX_LANE_SPACING = 190;
 
 export function diagramShapes(
-  { events, clock, hidesLastTimestamp, marked, causalHistory, sortedBy }: Frame,
+  { events, clock, hidesLastTimestamp, highlighted, causalHistory, sortedBy }: Frame,
   { width, height }: Size,
 ): DiagramShapes {
   const isNarrow = width < 600;
   const left = isNarrow ? 34 : 84;
   const spacing = Math.min(MAX_LANE_SPACING, (height - 2 * MARGIN) / (COMPUTERS.length - 1));
-  const x = (i: number): number => left + ((i + 0.55) * (width - left)) / (sortedBy === null ? COLUMNS : LOG_COLUMNS);
-  const y = (computer: number): number => MARGIN + spacing * (computer - 1);
-  const styleAt = (i: number): EventShape['look'] => {
+  const columnX = (i: number): number =>
+    left + ((i + 0.55) * (width - left)) / (sortedBy === null ? COLUMNS : LOG_COLUMNS);
+  const laneY = (computer: number): number => MARGIN + spacing * (computer - 1);
+  const appearanceAt = (i: number): EventShape['appearance'] => {
     if (hidesLastTimestamp && i === events.length - 1) return 'asked';
-    if (marked.includes(i)) return 'marked';
+    if (highlighted.includes(i)) return 'marked';
     if (causalHistory.length === 0) return 'usual';
     return causalHistory.includes(i) ? 'known' : 'faded';
   };
   return {
     left: isNarrow ? 16 : left - 18,
-    lanes: COMPUTERS.map((computer) => ({ y: y(computer), name: memberName(computer) })),
+    lanes: COMPUTERS.map((computer) => ({ y: laneY(computer), name: memberName(computer) })),
     messages: events.flatMap(({ sendIndex, at }, i) => {
-      const from = events[sendIndex ?? -1];
-      if (sendIndex === null || from === undefined) return [];
-      return [{ path: arrow(x(sendIndex), y(from.at), x(i), y(at)), isFaded: styleAt(i) === 'faded' }];
+      const sendEvent = events[sendIndex ?? -1];
+      if (sendIndex === null || sendEvent === undefined) return [];
+      return [
+        {
+          path: arrowPath(columnX(sendIndex), laneY(sendEvent.at), columnX(i), laneY(at)),
+          isFaded: appearanceAt(i) === 'faded',
+        },
+      ];
     }),
     events: events.map((event, i) => {
-      const look = styleAt(i);
-      const time = look === 'asked' ? '?' : formatTimestamp(event, clock);
+      const appearance = appearanceAt(i);
+      const time = appearance === 'asked' ? '?' : formatTimestamp(event, clock);
       const text = event.type === 'receive' && sortedBy === null ? '' : event.text;
       const direction = event.at === COMPUTERS[0] ? -1 : 1;
       return {
-        x: x(i),
-        y: y(event.at),
-        textY: y(event.at) + direction * 52,
-        timeY: y(event.at) + direction * 27,
+        x: columnX(i),
+        y: laneY(event.at),
+        textY: laneY(event.at) + direction * 52,
+        timeY: laneY(event.at) + direction * 27,
         text,
         time,
         width: time.length * 6.7 + (isNarrow ? 9 : 16),
-        look,
+        appearance,
       };
     }),
   };
 }
 
-export function formatTimestamp({ wall, lamport, vector }: ClockEvent, clock: Clock): string {
-  return clock === 'wall' ? wall : clock === 'lamport' ? String(lamport) : vector.join('\u2009');
+export function formatTimestamp({ wallTime, lamport, vector }: ClockEvent, clock: Clock): string {
+  return clock === 'wall' ? wallTime : clock === 'lamport' ? String(lamport) : vector.join('\u2009');
 }
 
-const GAP = 13;
+const ARROW_GAP = 13;
 
 /** Returns the path of an arrow between two events. */
-function arrow(x1: number, y1: number, x2: number, y2: number): string {
+function arrowPath(x1: number, y1: number, x2: number, y2: number): string {
   const length = Math.hypot(x2 - x1, y2 - y1);
   const [unitX, unitY] = [(x2 - x1) / length, (y2 - y1) / length];
-  const [fromX, fromY] = [x1 + unitX * GAP, y1 + unitY * GAP];
-  const [toX, toY] = [x2 - unitX * GAP, y2 - unitY * GAP];
+  const [fromX, fromY] = [x1 + unitX * ARROW_GAP, y1 + unitY * ARROW_GAP];
+  const [toX, toY] = [x2 - unitX * ARROW_GAP, y2 - unitY * ARROW_GAP];
   const arrowhead = (side: 1 | -1): string => {
     return `L${(toX - unitX * 9 - side * unitY * 5).toFixed(1)} ${(toY - unitY * 9 + side * unitX * 5).toFixed(1)}`;
   };

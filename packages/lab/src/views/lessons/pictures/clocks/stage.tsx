@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { useSize } from '../../../../page/size.ts';
 import { memberName } from '../../../../run/scene.ts';
 import type { Stage } from '../pictures.ts';
-import { type Sorting, sortLog } from './log.ts';
+import { type SortOrder, sortLog } from './log.ts';
 import type { Frame } from './recording.ts';
 import { type DiagramShapes, diagramShapes, type EventShape, formatTimestamp } from './shapes.ts';
 import './clocks.css';
@@ -21,7 +21,7 @@ function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
       {frame.sortedBy === null ? (
         <>
           <Messages frame={frame} />
-          <Events frame={frame} />
+          <EventTable frame={frame} />
         </>
       ) : (
         <Log key={`${frame.sortedBy} ${frame.clock}`} frame={frame} sortedBy={frame.sortedBy} />
@@ -59,12 +59,12 @@ function Diagram({ shapes: { lanes, messages, events, left }, width, height }: D
 }
 
 function Event({
-  event: { x, y, textY, timeY, text, time, width, look },
+  event: { x, y, textY, timeY, text, time, width, appearance },
 }: {
   readonly event: EventShape;
 }): JSX.Element {
   return (
-    <g class={`event ${look}`}>
+    <g class={`event ${appearance}`}>
       <circle class="dot" cx={x} cy={y} r="7" />
       <text class="what" x={x} y={textY + 5} text-anchor="middle">
         {text}
@@ -86,11 +86,11 @@ const COLUMNS = [
 const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
 
 /** The merged log. The user can re-sort it, and that choice lasts until the lesson sets another sort order. */
-function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: Sorting }): JSX.Element {
+function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: SortOrder }): JSX.Element {
   const [sortColumn, setSortColumn] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
   const rowClass = (index: number): string =>
-    frame.marked.includes(index) ? 'is-marked' : frame.causalHistory.includes(index) ? 'in-history' : '';
+    frame.highlighted.includes(index) ? 'is-marked' : frame.causalHistory.includes(index) ? 'in-history' : '';
   return (
     <div class="joined">
       <table aria-label="The logs of all three">
@@ -130,12 +130,14 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
 
 /** The messages, sorted by the current clock's timestamps. */
 function Messages({ frame: { events, clock, hidesLastTimestamp } }: { readonly frame: Frame }): JSX.Element {
-  const sent = events.filter(({ type }) => type === 'send');
-  const isSorted = clock !== 'vector' && sent.length > 1 && !hidesLastTimestamp;
-  const sorted = sent.toSorted((a, b) => (clock === 'wall' ? a.wall.localeCompare(b.wall) : a.lamport - b.lamport));
+  const sendEvents = events.filter(({ type }) => type === 'send');
+  const showsSortedList = clock !== 'vector' && sendEvents.length > 1 && !hidesLastTimestamp;
+  const sorted = sendEvents.toSorted((a, b) =>
+    clock === 'wall' ? a.wallTime.localeCompare(b.wallTime) : a.lamport - b.lamport,
+  );
   return (
     <p class="sorted">
-      {isSorted && (
+      {showsSortedList && (
         <>
           Sorted by these times:
           {sorted.map((event) => (
@@ -150,7 +152,7 @@ function Messages({ frame: { events, clock, hidesLastTimestamp } }: { readonly f
 }
 
 /** The diagram as a table, for screen readers. */
-function Events({ frame: { events, clock, hidesLastTimestamp } }: { readonly frame: Frame }): JSX.Element {
+function EventTable({ frame: { events, clock, hidesLastTimestamp } }: { readonly frame: Frame }): JSX.Element {
   return (
     <table class="unseen">
       <caption>Events, in the order in which they happen</caption>

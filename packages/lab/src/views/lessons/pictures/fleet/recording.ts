@@ -19,11 +19,11 @@ export interface Frame {
 
 const cache = new Map<string, readonly FleetSample[]>();
 
-export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
-  let frame = past.reduce(applyPart, { settings: DEFAULT_SETTINGS, samples: [], previousSamples: null, atMs: 0 });
-  if (next.length === 0) return [frame];
+export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
+  let frame = pastParts.reduce(applyPart, { settings: DEFAULT_SETTINGS, samples: [], previousSamples: null, atMs: 0 });
+  if (nextParts.length === 0) return [frame];
   const frames: Frame[] = [];
-  for (const part of next) {
+  for (const part of nextParts) {
     const { atMs } = frame;
     frame = applyPart(frame, part);
     for (let ms = atMs + BROWNOUT.sampleMs; part.type === 'run' && ms < frame.atMs; ms += BROWNOUT.sampleMs) {

@@ -25,37 +25,39 @@ let world: RegisterWorld | null = null;
 /** Caches the last result, because a question and its answer often replay the same actions. */
 let cached: { readonly key: string; readonly moments: readonly Moment[] } | null = null;
 
-export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
-  const actions = past.filter(isAction);
+export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
+  const actions = pastParts.filter(isAction);
   let shownCount = countShownMoments(
-    past.findLast(({ type }) => type !== 'read'),
+    pastParts.findLast(({ type }) => type !== 'read'),
     actions,
   );
-  const frame = (part: Part | undefined): Frame => ({
-    moment: play(actions)[shownCount - 1] as Moment,
-    ...readFields(part),
+  const buildFrame = (part: Part | undefined): Frame => ({
+    moment: replayActions(actions)[shownCount - 1] as Moment,
+    ...getReadDisplay(part),
   });
-  if (next.length === 0) return [frame(past.at(-1))];
-  return next.flatMap((part) => {
-    if (part.type === 'read') return [frame(part)];
+  if (nextParts.length === 0) return [buildFrame(pastParts.at(-1))];
+  return nextParts.flatMap((part) => {
+    if (part.type === 'read') return [buildFrame(part)];
     if (isAction(part)) {
       actions.push(part);
       shownCount = 0;
     }
     return Array.from({ length: countShownMoments(part, actions) - shownCount }, () => {
       shownCount++;
-      return frame(part);
+      return buildFrame(part);
     });
   });
 }
 
 /** Returns how many of the last action's snapshots have been shown after this part. */
 function countShownMoments(part: Part | undefined, actions: readonly Action[]): number {
-  return part !== undefined && 'moments' in part && part.moments !== undefined ? part.moments : play(actions).length;
+  return part !== undefined && 'moments' in part && part.moments !== undefined
+    ? part.moments
+    : replayActions(actions).length;
 }
 
 /** Replays the actions, and returns the snapshots that the last action produces. */
-function play(actions: readonly Action[]): readonly Moment[] {
+function replayActions(actions: readonly Action[]): readonly Moment[] {
   const key = JSON.stringify(actions);
   if (cached?.key !== key) {
     world ??= new RegisterWorld(MEMBERS);
@@ -69,6 +71,6 @@ function isAction(part: Part): part is Extract<Part, Action> {
 }
 
 /** Read results are shown only until the next part. */
-function readFields(part: Part | undefined): Pick<Frame, 'levels' | 'read'> {
+function getReadDisplay(part: Part | undefined): Pick<Frame, 'levels' | 'read'> {
   return part?.type === 'read' ? { levels: part.levels, read: part } : { levels: [], read: null };
 }

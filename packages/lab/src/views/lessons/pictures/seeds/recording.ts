@@ -1,7 +1,7 @@
 /** Simulator tests of Polder's Raft, seed by seed, with and without an injected bug. */
 import {
   BUGS,
-  noSabotage,
+  createEmptyBugHooks,
   type RaftSimulationOptions,
   type RaftTypes,
   Run,
@@ -10,7 +10,7 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { LATENCY, TIMING } from '../../../../engine/engine.ts';
-import { type StoreTracer, tapOptions } from '../../../../engine/tapped-store.ts';
+import { createTracingOptions, type StoreTracer } from '../../../../engine/instrumented-store.ts';
 import type { LogEntry } from '../../../../run/recording.ts';
 import { memberName } from '../../../../run/scene.ts';
 import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
@@ -36,9 +36,9 @@ export type Part =
 
 export interface Search {
   readonly test: Test;
-  readonly seeds: number;
+  readonly seedCount: number;
   /** Whether each completed run violated a guarantee, in seed order from seed 1. */
-  readonly failed: readonly boolean[];
+  readonly failedBySeed: readonly boolean[];
 }
 
 export interface Frame {
@@ -48,17 +48,20 @@ export interface Frame {
   readonly hashes: readonly string[];
 }
 
-const SEEDS = 20;
+const SEED_COUNT = 20;
 const CLIENTS = 2;
-const UNTIL_MS = 4_000;
+const DURATION_MS = 4_000;
 const EMPTY_FRAME: Frame = { searches: [], timeline: null, hashes: [] };
 
-export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
+export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
   // Skips the parts before the last `searches` part, which are no longer shown and are slow to run.
-  const first = next[0]?.type === 'searches' ? past.length : past.findLastIndex(({ type }) => type === 'searches');
-  let frame = past.slice(first).reduce((before, part) => applyPart(before, part).at(-1) ?? before, EMPTY_FRAME);
-  if (next.length === 0) return [frame];
-  return next.flatMap((part) => {
+  const startIndex =
+    nextParts[0]?.type === 'searches' ? pastParts.length : pastParts.findLastIndex(({ type }) => type === 'searches');
+  let frame = pastParts
+    .slice(startIndex)
+    .reduce((before, part) => applyPart(before, part).at(-1) ?? before, EMPTY_FRAME);
+  if (nextParts.length === 0) return [frame];
+  return nextParts.flatMap((part) => {
     const frames = applyPart(frame, part);
     frame = frames.at(-1) ?? frame;
     return frames;
@@ -72,21 +75,24 @@ function applyPart(frame: Frame, part: Part): Frame[] {
       const initialFailures = (test: Test): readonly boolean[] =>
         test === part.tests.at(-1) ? [] : findFailures(test);
       return [
-        { ...EMPTY_FRAME, searches: part.tests.map((test) => ({ test, seeds: SEEDS, failed: initialFailures(test) })) },
+        {
+          ...EMPTY_FRAME,
+          searches: part.tests.map((test) => ({ test, seedCount: SEED_COUNT, failedBySeed: initialFailures(test) })),
+        },
       ];
     }
     case 'search': {
       const last = searches.at(-1);
       if (last === undefined) return [frame];
       return findFailures(last.test).flatMap((_, i, failed) => {
-        const advanced = { ...frame, searches: searches.with(-1, { ...last, failed: failed.slice(0, i + 1) }) };
-        return [advanced, advanced];
+        const nextFrame = { ...frame, searches: searches.with(-1, { ...last, failedBySeed: failed.slice(0, i + 1) }) };
+        return [nextFrame, nextFrame];
       });
     }
     case 'runs': {
       const runs = part.runs.map((run) => traceSeed(run, run.seed));
       const worlds = runs.map(({ world }) => world);
-      return [{ searches, timeline: { worlds, untilMs: UNTIL_MS, atMs: 0 }, hashes: runs.map(({ hash }) => hash) }];
+      return [{ searches, timeline: { worlds, untilMs: DURATION_MS, atMs: 0 }, hashes: runs.map(({ hash }) => hash) }];
     }
     case 'run': {
       if (timeline === null) return [frame];
@@ -101,7 +107,7 @@ const cache = new Map<string, readonly boolean[]>();
 function findFailures(test: Test): readonly boolean[] {
   const cacheKey = `${test.bug} ${test.faults}`;
   const failed =
-    cache.get(cacheKey) ?? Array.from({ length: SEEDS }, (_, i) => runSeed(test, i + 1).violation !== null);
+    cache.get(cacheKey) ?? Array.from({ length: SEED_COUNT }, (_, i) => runSeed(test, i + 1).violation !== null);
   cache.set(cacheKey, failed);
   return failed;
 }
@@ -114,8 +120,8 @@ function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<Raft
   const caughtBy = BUGS.find(({ id }) => id === bug)?.caughtBy;
   const injectedBug = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
   if (bug !== null && injectedBug === undefined) throw new Error(`The zoo has no bug "${bug}" for Raft.`);
-  const sabotage: Sabotage = { ...noSabotage(), ...injectedBug };
-  const options = tapOptions(
+  const sabotage: Sabotage = { ...createEmptyBugHooks(), ...injectedBug };
+  const options = createTracingOptions(
     () => tracer ?? null,
     () => false,
     sabotage,
@@ -129,13 +135,13 @@ function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<Raft
     diskSpeed: SLOW_DISKS,
     paceUs: TIMING.electionTimeoutUs * 4,
     thinkUs: TIMING.electionTimeoutUs * 2,
-    faultPhaseUs: UNTIL_MS * 1_000,
+    faultPhaseUs: DURATION_MS * 1_000,
   })
     .workload(WRITE_ONLY_WORKLOAD)
     .faults(...(faults === 'none' ? [] : FAULT_MIXES[faults]))
     .always(raft.leaderCompleteness);
   const run = new Run(spec, seed);
-  for (let isRunning = true; isRunning && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run))
+  for (let isRunning = true; isRunning && run.simulation.nowUs < DURATION_MS * 1_000; tracer?.onStep(run))
     isRunning = run.step();
   return run;
 }
@@ -159,7 +165,7 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
     onEntry: (id, entry) => logs.set(id, [...(logs.get(id) ?? []).filter(({ index }) => index < entry.index), entry]),
   });
   const { violation } = run;
-  const atMs = violation === null ? UNTIL_MS : violation.atUs / 1_000;
+  const atMs = violation === null ? DURATION_MS : violation.atUs / 1_000;
   const text =
     violation === null
       ? '✓ Nothing saved is lost.'
@@ -172,22 +178,25 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
   const [newLeader = 0] = leaders.sort((a, b) => getTerm(b) - getTerm(a));
   const isLost = (value: unknown): boolean =>
     violation !== null && logs.get(newLeader)?.some((entry) => entry.text === `x=${String(value)}`) !== true;
-  const groups = [{ name: 'writes', rows: CLIENTS }];
-  const counts = [
+  const rowGroups = [{ name: 'writes', rows: CLIENTS }];
+  const counters = [
     { kind: 'call', outcome: 'answered', text: 'writes saved' },
     { kind: 'call', outcome: 'failed', text: 'not confirmed' },
   ] as const;
-  return { world: { title: test.title, bands, groups, calls: extractWrites(history, isLost), counts, verdict }, hash };
+  return {
+    world: { title: test.title, bands, rowGroups, calls: extractWrites(history, isLost), counters, verdict },
+    hash,
+  };
 }
 
 function extractWrites(history: RunReport['history'], isLost: (value: unknown) => boolean): Call[] {
   const calls: Call[] = [];
   for (const { type, index, process, time, value } of history) {
     if (type !== 'invoke') continue;
-    const end = history.find((each) => each.index > index && each.process === process);
-    const [fromMs, toMs] = [time / 1_000, (end?.time ?? Infinity) / 1_000];
+    const completion = history.find((each) => each.index > index && each.process === process);
+    const [fromMs, toMs] = [time / 1_000, (completion?.time ?? Infinity) / 1_000];
     const row = calls.some((call) => call.row === 0 && call.toMs > fromMs) ? 1 : 0;
-    const isSaved = end?.type === 'ok';
+    const isSaved = completion?.type === 'ok';
     const outcome = isSaved ? 'answered' : 'failed';
     calls.push({ row, kind: 'call', fromMs, toMs, outcome, isLost: isSaved && isLost(value) });
   }
@@ -197,9 +206,12 @@ function extractWrites(history: RunReport['history'], isLost: (value: unknown) =
 function memberState({ simulation, faultTimes }: Run<RaftTypes>, id: number): State {
   const member = simulation.member(id);
   if (!member.alive) return 'down';
-  const cut = faultTimes.findLast(({ fault }) => fault.type === 'heal' || fault.type === 'partition')?.fault;
+  const lastNetworkFault = faultTimes.findLast(
+    ({ fault }) => fault.type === 'heal' || fault.type === 'partition',
+  )?.fault;
   const isCutOff =
-    cut?.type === 'partition' && cut.links.filter(([from]) => from === id).length * 2 > simulation.ids.length;
+    lastNetworkFault?.type === 'partition' &&
+    lastNetworkFault.links.filter(([from]) => from === id).length * 2 > simulation.ids.length;
   if (member.status()?.leads === true) return isCutOff ? 'leads, cut off' : 'leads';
   return isCutOff ? 'cut off' : 'follows';
 }

@@ -11,28 +11,28 @@ function Picture({ frame: { searches, timeline } }: { readonly frame: Frame }): 
   return (
     <div class="picture timelines">
       {searches.map((search) => (
-        <Seeds key={search.test.title} search={search} />
+        <SeedGrid key={search.test.title} search={search} />
       ))}
       {timeline !== null && <Timelines timeline={timeline} />}
     </div>
   );
 }
 
-function Seeds({ search: { test, seeds, failed } }: { readonly search: Search }): JSX.Element {
-  const failures = failed.filter(Boolean).length;
+function SeedGrid({ search: { test, seedCount, failedBySeed } }: { readonly search: Search }): JSX.Element {
+  const failures = failedBySeed.filter(Boolean).length;
   return (
     <div class="seed-grid">
       <p class="heading">
         <b>{test.title}</b>
-        <span class={failures > 0 ? 'ended broken' : failed.length === seeds ? 'ended' : ''}>
-          {failures} of {failed.length} runs fail
+        <span class={failures > 0 ? 'ended broken' : failedBySeed.length === seedCount ? 'ended' : ''}>
+          {failures} of {failedBySeed.length} runs fail
         </span>
       </p>
       <ol aria-hidden="true">
-        {Array.from({ length: seeds }, (_, i) => (
-          <li key={i} class={failed[i] === undefined ? '' : failed[i] ? 'lost' : 'kept'}>
+        {Array.from({ length: seedCount }, (_, i) => (
+          <li key={i} class={failedBySeed[i] === undefined ? '' : failedBySeed[i] ? 'lost' : 'kept'}>
             {i + 1}
-            {failed[i] !== undefined && <Icon name={failed[i] ? 'drop' : 'done'} />}
+            {failedBySeed[i] !== undefined && <Icon name={failedBySeed[i] ? 'drop' : 'done'} />}
           </li>
         ))}
       </ol>

@@ -21,9 +21,9 @@ describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
     for (const frame of frames) {
       for (const [world, size] of frame.worlds.flatMap((each) => SIZES.map((space) => [each, space] as const))) {
         const { calls, spans, nowX, bottom } = worldShapes(world, frame, size);
-        for (const { kind, outcome } of world.counts) {
-          const drawn = calls.filter(({ look }) => look === `${kind} ${outcome}`);
-          expect(drawn.length, `${kind} ${outcome}`).toBe(countAt(world, frame.atMs, kind, outcome));
+        for (const { kind, outcome } of world.counters) {
+          const drawnCalls = calls.filter(({ className }) => className === `${kind} ${outcome}`);
+          expect(drawnCalls.length, `${kind} ${outcome}`).toBe(countAt(world, frame.atMs, kind, outcome));
         }
         const states = world.bands.flatMap(({ name }) => statesAt(world, name, frame.atMs));
         expect(spans.map(({ state }) => state)).toEqual(states.map(({ state }) => state));

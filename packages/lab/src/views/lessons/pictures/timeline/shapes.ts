@@ -23,9 +23,9 @@ export interface WorldShapes {
   readonly spans: readonly (Box & { readonly state: State; readonly label: Label | null })[];
   readonly backgrounds: readonly Box[];
   /** A rejected call is drawn as a cross. */
-  readonly calls: readonly (Box & { readonly look: string; readonly isCross: boolean })[];
+  readonly calls: readonly (Box & { readonly className: string; readonly isCross: boolean })[];
   /** A ring around each lost write, and one label for all of them. */
-  readonly losses: readonly { readonly cx: number; readonly cy: number; readonly rx: number }[];
+  readonly lostWriteRings: readonly { readonly cx: number; readonly cy: number; readonly rx: number }[];
   readonly lossLabel: Label | null;
   readonly ticks: readonly Label[];
   readonly nowX: number;
@@ -41,8 +41,8 @@ const MAX_ROW_HEIGHT = 26;
 
 export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { width, height }: Size): WorldShapes {
   const atMs = Math.min(nowMs, world.verdict?.atMs ?? nowMs);
-  const left = Math.max(...[...world.bands, ...world.groups].map(({ name }) => name.length)) * CHAR_WIDTH + 12;
-  const x = (ms: number): number => left + (ms / untilMs) * (width - left - 4);
+  const left = Math.max(...[...world.bands, ...world.rowGroups].map(({ name }) => name.length)) * CHAR_WIDTH + 12;
+  const timeToX = (ms: number): number => left + (ms / untilMs) * (width - left - 4);
   const names: Label[] = [];
   const bandHeight = Math.min(28, (height - AXIS_HEIGHT) / Math.max(6, world.bands.length + 1.5));
   let top = 0;
@@ -52,22 +52,23 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
     names.push({ x: 0, y: y + bandHeight / 2 + 2, text: name });
     return statesAt(world, name, atMs).map(({ fromMs, state }, i, all) => {
       const box = {
-        x: x(fromMs),
+        x: timeToX(fromMs),
         y,
-        width: Math.max(3, x(all[i + 1]?.fromMs ?? atMs) - x(fromMs)),
+        width: Math.max(3, timeToX(all[i + 1]?.fromMs ?? atMs) - timeToX(fromMs)),
         height: bandHeight - 4,
       };
       return { ...box, state, label: stateLabel(state, box) };
     });
   });
   // A violation ends the run just as the new leader's span starts, so its label goes beside the span.
-  const last = spans.findLast((span) => span.state === 'leads' && span.x === x(atMs));
-  if (last !== undefined) names.push({ x: last.x + 8, y: last.y + last.height / 2 + 4, text: 'new leader' });
-  const singleRowGroups = world.groups.filter(({ rows }) => rows === 1).length;
-  const otherRows = world.groups.reduce((sum, { rows }) => sum + rows, -singleRowGroups);
-  const freeHeight = height - AXIS_HEIGHT - top - singleRowGroups * SINGLE_ROW_HEIGHT - world.groups.length * 3;
+  const newLeaderSpan = spans.findLast((span) => span.state === 'leads' && span.x === timeToX(atMs));
+  if (newLeaderSpan !== undefined)
+    names.push({ x: newLeaderSpan.x + 8, y: newLeaderSpan.y + newLeaderSpan.height / 2 + 4, text: 'new leader' });
+  const singleRowGroups = world.rowGroups.filter(({ rows }) => rows === 1).length;
+  const otherRows = world.rowGroups.reduce((sum, { rows }) => sum + rows, -singleRowGroups);
+  const freeHeight = height - AXIS_HEIGHT - top - singleRowGroups * SINGLE_ROW_HEIGHT - world.rowGroups.length * 3;
   const backgrounds: Box[] = [];
-  const rows = world.groups.flatMap(({ name, rows: length }) => {
+  const rows = world.rowGroups.flatMap(({ name, rows: length }) => {
     const rowHeight = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / otherRows);
     const y = top;
     top += length * rowHeight + 3;
@@ -78,31 +79,32 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   });
   const calls = callsAt(world, atMs).map(({ row, kind, fromMs, toMs, outcome }) => {
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
-    const look = `${kind} ${outcome}`;
+    const className = `${kind} ${outcome}`;
     const crossSize = Math.min(barHeight, width < 600 ? 5 : 8);
-    return outcome === 'refused'
-      ? {
-          x: x(fromMs) - crossSize / 2,
-          y: y + (barHeight - crossSize) / 2,
-          width: crossSize,
-          height: crossSize,
-          look,
-          isCross: true,
-        }
-      : { x: x(fromMs), y, width: Math.max(3, x(toMs) - x(fromMs)), height: barHeight, look, isCross: false };
+    const x = timeToX(fromMs);
+    const isCross = outcome === 'refused';
+    const box = isCross
+      ? { x: x - crossSize / 2, y: y + (barHeight - crossSize) / 2, width: crossSize, height: crossSize }
+      : { x, y, width: Math.max(3, timeToX(toMs) - x), height: barHeight };
+    return { ...box, className, isCross };
   });
-  const losses = lostWritesAt(world, atMs).map(({ row, fromMs, toMs }) => {
+  const lostWriteRings = lostWritesAt(world, atMs).map(({ row, fromMs, toMs }) => {
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
-    return { cx: (x(fromMs) + x(toMs)) / 2, cy: y + barHeight / 2, rx: Math.max(9, (x(toMs) - x(fromMs)) / 2 + 5) };
+    return {
+      cx: (timeToX(fromMs) + timeToX(toMs)) / 2,
+      cy: y + barHeight / 2,
+      rx: Math.max(9, (timeToX(toMs) - timeToX(fromMs)) / 2 + 5),
+    };
   });
   // The run ends when the loss is detected, so the space to the right of the current time is free for the label.
   const lossText = width < 600 ? '← lost' : '← saved, then lost';
-  const lossLabel = losses[0] === undefined ? null : { x: x(atMs) + 12, y: losses[0].cy + 4, text: lossText };
+  const lossLabel =
+    lostWriteRings[0] === undefined ? null : { x: timeToX(atMs) + 12, y: lostWriteRings[0].cy + 4, text: lossText };
   const tickIntervalMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
   const ticks = Array.from({ length: Math.ceil(untilMs / tickIntervalMs) }, (_, i) => {
-    return { x: x(i * tickIntervalMs), y: top + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
+    return { x: timeToX(i * tickIntervalMs), y: top + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
   });
-  return { names, spans, backgrounds, calls, losses, lossLabel, ticks, nowX: x(atMs), bottom: top };
+  return { names, spans, backgrounds, calls, lostWriteRings, lossLabel, ticks, nowX: timeToX(atMs), bottom: top };
 }
 
 function stateLabel(state: State, { x, y, width, height }: Box): Label | null {

@@ -34,7 +34,7 @@ function WorldTimeline({ world, timeline }: { readonly world: World; readonly ti
     <div class="timeline">
       <p class="heading">
         <b>{world.title}</b>
-        {world.counts.map(({ kind, outcome, text }) => (
+        {world.counters.map(({ kind, outcome, text }) => (
           <span key={text}>
             <i class={`sign ${kind} ${outcome}`} aria-hidden="true">
               {outcome === 'refused' && '×'}
@@ -70,7 +70,7 @@ interface DrawingProps {
 }
 
 function Drawing({ shapes, width, height }: DrawingProps): JSX.Element {
-  const { names, spans, backgrounds, calls, losses, lossLabel, ticks, nowX, bottom } = shapes;
+  const { names, spans, backgrounds, calls, lostWriteRings, lossLabel, ticks, nowX, bottom } = shapes;
   return (
     <svg width={width} height={height} aria-hidden="true">
       {backgrounds.map((background) => (
@@ -82,19 +82,19 @@ function Drawing({ shapes, width, height }: DrawingProps): JSX.Element {
           {label !== null && <Text label={label} />}
         </g>
       ))}
-      {calls.map(({ look, isCross, ...box }, i) =>
+      {calls.map(({ className, isCross, ...box }, i) =>
         isCross ? (
           <path
             key={i}
-            class={`sign ${look}`}
+            class={`sign ${className}`}
             d={`M${box.x} ${box.y}l${box.width} ${box.height}m0 ${-box.height}l${-box.width} ${box.height}`}
           />
         ) : (
-          <rect key={i} class={`sign ${look}`} {...box} rx="1.5" />
+          <rect key={i} class={`sign ${className}`} {...box} rx="1.5" />
         ),
       )}
       <g class="lost-write">
-        {losses.map((ring, i) => (
+        {lostWriteRings.map((ring, i) => (
           <g key={i}>
             <ellipse {...ring} ry="9" />
             <path d={`M${ring.cx - 4} ${ring.cy - 4}l8 8m0 -8l-8 8`} />

@@ -34,7 +34,7 @@ export interface Call {
 }
 
 /** A category of calls that is counted in the world's heading. */
-export interface Count {
+export interface CallCounter {
   readonly kind: Call['kind'];
   readonly outcome: Outcome | 'waiting';
   readonly text: string;
@@ -43,9 +43,9 @@ export interface Count {
 export interface World {
   readonly title: string;
   readonly bands: readonly Band[];
-  readonly groups: readonly { readonly name: string; readonly rows: number }[];
+  readonly rowGroups: readonly { readonly name: string; readonly rows: number }[];
   readonly calls: readonly Call[];
-  readonly counts: readonly Count[];
+  readonly counters: readonly CallCounter[];
   /** The result of a test run. */
   readonly verdict?: { readonly atMs: number; readonly text: string; readonly hasViolation: boolean };
 }
@@ -59,7 +59,7 @@ export interface Timeline {
 }
 
 /** Returns the calls that have begun by `atMs`. Calls still in flight get the outcome `waiting`. */
-export function callsAt({ calls }: World, atMs: number): (Omit<Call, 'outcome'> & Pick<Count, 'outcome'>)[] {
+export function callsAt({ calls }: World, atMs: number): (Omit<Call, 'outcome'> & Pick<CallCounter, 'outcome'>)[] {
   return calls
     .filter(({ fromMs }) => fromMs <= atMs)
     .map((call) => (call.toMs <= atMs ? call : { ...call, toMs: atMs, outcome: 'waiting' }));
@@ -70,7 +70,7 @@ export function lostWritesAt({ calls, verdict }: World, atMs: number): Call[] {
   return verdict === undefined || atMs < verdict.atMs ? [] : calls.filter(({ isLost }) => isLost === true);
 }
 
-export function countAt(world: World, atMs: number, kind: Call['kind'], outcome: Count['outcome']): number {
+export function countAt(world: World, atMs: number, kind: Call['kind'], outcome: CallCounter['outcome']): number {
   return callsAt(world, atMs).filter((call) => call.kind === kind && call.outcome === outcome).length;
 }
 
@@ -80,11 +80,11 @@ export function statesAt({ bands }: World, name: string, atMs: number): Band['st
 }
 
 /** The number of animation frames for the whole time axis. */
-const FRAMES = 150;
+const FRAME_COUNT = 150;
 
 /** Returns the animation frames from the timeline's current moment until `toMs`. */
 export function framesUntil(timeline: Timeline, toMs: number): Timeline[] {
-  const stepMs = timeline.untilMs / FRAMES;
+  const stepMs = timeline.untilMs / FRAME_COUNT;
   const length = Math.max(1, Math.ceil((toMs - timeline.atMs) / stepMs));
   return Array.from({ length }, (_, i) => ({ ...timeline, atMs: Math.min(toMs, timeline.atMs + (i + 1) * stepMs) }));
 }

@@ -13,19 +13,19 @@ import {
 } from '@polder/core';
 import type { HostStatus } from '@polder/core/registers';
 
-const CHECK_EVERY_MS = 250;
+const CHECK_INTERVAL_MS = 250;
 /** Delay before a proposal is retried in the same epoch, because it may have been lost. */
-const RETRY_MS = 2_000;
+const RETRY_DELAY_MS = 2_000;
 const NON_LEADER_DELAY_MS = 5_000;
 /** How long after an epoch change a silent voter is considered unresponsive. */
-const SILENT_AFTER_MS = 3_000;
+const UNRESPONSIVE_AFTER_MS = 3_000;
 /** Maximum time that a membership change waits for the registers to catch up with the previous change. */
 const MAX_WAIT_MS = 60_000;
 /** From this state-machine version on, the cluster's state includes the members of the registers. */
 const MIN_RULES_VERSION = 2;
 
 /** The parts of the cluster that the registers need. */
-export interface FollowedCluster {
+export interface ClusterView {
   readonly machine: { readonly registers: Membership | null; readonly rules: Pick<Rules, 'agreed'> };
   status(): Pick<DriverStatus, 'role' | 'leader' | 'configuration'>;
   submit(command: Uint8Array): void;
@@ -42,8 +42,8 @@ export interface LocalRegisters {
   close(): void;
 }
 
-export class MembershipFollower {
-  readonly #cluster: FollowedCluster;
+export class MembershipSynchronizer {
+  readonly #cluster: ClusterView;
   readonly #member: number;
   readonly #registers: LocalRegisters;
   readonly #timer: NodeJS.Timeout;
@@ -53,11 +53,11 @@ export class MembershipFollower {
   #lastChangeMs = Number.NEGATIVE_INFINITY;
   #retryAtMs = 0;
 
-  constructor(cluster: FollowedCluster, member: number, registers: LocalRegisters) {
+  constructor(cluster: ClusterView, member: number, registers: LocalRegisters) {
     this.#cluster = cluster;
     this.#member = member;
     this.#registers = registers;
-    this.#timer = setInterval(() => this.check(), CHECK_EVERY_MS);
+    this.#timer = setInterval(() => this.check(), CHECK_INTERVAL_MS);
     this.#timer.unref();
   }
 
@@ -79,11 +79,11 @@ export class MembershipFollower {
     if (configuration.members.length === 0) this.#registers.close();
     if (agreedMembership?.members.includes(this.#member) === true) this.#registers.open(agreedMembership.first);
     const status = this.#registers.status();
-    if (status !== null) this.#isInSync = this.#follow(status);
+    if (status !== null) this.#isInSync = this.#advance(status);
   }
 
   /** Takes the next step towards the cluster's membership. Returns whether the registers already match it. */
-  #follow({ membership, voting }: HostStatus): boolean {
+  #advance({ membership, voting }: HostStatus): boolean {
     const [agreedMembership, configuration] = [this.#agreedMembership, this.#cluster.status().configuration];
     if (agreedMembership !== null && agreedMembership.epoch > membership.epoch) {
       if (agreedMembership.members.includes(this.#member)) this.#registers.changeMembership(agreedMembership);
@@ -106,7 +106,7 @@ export class MembershipFollower {
   }
 
   #propose({ epoch, first }: Membership, voting: readonly number[]): void {
-    this.#retryAtMs = performance.now() + RETRY_MS;
+    this.#retryAtMs = performance.now() + RETRY_DELAY_MS;
     this.#cluster.submit(encodeEpochChange({ epoch, first, voting }));
   }
 
@@ -138,6 +138,8 @@ export class MembershipFollower {
   #mustWaitForVoters({ membership, voting }: HostStatus, remaining: readonly number[]): boolean {
     const next = nextMembership(membership, this.#cluster.status().configuration);
     if (next === null || next.voters.every((id) => membership.voters.includes(id))) return false;
-    return voting.some((id) => !remaining.includes(id)) || performance.now() < this.#lastChangeMs + SILENT_AFTER_MS;
+    return (
+      voting.some((id) => !remaining.includes(id)) || performance.now() < this.#lastChangeMs + UNRESPONSIVE_AFTER_MS
+    );
   }
 }

@@ -24,18 +24,18 @@ type Probe = <Request extends object>(
 ) => Promise<Uint8Array>;
 
 /** Sends all requests, and returns the recorded lines. The server must be the only member of a new cluster. */
-export async function collectOperationFacts(host: string, port: number): Promise<string[]> {
+export async function recordOperationsTranscript(host: string, port: number): Promise<string[]> {
   const client = await GrpcClient.connect(host, port, TIMEOUT_MS);
-  const facts: string[] = [];
+  const transcript: string[] = [];
   const probe: Probe = async (label, path, requestCodec, fields = {}, formatResponse = () => 'done') => {
     const message = requestCodec.encode({ ...requestCodec.decode(EMPTY_BYTES), ...fields }).finish();
     try {
       const response = await client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata: {} });
-      facts.push(`${label}: ${String(formatResponse(response))}`);
+      transcript.push(`${label}: ${String(formatResponse(response))}`);
       return response;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      facts.push(`${label}: ${error.code} ${error.message}`);
+      transcript.push(`${label}: ${error.code} ${error.message}`);
       return EMPTY_BYTES;
     }
   };
@@ -43,7 +43,7 @@ export async function collectOperationFacts(host: string, port: number): Promise
     await probeLeases(probe);
     await probeMaintenance(probe);
     await probeMembers(probe);
-    return facts;
+    return transcript;
   } finally {
     await client.close();
   }
@@ -83,7 +83,7 @@ async function probeLeases(probe: Probe): Promise<void> {
 }
 
 async function probeMaintenance(probe: Probe): Promise<void> {
-  const hash = (revision: bigint): Promise<Uint8Array> =>
+  const probeHash = (revision: bigint): Promise<Uint8Array> =>
     probe(`hash at ${revision}`, 'Maintenance/HashKV', rpc.HashKVRequest, { revision }, (response) => {
       const { header, compactRevision } = rpc.HashKVResponse.decode(response);
       return `at ${header?.revision}, compacted ${compactRevision}`;
@@ -91,22 +91,22 @@ async function probeMaintenance(probe: Probe): Promise<void> {
   for (const value of ['1', '2', '3', '4']) {
     await probe('put', 'KV/Put', rpc.PutRequest, { key: utf8('k'), value: utf8(value) });
   }
-  await hash(1n);
+  await probeHash(1n);
   await probe('compact', 'KV/Compact', rpc.CompactionRequest, { revision: 4n, physical: true });
   await probe('compact again', 'KV/Compact', rpc.CompactionRequest, { revision: 4n });
   await probe('compact to the future', 'KV/Compact', rpc.CompactionRequest, { revision: 99n });
-  for (const revision of [-1n, 0n, 3n, 4n, 5n, 99n]) await hash(revision);
-  const alarm = (label: string, fields: object): Promise<Uint8Array> =>
+  for (const revision of [-1n, 0n, 3n, 4n, 5n, 99n]) await probeHash(revision);
+  const probeAlarm = (label: string, fields: object): Promise<Uint8Array> =>
     probe(label, 'Maintenance/Alarm', rpc.AlarmRequest, fields, (response) => {
       const { alarms } = rpc.AlarmResponse.decode(response);
       return `${alarms.length} alarms`;
     });
-  await alarm('alarms', {});
-  await alarm('disarm an alarm that nobody raised', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
-  await alarm('raise an alarm', { action: 1, memberID: UNKNOWN_ID, alarm: 1 });
+  await probeAlarm('alarms', {});
+  await probeAlarm('disarm an alarm that nobody raised', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
+  await probeAlarm('raise an alarm', { action: 1, memberID: UNKNOWN_ID, alarm: 1 });
   await probe('put without space', 'KV/Put', rpc.PutRequest, { key: utf8('k') });
   await probe('a lease without space', 'Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n });
-  await alarm('disarm the alarm', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
+  await probeAlarm('disarm the alarm', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
 }
 
 async function probeMembers(probe: Probe): Promise<void> {
@@ -143,14 +143,14 @@ async function probeMembers(probe: Probe): Promise<void> {
   await promote('an unknown member', UNKNOWN_ID);
   await remove('an unknown member', UNKNOWN_ID);
   await remove('the only member', ownId);
-  const added = rpc.MemberAddResponse.decode(
+  const addResponse = rpc.MemberAddResponse.decode(
     await probe('add a learner', 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs: [unusedUrl], isLearner: true }),
   );
-  const learner = added.member?.ID ?? 0n;
-  await promote('a learner that has not started', learner);
-  await moveLeaderTo('a learner', learner);
+  const learnerId = addResponse.member?.ID ?? 0n;
+  await promote('a learner that has not started', learnerId);
+  await moveLeaderTo('a learner', learnerId);
   await remove('the only voter', ownId);
-  await remove('the learner', learner);
-  await remove('the learner again', learner);
-  await promote('a removed member', learner);
+  await remove('the learner', learnerId);
+  await remove('the learner again', learnerId);
+  await promote('a removed member', learnerId);
 }

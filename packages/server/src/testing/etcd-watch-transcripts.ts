@@ -2,7 +2,7 @@
  * The output of `recordWatchTranscripts` for etcd 3.4.23. The numbers in parentheses are the create revision, mod
  * revision and version.
  */
-export const ETCD_FACTS: Readonly<Record<string, readonly string[]>> = {
+export const ETCD_WATCH_TRANSCRIPTS: Readonly<Record<string, readonly string[]>> = {
   'a negative start revision': ['watch 0 at 1: created', 'watch 0 at 0: canceled compacted -1'],
   'changes of one key': [
     'watch 0 at 1: created',

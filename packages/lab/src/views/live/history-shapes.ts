@@ -2,7 +2,7 @@
 import type { LiveState } from '../../../live-api.d.ts';
 import { memberName } from '../../run/scene.ts';
 
-export interface HourShapes {
+export interface HistoryShapes {
   readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
   readonly bands: readonly {
     readonly x: number;
@@ -11,29 +11,29 @@ export interface HourShapes {
     readonly text: string;
   }[];
   /** Labels with the length of each leaderless period, where they fit. */
-  readonly notes: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'end' }[];
+  readonly leaderlessLabels: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'end' }[];
   /** The SVG path of the p99 latency curve. Empty if nothing was measured. */
   readonly latencyPath: string;
   readonly latencyLabel: string;
-  readonly label: string;
+  readonly ariaLabel: string;
 }
 
 /** The timeline covers the shortest of these spans, in minutes, that contains all data. */
 const SPANS_IN_MINUTES = [1, 2, 5, 15, 30, 60];
 const MINUTE_MS = 60_000;
-const LINE_HEIGHT = 20;
-const NOTE_WIDTH = 150;
+const CURVE_HEIGHT = 20;
+const LABEL_WIDTH = 150;
 const GAP = 1.5;
 
-export function hourShapes(
+export function historyShapes(
   { atMs, members, past: { reigns, slowness } }: LiveState,
   width: number,
   formatTime: (atMs: number, hasSeconds: boolean) => string,
-): HourShapes {
+): HistoryShapes {
   const firstMs = Math.min(atMs, ...reigns.map(({ fromMs }) => fromMs));
   const minutes = SPANS_IN_MINUTES.find((span) => atMs - firstMs <= span * MINUTE_MS) ?? 60;
   const fromMs = atMs - minutes * MINUTE_MS;
-  const x = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
+  const timeToX = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
   const displayName = (name: string): string => {
     const position = members.findIndex((member) => member.name === name) + 1;
     return position === 0 ? name : memberName(position);
@@ -41,28 +41,31 @@ export function hourShapes(
   const bands = reigns
     .filter(({ toMs }) => toMs > fromMs)
     .map((period) => {
-      const bandWidth = Math.max(2, x(period.toMs) - x(period.fromMs) - GAP);
+      const bandWidth = Math.max(2, timeToX(period.toMs) - timeToX(period.fromMs) - GAP);
       const name = displayName(period.leader);
       const fullText = period.leader === '' ? 'no leader' : `${name} leads`;
       const text = bandWidth > fullText.length * 6.4 + 12 ? fullText : bandWidth > name.length * 9 + 9 ? name : '';
       return {
-        x: x(period.fromMs),
+        x: timeToX(period.fromMs),
         width: bandWidth,
         type: period.leader === '' ? ('none' as const) : ('leads' as const),
         text,
       };
     });
-  const max = Math.max(...slowness.map(({ slowestMs }) => slowestMs), 0);
+  const maxLatencyMs = Math.max(...slowness.map(({ slowestMs }) => slowestMs), 0);
   const points = slowness
     .filter((each) => each.atMs >= fromMs)
-    .map((each) => `${x(each.atMs).toFixed(1)} ${(LINE_HEIGHT * (1 - each.slowestMs / Math.max(1, max))).toFixed(1)}`);
+    .map(
+      (each) =>
+        `${timeToX(each.atMs).toFixed(1)} ${(CURVE_HEIGHT * (1 - each.slowestMs / Math.max(1, maxLatencyMs))).toFixed(1)}`,
+    );
   return {
     ticks: computeTicks(fromMs, atMs, width, (ms) => formatTime(ms, minutes <= 2)),
     bands,
-    notes: placeNotes(reigns, fromMs, x, width),
-    latencyPath: points.length < 2 || max === 0 ? '' : `M${points.join('L')}`,
-    latencyLabel: max === 0 ? '' : `slowest 1 %, up to ${formatDuration(max)}`,
-    label: reigns
+    leaderlessLabels: placeLeaderlessLabels(reigns, fromMs, timeToX, width),
+    latencyPath: points.length < 2 || maxLatencyMs === 0 ? '' : `M${points.join('L')}`,
+    latencyLabel: maxLatencyMs === 0 ? '' : `slowest 1 %, up to ${formatDuration(maxLatencyMs)}`,
+    ariaLabel: reigns
       .filter(({ toMs }) => toMs > fromMs)
       .map(
         ({ leader, fromMs: beganMs }) =>
@@ -77,7 +80,7 @@ function computeTicks(
   toMs: number,
   width: number,
   formatTime: (atMs: number) => string,
-): HourShapes['ticks'] {
+): HistoryShapes['ticks'] {
   const intervals = width < 500 ? 1 : 4;
   return Array.from({ length: intervals + 1 }, (_, i) => ({
     x: (width * i) / intervals,
@@ -86,28 +89,28 @@ function computeTicks(
   }));
 }
 
-function placeNotes(
+function placeLeaderlessLabels(
   reigns: LiveState['past']['reigns'],
   windowStartMs: number,
-  x: (ms: number) => number,
+  timeToX: (ms: number) => number,
   width: number,
-): HourShapes['notes'] {
-  const notes: HourShapes['notes'][number][] = [];
+): HistoryShapes['leaderlessLabels'] {
+  const labels: HistoryShapes['leaderlessLabels'][number][] = [];
   // Places the newest labels first, because they matter most. Older ones must end left of this x coordinate.
   let freeUntilX = width;
   for (const { leader, fromMs, toMs } of reigns.toReversed()) {
-    const endX = x(toMs);
+    const endX = timeToX(toMs);
     if (leader !== '' || toMs <= windowStartMs || endX > freeUntilX) continue;
-    const isAtEnd = endX + NOTE_WIDTH > width;
-    if (!isAtEnd && endX + NOTE_WIDTH > freeUntilX) continue;
-    notes.push({
+    const isAtEnd = endX + LABEL_WIDTH > width;
+    if (!isAtEnd && endX + LABEL_WIDTH > freeUntilX) continue;
+    labels.push({
       x: endX,
       text: `${Math.max(1, Math.round((toMs - fromMs) / 1_000))} s without a leader`,
       anchor: isAtEnd ? 'end' : 'start',
     });
-    freeUntilX = isAtEnd ? endX - NOTE_WIDTH : endX;
+    freeUntilX = isAtEnd ? endX - LABEL_WIDTH : endX;
   }
-  return notes;
+  return labels;
 }
 
 export function formatDuration(ms: number): string {

@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { direct, type FaultSource, type RunReport, scenario, seconds } from '@polder/core/simulation';
+import { directWorkload, type FaultSource, type RunReport, scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { record } from '../runner/run.ts';
 import { type ProgramOptions, program } from './program.ts';
@@ -20,7 +20,7 @@ interface RunOutput {
   readonly report: RunReport;
 }
 
-const dummyWorkload = direct('asking', 'none', () => ({ f: 'ask', key: '', value: null }));
+const dummyWorkload = directWorkload('asking', 'none', () => ({ f: 'ask', key: '', value: null }));
 
 /** Runs a program, and returns its output and the report. Clients run only if `operation` is given. */
 export async function runProgram(

@@ -1,6 +1,6 @@
 /** Instruments members that replicate the key-value store, to observe their votes and log entries. */
 import type { Effect, LogRecord } from '@polder/core';
-import { noSabotage, type Sabotage } from '@polder/core/simulation';
+import { type BugHooks, createEmptyBugHooks } from '@polder/core/simulation';
 import { toLogEntry } from './entry-text.ts';
 import type { Recorder } from './recorder.ts';
 
@@ -14,26 +14,27 @@ export type IsVote<Message> = (message: Message, role: string) => boolean;
  * Returns options that make simulated members report to the tracer. The options use the bug injection hook
  * (`sabotage`), but do not change the members' behaviour.
  */
-export function tapOptions<Message, Rules>(
-  tap: () => StoreTracer | null,
+export function createTracingOptions<Message, Rules>(
+  getTracer: () => StoreTracer | null,
   isVote: IsVote<Message>,
-  bug: Sabotage<Message, Rules> = noSabotage(),
-): { readonly sabotage: Sabotage<Message, Rules> } {
+  bug: BugHooks<Message, Rules> = createEmptyBugHooks(),
+): { readonly sabotage: BugHooks<Message, Rules> } {
   const replica: typeof bug.replica = (inner, outbox, self) => {
     const { member } = self;
     const put = outbox.put.bind(outbox);
     outbox.put = (effect: Effect<Message>) => {
       const entry = effect.type === 'persist' ? extractEntry(effect.record) : null;
-      if (entry !== null) tap()?.onEntry(member, toLogEntry(entry));
+      if (entry !== null) getTracer()?.onEntry(member, toLogEntry(entry));
       put(effect);
     };
     const step = inner.step.bind(inner);
     inner.step = (nowUs, event) => {
       if (event.type === 'start') {
         const { entries, accepted = [] } = event.recovered;
-        tap()?.onRecovered(member, [...entries, ...accepted.map(({ entry }) => entry)].map(toLogEntry));
+        getTracer()?.onRecovered(member, [...entries, ...accepted.map(({ entry }) => entry)].map(toLogEntry));
       }
-      if (event.type === 'receive' && isVote(event.message, inner.status().role)) tap()?.onVote(member, event.from);
+      if (event.type === 'receive' && isVote(event.message, inner.status().role))
+        getTracer()?.onVote(member, event.from);
       step(nowUs, event);
     };
     return bug.replica(inner, outbox, self);

@@ -9,9 +9,9 @@ const UNBOUNDED_END = bytes('\0');
 const LARGE_VALUE = 'x'.repeat(700_000);
 
 /** One step of a scenario. It either triggers one server response, or returns the responses that it has read itself. */
-type Step = (stream: WatchStream, store: Writer) => unknown;
+type Step = (stream: WatchStream, store: KvWriter) => unknown;
 
-class Writer {
+class KvWriter {
   readonly #kv: WatchClient['kv'];
 
   constructor(kv: WatchClient['kv']) {
@@ -37,7 +37,7 @@ class Writer {
   }
 }
 
-const create =
+const createWatch =
   (key: string, overrides: object = {}): Step =>
   (stream) =>
     stream.create({ key: bytes(key), ...overrides });
@@ -49,14 +49,14 @@ const remove =
   (key: string, end?: string): Step =>
   (_, store) =>
     store.delete(key, end);
-const noop: Step = () => {};
+const awaitResponse: Step = () => {};
 
 const WATCH_ID_STEPS: readonly Step[] = [
-  create('a'),
-  create('a', { watch_id: 1 }),
-  create('a'),
-  create('a', { watch_id: 1 }),
-  create('a', { watch_id: -7 }),
+  createWatch('a'),
+  createWatch('a', { watch_id: 1 }),
+  createWatch('a'),
+  createWatch('a', { watch_id: 1 }),
+  createWatch('a', { watch_id: -7 }),
   (stream) => stream.cancel(1),
   (stream) => {
     // The server does not respond to the first two requests.
@@ -64,44 +64,49 @@ const WATCH_ID_STEPS: readonly Step[] = [
     stream.sendEmptyRequest();
     stream.requestProgress();
   },
-  create('a', { watch_id: 1 }),
+  createWatch('a', { watch_id: 1 }),
 ];
 
 const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
-  'a negative start revision': [create('a', { start_revision: -5 }), noop],
-  'changes of one key': [create('a'), put('a', '1'), put('a', '2'), remove('a')],
-  'previous values': [create('a', { prev_kv: true }), put('a', '3'), put('a', '4'), remove('a')],
+  'a negative start revision': [createWatch('a', { start_revision: -5 }), awaitResponse],
+  'changes of one key': [createWatch('a'), put('a', '1'), put('a', '2'), remove('a')],
+  'previous values': [createWatch('a', { prev_kv: true }), put('a', '3'), put('a', '4'), remove('a')],
   ids: WATCH_ID_STEPS,
   'a half-closed stream': [
-    create('a'),
+    createWatch('a'),
     (stream, store) => {
       stream.end();
       return store.put('a', '5');
     },
   ],
   'one revision': [
-    create('b', { range_end: bytes('d') }),
+    createWatch('b', { range_end: bytes('d') }),
     (_, store) => store.putAll(['c', 'a', 'd', 'b'], '1'),
     remove('a', 'z'),
   ],
   'a past start revision': [
-    create('a', { range_end: UNBOUNDED_END, start_revision: 2, prev_kv: true }),
+    createWatch('a', { range_end: UNBOUNDED_END, start_revision: 2, prev_kv: true }),
     // The server may split the events over any number of responses.
-    (stream) => stream.events(15),
+    (stream) => stream.readEvents(15),
   ],
   'a future start revision': [
-    create('a', { start_revision: 13 }),
+    createWatch('a', { start_revision: 13 }),
     async (_, store) => {
       for (const value of ['11', '12', '13']) await store.put('a', value);
     },
   ],
-  filters: [create('f', { filters: ['NOPUT'] }), create('f', { filters: ['NODELETE'] }), put('f', '1'), remove('f')],
+  filters: [
+    createWatch('f', { filters: ['NOPUT'] }),
+    createWatch('f', { filters: ['NODELETE'] }),
+    put('f', '1'),
+    remove('f'),
+  ],
   'empty key, unbounded range, empty range': [
-    create(''),
-    create('', { range_end: UNBOUNDED_END }),
+    createWatch(''),
+    createWatch('', { range_end: UNBOUNDED_END }),
     put('g', '1'),
-    create('b', { range_end: bytes('a') }),
-    create('b', { range_end: bytes('b') }),
+    createWatch('b', { range_end: bytes('a') }),
+    createWatch('b', { range_end: bytes('b') }),
   ],
   compacted: [
     async (stream, store) => {
@@ -111,11 +116,11 @@ const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
       await store.compact(18);
       stream.create({ key: bytes('h'), start_revision: 3 });
     },
-    noop,
-    create('h', { start_revision: 18, range_end: UNBOUNDED_END, prev_kv: true }),
-    noop,
-    create('h', { start_revision: -1 }),
-    noop,
+    awaitResponse,
+    createWatch('h', { start_revision: 18, range_end: UNBOUNDED_END, prev_kv: true }),
+    awaitResponse,
+    createWatch('h', { start_revision: -1 }),
+    awaitResponse,
   ],
   fragments: [
     async (stream, store) => {
@@ -123,14 +128,14 @@ const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
       stream.create({ key: bytes('x'), range_end: UNBOUNDED_END, prev_kv: true, fragment: true });
     },
     (_, store) => store.putAll(['x', 'y'], LARGE_VALUE),
-    noop,
+    awaitResponse,
   ],
 };
 
-export async function collectWatchFacts(address: string): Promise<Record<string, readonly string[]>> {
+export async function recordWatchTranscripts(address: string): Promise<Record<string, readonly string[]>> {
   const client = createWatchClient(address);
-  const store = new Writer(client.kv);
-  const facts: Record<string, readonly string[]> = {};
+  const store = new KvWriter(client.kv);
+  const transcripts: Record<string, readonly string[]> = {};
   for (const [name, steps] of Object.entries(SCENARIOS)) {
     const stream = client.open();
     const responses: string[] = [];
@@ -139,8 +144,8 @@ export async function collectWatchFacts(address: string): Promise<Record<string,
       responses.push(...(Array.isArray(lines) ? (lines as string[]) : [await stream.nextLine()]));
     }
     stream.abort();
-    facts[name] = responses;
+    transcripts[name] = responses;
   }
   client.close();
-  return facts;
+  return transcripts;
 }

@@ -1,8 +1,8 @@
 /** Requests for the JSON gateway of an empty etcd-compatible server, and a transcript of etcd's responses. */
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
-const LEASE = '7587862072907233792';
-const LEASE_HEX = BigInt(LEASE).toString(16);
-const IS_NEW = { target: 'CREATE', key: base64('q'), create_revision: 0 };
+const LEASE_ID = '7587862072907233792';
+const LEASE_HEX = BigInt(LEASE_ID).toString(16);
+const KEY_IS_ABSENT = { target: 'CREATE', key: base64('q'), create_revision: 0 };
 
 /** Each request is an object or a raw body. For an endless stream, `lines` says how many lines to read. */
 const REQUESTS: readonly (readonly [path: string, request: object | string, lines?: number])[] = [
@@ -16,9 +16,9 @@ const REQUESTS: readonly (readonly [path: string, request: object | string, line
   ['/v3/kv/range', {}],
   ['/v3/kv/range', ''],
   ['/v3/kv/nowhere', {}],
-  ['/v3/lease/grant', `{"TTL":100,"ID":${LEASE}}`],
-  ['/v3/lease/grant', { TTL: 100, ID: LEASE }],
-  ['/v3/lease/keepalive', `{"ID":"${LEASE}"} {"ID":5}`],
+  ['/v3/lease/grant', `{"TTL":100,"ID":${LEASE_ID}}`],
+  ['/v3/lease/grant', { TTL: 100, ID: LEASE_ID }],
+  ['/v3/lease/keepalive', `{"ID":"${LEASE_ID}"} {"ID":5}`],
   ['/v3/lease/keepalive', ''],
   ['/v3/kv/lease/timetolive', { ID: '5' }],
   ['/v3/lease/leases', {}],
@@ -28,43 +28,46 @@ const REQUESTS: readonly (readonly [path: string, request: object | string, line
   [
     '/v3/kv/txn',
     {
-      compare: [IS_NEW],
-      success: [{ request_put: { key: base64('q'), lease: LEASE } }, { requestRange: { key: base64('q') } }],
+      compare: [KEY_IS_ABSENT],
+      success: [{ request_put: { key: base64('q'), lease: LEASE_ID } }, { requestRange: { key: base64('q') } }],
     },
   ],
-  ['/v3/kv/txn', { compare: [IS_NEW], failure: [{ request_delete_range: { key: base64('q'), prev_kv: true } }] }],
+  [
+    '/v3/kv/txn',
+    { compare: [KEY_IS_ABSENT], failure: [{ request_delete_range: { key: base64('q'), prev_kv: true } }] },
+  ],
   ['/v3/kv/deleterange', { key: base64('foo'), prev_kv: true }],
   ['/v3/kv/compaction', { revision: 99 }],
   ['/v3/kv/compaction', { revision: 2 }],
   ['/v3/cluster/member/remove', { ID: 1 }],
   ['/v3/maintenance/defragment', {}],
   ['/v3/maintenance/transfer-leadership', { targetID: 1 }],
-  ['/v3/lock/lock', { name: base64('l'), lease: LEASE }],
+  ['/v3/lock/lock', { name: base64('l'), lease: LEASE_ID }],
   ['/v3/lock/lock', { name: base64('l'), lease: 5 }],
   ['/v3/lock/unlock', { key: base64(`l/${LEASE_HEX}`) }],
   ['/v3/election/leader', { name: base64('e') }],
-  ['/v3/election/campaign', { name: base64('e'), value: base64('v'), lease: LEASE }],
+  ['/v3/election/campaign', { name: base64('e'), value: base64('v'), lease: LEASE_ID }],
   ['/v3/election/leader', { name: base64('e') }],
   ['/v3/election/observe', { name: base64('e') }, 1],
 ];
 
-export async function collectGatewayFacts(address: string): Promise<readonly string[]> {
-  const facts: string[] = [];
+export async function recordGatewayTranscript(address: string): Promise<readonly string[]> {
+  const transcript: string[] = [];
   for (const [path, request, lines] of REQUESTS) {
     const body = typeof request === 'string' ? request : JSON.stringify(request);
-    const abort = new AbortController();
-    const response = await fetch(`http://${address}${path}`, { method: 'POST', body, signal: abort.signal });
-    facts.push(`${path} ${response.status} ${stripClusterFields(await readLines(response, lines))}`);
-    abort.abort();
+    const controller = new AbortController();
+    const response = await fetch(`http://${address}${path}`, { method: 'POST', body, signal: controller.signal });
+    transcript.push(`${path} ${response.status} ${stripClusterFields(await readLines(response, lines))}`);
+    controller.abort();
   }
-  return facts;
+  return transcript;
 }
 
-async function readLines({ body }: Response, lines = Number.POSITIVE_INFINITY): Promise<string> {
+async function readLines({ body }: Response, maxLines = Number.POSITIVE_INFINITY): Promise<string> {
   let text = '';
   for await (const chunk of body ?? []) {
     text += Buffer.from(chunk).toString();
-    if (text.split('\n').length > lines) break;
+    if (text.split('\n').length > maxLines) break;
   }
   return text;
 }
@@ -75,7 +78,7 @@ function stripClusterFields(text: string): string {
 }
 
 /** The responses of etcd 3.4.23. */
-export const ETCD_GATEWAY_FACTS: readonly string[] = [
+export const ETCD_GATEWAY_TRANSCRIPT: readonly string[] = [
   '/v3/kv/put 200 {"header":{"revision":"2"}}',
   '/v3/kv/put 200 {"header":{"revision":"3"},"prev_kv":{"key":"Zm9v","create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}}',
   '/v3/kv/range 200 {"header":{"revision":"3"},"kvs":[{"key":"Zm9v","create_revision":"2","mod_revision":"3","version":"2","value":"PCY+"}],"count":"1"}',

@@ -5,7 +5,7 @@ import { decode, type Message, parseCommand } from './resp.ts';
 type SocketAction = Extract<ProgramAction<string | Uint8Array>, { type: 'socket' }>;
 
 /** Commands that client libraries send automatically on connect. */
-const HANDSHAKE = /^(?:hello|auth|client|info)$/i;
+const HANDSHAKE_COMMAND = /^(?:hello|auth|client|info)$/i;
 const MAX_SCRIPT_CHARACTERS = 120;
 const SHORT_SHA_CHARACTERS = 7;
 
@@ -32,17 +32,17 @@ export class RespDecoder {
   decode(socketAction: SocketAction): SocketAction | null {
     const { action, route, data } = socketAction;
     if (route === undefined || data === undefined || action === 'close') return socketAction;
-    const name = action === 'send' ? route : route.split(' ').reverse().join(' ');
+    const endpointKey = action === 'send' ? route : route.split(' ').reverse().join(' ');
     const bytes = Buffer.from(data).toString('latin1');
-    if (!this.#endpoints.has(name) && /^\*\d+\r\n\$\d+\r\n[a-z]+\r\n/i.test(bytes)) {
-      this.#endpoints.set(name, {
+    if (!this.#endpoints.has(endpointKey) && /^\*\d+\r\n\$\d+\r\n[a-z]+\r\n/i.test(bytes)) {
+      this.#endpoints.set(endpointKey, {
         isInHandshake: true,
         pendingHandshakeReplies: 0,
         commandDirection: action,
         partialMessage: { send: '', receive: '' },
       });
     }
-    const endpoint = this.#endpoints.get(name);
+    const endpoint = this.#endpoints.get(endpointKey);
     if (endpoint === undefined) return socketAction;
     const descriptions: string[] = [];
     endpoint.partialMessage[action] += bytes;
@@ -54,7 +54,7 @@ export class RespDecoder {
       endpoint.partialMessage[action] = message === 'wrong' ? '' : endpoint.partialMessage[action].slice(message.end);
       if (message === 'wrong') return socketAction;
       const words = action === endpoint.commandDirection ? parseCommand(message) : null;
-      if (words !== null) endpoint.isInHandshake &&= HANDSHAKE.test(words[0] ?? '');
+      if (words !== null) endpoint.isInHandshake &&= HANDSHAKE_COMMAND.test(words[0] ?? '');
       if (words !== null && endpoint.isInHandshake) endpoint.pendingHandshakeReplies++;
       else if (words === null && endpoint.pendingHandshakeReplies > 0) endpoint.pendingHandshakeReplies--;
       else descriptions.push(words === null ? formatReply(message) : formatCommand(words));
@@ -66,10 +66,10 @@ export class RespDecoder {
 function formatCommand([rawName = '', ...args]: readonly string[]): string {
   const name = rawName.toUpperCase();
   const words = args.map(formatArgument);
-  const [first = ''] = args;
-  if (name === 'EVALSHA') words[0] = `${formatArgument(first.slice(0, SHORT_SHA_CHARACTERS))}…`;
-  if (name === 'EVAL' && first.length > MAX_SCRIPT_CHARACTERS) {
-    words[0] = `[a script of ${first.length} bytes]`;
+  const [scriptOrSha = ''] = args;
+  if (name === 'EVALSHA') words[0] = `${formatArgument(scriptOrSha.slice(0, SHORT_SHA_CHARACTERS))}…`;
+  if (name === 'EVAL' && scriptOrSha.length > MAX_SCRIPT_CHARACTERS) {
+    words[0] = `[a script of ${scriptOrSha.length} bytes]`;
   }
   return [name, ...words].join(' ');
 }

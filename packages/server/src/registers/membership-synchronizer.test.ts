@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { MembershipFollower } from './membership-follower.ts';
+import { MembershipSynchronizer } from './membership-synchronizer.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -12,7 +12,7 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
   const configuration = { joint: false, members: members.map((id) => ({ id, votes: true, directory: id - 1 })) };
   const machine = { registers: { epoch: 1, first: [1], members, voters, before: [1] }, rules: { agreed: 2 } };
   const submit = vi.fn();
-  const follower = new MembershipFollower(
+  const synchronizer = new MembershipSynchronizer(
     { machine, submit, status: () => ({ role: 'leader', configuration }) as never },
     1,
     {
@@ -22,33 +22,37 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
       close() {},
     },
   );
-  onTestFinished(() => follower.stop());
-  follower.check();
-  return { follower, machine, submit };
+  onTestFinished(() => synchronizer.stop());
+  synchronizer.check();
+  return { follower: synchronizer, machine, submit };
 }
 
 describe('while the registers have fewer voters than the cluster', () => {
   it('no live voter is removed, so that the registers keep a live majority', () => {
-    const { follower, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    const { follower: synchronizer, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     vi.advanceTimersByTime(10_000);
-    expect(follower.findRemovalBlocker([1, 3, 4])).toContain('Nobody was removed yet');
+    expect(synchronizer.findRemovalBlocker([1, 3, 4])).toContain('Nobody was removed yet');
     machine.registers = { ...machine.registers, epoch: 3, voters: [1, 2, 3, 4] };
-    expect(follower.findRemovalBlocker([1, 2, 3])).toBeNull();
+    expect(synchronizer.findRemovalBlocker([1, 2, 3])).toBeNull();
   });
 
   it('an unresponsive voter can be removed', () => {
-    const { follower } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
-    expect(follower.findRemovalBlocker([1, 3])).toContain('Nobody was removed yet');
+    const { follower: synchronizer } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
+    expect(synchronizer.findRemovalBlocker([1, 3])).toContain('Nobody was removed yet');
     vi.advanceTimersByTime(3_000);
-    expect(follower.findRemovalBlocker([1, 3])).toBeNull();
+    expect(synchronizer.findRemovalBlocker([1, 3])).toBeNull();
   });
 
   it('the leader proposes once per epoch, and again as soon as the next epoch begins', () => {
-    const { follower, machine, submit } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
-    follower.check();
+    const {
+      follower: synchronizer,
+      machine,
+      submit,
+    } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    synchronizer.check();
     expect(submit).toHaveBeenCalledTimes(1);
     machine.registers = { ...machine.registers, epoch: 2, voters: [1, 2, 3] };
-    follower.check();
+    synchronizer.check();
     expect(submit).toHaveBeenCalledTimes(2);
   });
 });

@@ -21,9 +21,9 @@ type Probe = <Request extends object>(
   formatResponse?: (response: Uint8Array) => unknown,
 ) => Promise<void>;
 
-export async function collectAuthFacts(host: string, port: number): Promise<string[]> {
+export async function recordAuthTranscript(host: string, port: number): Promise<string[]> {
   const client = await GrpcClient.connect(host, port, TIMEOUT_MS);
-  const facts: string[] = [];
+  const transcript: string[] = [];
   const tokens = new Map<string, string>();
   const call = async <Request extends object>(
     user: string,
@@ -41,7 +41,7 @@ export async function collectAuthFacts(host: string, port: number): Promise<stri
       if (error instanceof GrpcError) return `${error.code} ${error.message}`;
       throw error;
     });
-    facts.push(`${user === '' ? 'nobody' : user}: ${path} ${String(await response)}`);
+    transcript.push(`${user === '' ? 'nobody' : user}: ${path} ${String(await response)}`);
   };
   const login = (name: string, password: string): Promise<void> =>
     probe('', 'Auth/Authenticate', rpc.AuthenticateRequest, { name, password }, (response) => {
@@ -61,7 +61,7 @@ export async function collectAuthFacts(host: string, port: number): Promise<stri
     await probe('ann', 'KV/Put', rpc.PutRequest, { key: utf8('a') });
     await probe('root', 'Auth/AuthDisable', rpc.AuthDisableRequest);
     await probe('', 'KV/Put', rpc.PutRequest, { key: utf8('a') });
-    return facts;
+    return transcript;
   } finally {
     await client.close();
   }
