@@ -49,7 +49,8 @@ export class Watermark {
     if (position > this.position) return null;
     let [low, high] = [this.#oldest, this.#next - 1];
     while (low < high) {
-      const middle = (low + high) >>> 1;
+      // Record numbers exceed 32 bits on a long-running member, so a shift would overflow.
+      const middle = Math.floor((low + high) / 2);
       if ((this.#positions[middle % CAPACITY] as number) >= position) high = middle;
       else low = middle + 1;
     }
