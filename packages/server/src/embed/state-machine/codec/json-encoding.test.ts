@@ -34,6 +34,12 @@ describe('incremental JSON', () => {
     );
   });
 
+  it('does not list the indexes of a large array, which would block the event loop', () => {
+    const numbers = Array.from({ length: 1_000 }, (_, index) => index);
+    const array = new Proxy(numbers, { ownKeys: () => expect.unreachable('the indexes were listed') });
+    expect(text(encode(array, 50))).toBe(JSON.stringify(numbers));
+  });
+
   it('omits the same fields and calls the same methods as JSON.stringify', () => {
     class Named {
       name = 'a';

@@ -131,8 +131,10 @@ export class JsonEncoding implements StateEncoding {
     if (this.#openContainers.has(element)) throw new TypeError('Converting circular structure to JSON');
     this.#openContainers.add(element);
     this.#parts.push({ type: 'open', text: Array.isArray(element) ? '[' : '{' });
-    const names = this.#cachedKeys?.source === element ? this.#cachedKeys.names : Object.keys(element);
-    this.#containers.push(createContainer(element, Array.isArray(element) ? null : names));
+    const cachedNames = this.#cachedKeys?.source === element ? this.#cachedKeys.names : null;
+    this.#containers.push(
+      createContainer(element, Array.isArray(element) ? null : (cachedNames ?? Object.keys(element))),
+    );
   }
 
   #close(container: Container): number {
