@@ -96,11 +96,11 @@ class Socket extends EventEmitter {
   #open(endpoint: Endpoint, isShared: boolean): void {
     const { network, handles } = this.#context;
     const dispatch = createDispatcher(this.#context);
-    const receive: UdpBinding['receive'] = (bytes, from) => {
+    const receive: UdpBinding['receive'] = (bytes, from, isToGroup) => {
       const remote = this.#remote;
       if (remote !== null && (remote.port !== from.port || remote.address !== from.address)) return;
       const isFromSelf = from.address === network.address && from.port === this.#binding?.port;
-      if (isFromSelf && !this.#hasMulticastLoopback) return;
+      if (isToGroup && isFromSelf && !this.#hasMulticastLoopback) return;
       dispatch(() => {
         this.#context.host.here()?.({ type: 'socket', action: 'receive', peer: from.address, data: bytes });
         this.emit('message', Buffer.from(bytes), { ...toAddressInfo(from), size: bytes.length });

@@ -240,6 +240,20 @@ describe('other members', () => {
     expect([...lines].sort()).toEqual(['1: all 10.0.0.1', '2: all 10.0.0.1', '2: group 10.0.0.1', '3: all 10.0.0.1']);
   });
 
+  it('receive their own unicasts and broadcasts while multicast loopback is off', async () => {
+    const { lines } = await runProgram(
+      `import { createSocket } from 'node:dgram';
+       const socket = createSocket('udp4', (message) => console.log(String(message))).bind(5000, () => {
+         socket.addMembership('239.1.2.3');
+         socket.setMulticastLoopback(false);
+         socket.setBroadcast(true);
+         for (const address of ['239.1.2.3', '10.0.0.1', '255.255.255.255']) socket.send(address, 5000, address);
+       });`,
+      { members: 1 },
+    );
+    expect(lines).toEqual(['1: 10.0.0.1', '1: 255.255.255.255']);
+  });
+
   it.each([1, 2, 3])('receive all bytes despite a full receive window and frame loss (seed %i)', async (seed) => {
     const { lines } = await runProgram(
       `import { connect, createServer } from 'node:net';

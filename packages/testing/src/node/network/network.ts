@@ -27,7 +27,7 @@ export interface Listener extends Binding {
 export interface UdpBinding extends Binding {
   /** The multicast groups that the socket has joined. */
   readonly multicastGroups: ReadonlySet<string>;
-  readonly receive: (bytes: Uint8Array, from: Endpoint) => void;
+  readonly receive: (bytes: Uint8Array, from: Endpoint, isMulticast: boolean) => void;
 }
 
 /** The network stack of a member's kernel: connections and ports. All processes of the member share it. */
@@ -187,7 +187,11 @@ export class Network {
       (each) => matchesBinding({ address, port }, each) && (!isMulticast(address) || each.multicastGroups.has(address)),
     );
     for (const receiver of isBroadcastOrMulticast ? receivers : receivers.slice(-1)) {
-      receiver.receive(payload, { address: mapAddressFor(receiver, getSourceAddress(from, address)), port: fromPort });
+      receiver.receive(
+        payload,
+        { address: mapAddressFor(receiver, getSourceAddress(from, address)), port: fromPort },
+        isMulticast(address),
+      );
     }
   }
 
