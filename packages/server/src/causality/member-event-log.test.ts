@@ -65,11 +65,12 @@ test('in three members’ merged log, votes precede elections and elections prec
   const started = await Promise.all(members.map(({ name }) => start(members, name)));
   const [first, other] = started;
   await first?.put('k', 'v');
+  // Wait until every member has joined, so that the write is pushed, and so that one member may stop.
+  await Promise.all(started.map((member) => member.get('k')));
   const writeResult = await first?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
   // Once another member has read the write, the write's send event is in the log.
   await other?.registers.read('r', { level: 'causal', token: writeResult?.token ?? new Uint8Array(0) });
-  // Wait until every member has joined before stopping any.
-  await Promise.all(started.map((member) => member.get('k')));
+
   // Stop the leader, so that the other members hold a second election.
   const leader = started.find((member) => member.status().role === 'leader');
   await leader?.close({ handOver: false });
