@@ -1,6 +1,7 @@
 /** One moment of a run, as views draw it. */
 import type { Fault } from '@polder/core/simulation';
 import { type Flight, type Link, type LogEntry, latestAt, type MemberState, type Recording } from './recording.ts';
+import { replaceUnquoted } from './replace-unquoted.ts';
 
 export interface SceneEntry extends LogEntry {
   /** Whether the entry is committed. */
@@ -69,8 +70,10 @@ export function memberName(member: number): string {
 
 /** Replaces the members' numbers by the names that they have in the picture. */
 export function replaceIdsWithNames(text: string): string {
-  return text.replace(/\b[Mm]embers? (\d+(?:(?:, | and )\d+)*)/g, (_, numbers: string) =>
-    numbers.replace(/\d+/g, (number) => memberName(Number(number))),
+  return replaceUnquoted(text, (part) =>
+    part.replace(/\b[Mm]embers? (\d+(?:(?:, | and )\d+)*)/g, (_, numbers: string) =>
+      numbers.replace(/\d+/g, (number) => memberName(Number(number))),
+    ),
   );
 }
 

@@ -15,6 +15,7 @@ import {
   type Violation,
 } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
+import { replaceUnquoted } from '../../run/replace-unquoted.ts';
 import { formatOperation, formatValue, pluralize } from './format.ts';
 import type { Finding, Step } from './opened.ts';
 
@@ -142,10 +143,12 @@ export function describeViolation(
 ): Finding {
   const { operation, order, sentence } = violation;
   const isRegister = ['read', 'write', 'cas'].includes(operation.f);
-  const explanation = sentence
-    .replace(/ \(events \d+ to \d+\)/, '')
-    .replaceAll('Process', processNoun)
-    .replaceAll('process', processNoun.toLowerCase());
+  const explanation = replaceUnquoted(sentence, (part) =>
+    part
+      .replace(/ \(events \d+ to \d+\)/, '')
+      .replaceAll('Process', processNoun)
+      .replaceAll('process', processNoun.toLowerCase()),
+  );
   return {
     result: 'broken',
     title: isRegister ? registerTitle(operation, operations, processNoun) : explanation,

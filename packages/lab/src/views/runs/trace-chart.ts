@@ -5,6 +5,7 @@
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
 import { type Fault, narrateStory, type StoryMoment, type StoryStep } from '@polder/core/simulation';
+import { replaceUnquoted } from '../../run/replace-unquoted.ts';
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { Axis } from './axis.ts';
 import { assignClientLanes, type ClientLanes } from './file-charts.ts';
@@ -192,7 +193,7 @@ export function storyText(steps: readonly StoryStep[]): string {
 export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
   return narrateStory(steps.map(withPlainCommand), maxMoments).map(({ atUs, text }) => ({
     atUs,
-    text: replaceIdsWithNames(text).replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2'),
+    text: replaceUnquoted(replaceIdsWithNames(text), (part) => part.replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2')),
   }));
 }
 
