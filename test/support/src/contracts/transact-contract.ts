@@ -56,12 +56,24 @@ export function transactContract(start: StartWorld): void {
     expect(results.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 20 }, (_, index) => index + 1));
   });
 
-  it('sees one revision, and its own writes', async (context) => {
+  it('reads from one revision in each attempt', async (context) => {
+    const store = await context.open();
+    for (const key of ['a', 'b']) await store.put(key, '1');
+    const readsByAttempt: string[] = [];
+    await store.transact(async (t) => {
+      const a = await t.get('a');
+      if (readsByAttempt.length === 0) for (const key of ['a', 'b']) await store.put(key, '2');
+      readsByAttempt.push(`${a?.text} ${(await t.get('b'))?.text}`);
+      t.put('c', '');
+    });
+    expect(readsByAttempt).toEqual(['1 1', '2 2']);
+  });
+
+  it('reads its own writes', async (context) => {
     const store = await context.open();
     for (const name of ['a', 'b', 'c']) await store.put(`x/${name}`, '1');
     const rangeResult = await store.transact(async (t) => {
       const entryBeforeWrites = await t.get('x/a');
-      await store.txn([], []);
       t.put('x/b', '2');
       t.delete('x/c');
       t.put('x/d', 'é');
