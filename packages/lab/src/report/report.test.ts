@@ -19,12 +19,12 @@ describe('a saved run', () => {
   });
 
   const viewAt = (content: ReplayedRun, atUs: number) => {
-    const { run, files, story } = loadReport({ shown: { told: content }, hints: [], link: '' });
+    const { run, viewer, story } = loadReport({ shown: { told: content }, hints: [], link: '' });
     if (run?.recording == null) expect.fail('expected the report to contain a run');
     const leaders = sceneAt(run.recording, atUs, 0).members.filter(({ role }) => role === 'leader');
     return {
       leaders: leaders.map(({ name, term }) => `${name} ${term}`),
-      finding: files.openedFile.value?.finding,
+      finding: viewer.openedFile.value?.finding,
       story,
     };
   };

@@ -11,7 +11,7 @@ import { createRecordedEngine } from './recorded-engine.ts';
 import { stepsToRecording } from './steps-to-recording.ts';
 
 export interface ReportState {
-  readonly files: FileViewer;
+  readonly viewer: FileViewer;
   /** null if the file is a history or a log rather than a run. */
   readonly run: RunStore | null;
   readonly story: readonly StoryMoment[];
@@ -21,21 +21,21 @@ export interface ReportState {
 const MOMENTS_MAX = { failed: 200, passed: 40 } as const;
 
 export function loadReport({ shown }: ReportContent): ReportState {
-  const files = new FileViewer(() => {
+  const viewer = new FileViewer(() => {
     throw new Error('A report opens no other files.');
   });
   if ('opened' in shown) {
-    files.show(shown.opened);
-    return { files, run: null, story: [] };
+    viewer.show(shown.opened);
+    return { viewer, run: null, story: [] };
   }
   const replayedRun = { ...shown.told, steps: renumberSteps(shown.told.steps) };
   const run = createRunStore(replayedRun);
   const { finding, ...opened } = toOpenedFile(replayedRun);
   // Drop the finding's list of final moments, because the full story already includes them.
   const order = finding.order?.title === LAST_MOMENTS_TITLE ? null : finding.order;
-  files.show({ ...opened, finding: { ...finding, order } });
+  viewer.show({ ...opened, finding: { ...finding, order } });
   return {
-    files,
+    viewer,
     run,
     story: narrateSteps(
       causalSlice(replayedRun.steps),
