@@ -6,7 +6,7 @@ import { COMPACTION_STEP, type KvHost, MemberStore, type StoreDependencies } fro
 const NEWEST_REVISION = 10 ** 6;
 const COMPACTED_RESULT: KvResult = { type: 'ok', response: { type: 'compact', header: { revision: NEWEST_REVISION } } };
 const DEPENDENCIES = {
-  space: { admits: () => true },
+  space: { tryAdmit: () => true },
   limits: { current: DEFAULT_LIMITS },
   alarms: { corruption: { stopsWrites: false } },
 } as unknown as StoreDependencies;
@@ -35,7 +35,7 @@ async function stepsProposedBefore(
   const host = {
     options: { cluster: 'polder' },
     machine: { revision: () => currentRevision, compactRevision: () => compacted },
-    whenCurrent: async () => {
+    readLinearizably: async () => {
       currentRevision = newestRevision;
     },
     propose: async (command: Uint8Array) => {
@@ -90,7 +90,7 @@ it('a physical compaction that was applied has an unknown outcome if the leader 
   const host = {
     options: { cluster: 'polder' },
     machine: { revision: () => NEWEST_REVISION, compactRevision: () => 0, versions: { isCompacting: true } },
-    whenCurrent: () => Promise.reject(noQuorumError()),
+    readLinearizably: () => Promise.reject(noQuorumError()),
     propose: async () => ({ value: COMPACTED_RESULT }),
   };
   const compaction = new MemberStore(host as unknown as KvHost, DEPENDENCIES).propose({

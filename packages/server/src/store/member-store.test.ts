@@ -6,7 +6,7 @@ import type { Store } from './store.ts';
 
 const host = {
   options: { cluster: 'polder', self: { id: 1, name: 'm1' } },
-  checkState: () => undefined,
+  assertReadable: () => undefined,
   machine: new KvStateMachine(),
   snapshot: () => 'a snapshot',
 };

@@ -269,7 +269,10 @@ describe('with the bug', () => {
     for (let i = 0; i < 300 && view().score.lost.length === 0; i++) await wait(10_000);
     const { score, scene, caption } = view();
     const { writer, value } = score.lost.at(-1) ?? expect.fail(`nothing is lost: ${run.address('dare')}`);
-    expect(scene.clients?.[writer]).toMatchObject({ bubbleText: `You said ${value} was saved!`, mood: 'protests' });
+    expect(scene.clients?.[writer]).toMatchObject({
+      bubbleText: `You said ${value} was saved!`,
+      bubbleStyle: 'protests',
+    });
     expect(caption).toMatch(/^The number is back at \d+\./);
     expect(scene.members.filter(({ log }) => log[0]?.text === `x=${value}`)).toMatchObject([{ up: false }]);
     await press(/^Bring back/);
