@@ -79,6 +79,14 @@ export abstract class Policy<Adds = never, Needs extends RunOptionName = never> 
   /** @internal Creates this policy's stage or branch for position `depth` in a pipeline. */
   abstract createPart(depth: number): PipelinePart;
 
+  /**
+   * @internal
+   * @deprecated Use `createPart`.
+   */
+  at(depth: number): PipelinePart {
+    return this.createPart(depth);
+  }
+
   /** Returns the current state as plain data, for registries and exporters. */
   abstract inspect(): Readonly<Record<string, unknown>>;
 

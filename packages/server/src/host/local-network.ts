@@ -10,6 +10,11 @@ import type { SigningKeys } from './signatures.ts';
 /** The part of the peer transport that a member needs. */
 export type MemberTransport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'probe' | 'setPeers'>;
 
+interface LocalTransport extends MemberTransport {
+  /** @deprecated Use `probe`. */
+  readonly ask: MemberTransport['probe'];
+}
+
 /** Transport of a member without peers. */
 export const NO_PEERS: MemberTransport = {
   listen: async () => {},
@@ -94,10 +99,11 @@ export class LocalNetwork {
   }
 
   /** Attaches a starting member to this network, and returns its transport. */
-  join(handshake: HandshakeInfo, directoryId: number, onFrame: OnChannelFrame): MemberTransport {
+  join(handshake: HandshakeInfo, directoryId: number, onFrame: OnChannelFrame): LocalTransport {
     const { member: id, about } = handshake;
     const { name } = about;
     this.#idsByName.set(name, id);
+    const probe: MemberTransport['probe'] = async ({ host }) => this.#probe(host, id);
     return {
       listen: async () => {
         if (this.#endpoints.has(id))
@@ -107,7 +113,8 @@ export class LocalNetwork {
           );
         this.#endpoints.set(id, { handshake, directoryId, onFrame });
       },
-      probe: async ({ host }) => this.#probe(host, id),
+      probe,
+      ask: probe,
       setPeers: () => {},
       send: (to: number, frame: Uint8Array, channel?: number) =>
         this.#send({ from: id, to, directoryId, frame, channel: channel ?? 0 }),

@@ -134,7 +134,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
    * first, so that the cluster gets some work done.
    */
   #startRound(): void {
-    if (this.#draw(2) === 0) this.#executeAction({ type: 'planRecovery' });
+    if (this.#draw(2) === 0) this.#executeAction({ type: 'recoverAll' });
     if (this.#draw(4) === 0) this.#executeAction({ type: 'heal' });
     if (this.#sources.length === 0) return;
     const totalWeight = this.#sources.reduce((sum, source) => sum + source.weight, 0);
@@ -174,7 +174,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
         const others = this.#context.ids.filter((id) => id !== leader);
         return leader === 0 ? [] : [{ type: 'partition', shape: 'isolate', links: linksBetween([leader], others) }];
       }
-      case 'planRecovery':
+      case 'recoverAll':
         return planRecovery(this.#simulation).filter((fault) => !this.#shouldStayDown(fault));
       case 'await':
         this.#crashPoints.scheduleAt(

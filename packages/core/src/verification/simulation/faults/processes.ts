@@ -100,7 +100,7 @@ export function blackout(): FaultSource {
     }));
     const steps = [
       ...crashes,
-      { afterUs: context.paceUs / 100 + draw(context.paceUs / 2), act: { type: 'planRecovery' } },
+      { afterUs: context.paceUs / 100 + draw(context.paceUs / 2), act: { type: 'recoverAll' } },
     ] as const;
     return isTargeted ? planImmediately({ type: 'await', moment: 'any', steps }) : steps;
   });
@@ -177,7 +177,7 @@ export function leaderChurn(): FaultSource {
     for (let i = 0; i < 4; i++) {
       steps.push({ afterUs, act: { type: 'crashLeader' } });
       afterUs += draw(context.paceUs * 2);
-      steps.push({ afterUs, act: { type: 'planRecovery' } });
+      steps.push({ afterUs, act: { type: 'recoverAll' } });
     }
     return steps;
   });

@@ -39,7 +39,7 @@ export type FaultAction =
   | Fault
   | { readonly type: 'crashLeader' }
   | { readonly type: 'isolateLeader' }
-  | { readonly type: 'planRecovery' }
+  | { readonly type: 'recoverAll' }
   /**
    * Only valid inside `await`. Cuts off the member to which the message was sent, or the leader if there was no
    * message.
@@ -66,7 +66,7 @@ export type CrashPoint =
 
 /** Whether the action is a concrete fault, not an instruction. */
 export function isFault(action: FaultAction): action is Fault {
-  return !['crashLeader', 'isolateLeader', 'planRecovery', 'isolatePeer', 'await'].includes(action.type);
+  return !['crashLeader', 'isolateLeader', 'recoverAll', 'isolatePeer', 'await'].includes(action.type);
 }
 
 /** A generator of faults that a scenario can use, such as `crash()`. */

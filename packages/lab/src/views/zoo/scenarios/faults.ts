@@ -15,7 +15,7 @@ const CRASHES: FaultSource = {
       afterUs: 0,
       act: random(2) === 0 ? { type: 'crashLeader' } : { type: 'crash', member: pickRandom(ids, random), power: true },
     },
-    { afterUs: paceUs / 4 + random(paceUs * 5), act: { type: 'planRecovery' } },
+    { afterUs: paceUs / 4 + random(paceUs * 5), act: { type: 'recoverAll' } },
   ],
 };
 
@@ -68,7 +68,7 @@ const POWER_LOSS: FaultSource = {
   weight: 1,
   plan: ({ ids, paceUs }) => {
     const crashes = ids.map((member): PlannedStep => ({ afterUs: 1, act: { type: 'crash', member, power: true } }));
-    const steps: PlannedStep[] = [...crashes, { afterUs: paceUs / 4, act: { type: 'planRecovery' } }];
+    const steps: PlannedStep[] = [...crashes, { afterUs: paceUs / 4, act: { type: 'recoverAll' } }];
     return [{ afterUs: 0, act: { type: 'await', moment: 'answered', steps } }];
   },
 };
@@ -127,7 +127,7 @@ const SUCCESSIVE_LEADERS: FaultSource = {
     const crashSteps: PlannedStep[] = [
       { afterUs: 1, act: { type: 'crash', member: 0, power: false } },
       { afterUs: 2, act: { type: 'heal' } },
-      { afterUs: paceUs * 4, act: { type: 'planRecovery' } },
+      { afterUs: paceUs * 4, act: { type: 'recoverAll' } },
     ];
     const awaitResponse: PlannedStep = { afterUs: 1, act: { type: 'await', moment: 'answered', steps: crashSteps } };
     return [
