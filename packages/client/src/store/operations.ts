@@ -198,7 +198,8 @@ export function successorKey(key: Uint8Array): Uint8Array {
 export function prefixRangeEnd(prefix: Uint8Array): Uint8Array {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return UNBOUNDED;
-  const end = prefix.slice(0, last + 1);
+  // `slice` would not copy a Buffer.
+  const end = new Uint8Array(prefix.subarray(0, last + 1));
   end[last] = (end[last] as number) + 1;
   return end;
 }

@@ -165,3 +165,11 @@ test('equalBytes finds one differing byte anywhere in a long array', () => {
   }
   expect(equalBytes(bytes, copy.subarray(1))).toBe(false);
 });
+
+test('a reader copies from an array whose slice returns a view, as that of a Node Buffer does', () => {
+  const source = Uint8Array.of(2, 7, 8);
+  source.slice = (start, end) => source.subarray(start, end);
+  const value = new ByteReader(source).bytes();
+  source.fill(0);
+  expect([...value]).toEqual([7, 8]);
+});

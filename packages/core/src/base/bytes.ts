@@ -340,7 +340,10 @@ export class ByteReader {
     if (length > this.remaining) throw malformedError('ends early');
     const end = this.#offset + length;
     const isView = this.#returnsViews && this.#bytes.length > SMALL_BYTES;
-    const value = isView ? this.#bytes.subarray(this.#offset, end) : this.#bytes.slice(this.#offset, end);
+    // A Buffer's own `slice` does not copy.
+    const value = isView
+      ? this.#bytes.subarray(this.#offset, end)
+      : Uint8Array.prototype.slice.call(this.#bytes, this.#offset, end);
     this.#offset = end;
     return value;
   }

@@ -171,7 +171,7 @@ export class SnapshotDecoder extends Archivable {
       this.#crc = crc32c(rest, 0, bodyBytes, this.#crc);
       this.sink.write(rest.subarray(0, bodyBytes));
     }
-    this.#buffered = rest.slice(bodyBytes);
+    this.#buffered = new Uint8Array(rest.subarray(bodyBytes));
   }
 
   /** Throws `MalformedBytes` if the file was not complete. */

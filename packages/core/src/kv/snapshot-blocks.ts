@@ -45,7 +45,7 @@ export class BlockReader {
       onBlock(content);
       rest = rest.subarray(end);
     }
-    this.#pending = rest.slice();
+    this.#pending = new Uint8Array(rest);
   }
 
   save(writer: ByteWriter): void {

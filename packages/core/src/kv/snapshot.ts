@@ -205,7 +205,7 @@ export class KvSnapshotStage implements SnapshotStage {
   }
 
   #onBlock(content: Uint8Array): void {
-    if (this.#staged === null) return this.#onHead(content.slice());
+    if (this.#staged === null) return this.#onHead(new Uint8Array(content));
     const reader = new ByteReader(content);
     while (reader.remaining > 0) {
       if (this.#remainingLeases === 0) {

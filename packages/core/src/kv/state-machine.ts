@@ -170,7 +170,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   apply(entry: Entry): KvResult | null {
     assert(entry.index === this.#appliedIndex + 1, 'entries are applied in index order, each once');
     if (entry.origin === null) {
-      if (isConfiguration(entry)) this.#configuration = entry.command.slice();
+      if (isConfiguration(entry)) this.#configuration = new Uint8Array(entry.command);
       this.#appliedIndex = entry.index;
       return null;
     }

@@ -132,6 +132,15 @@ export function transactContract(start: StartWorld): void {
     }
   });
 
+  it('selects keys by a prefix that is a Buffer, and leaves the Buffer unchanged', async (context) => {
+    const store = await context.open();
+    for (const key of ['x/a', 'x0']) await store.put(key, '');
+    const prefix = Buffer.from('x/');
+    expect(await store.transact((t) => t.range({ prefix }))).toMatchObject([{ key: 'x/a' }]);
+    expect((await store.range({ prefix })).entries).toMatchObject([{ key: 'x/a' }]);
+    expect(prefix.toString()).toBe('x/');
+  });
+
   it('reads non-UTF-8 keys written by other clients', async (context) => {
     const store = await context.open();
     const names = [0xfe, 0xff].map((byte) => Uint8Array.of(0x78, 0x2f, byte));

@@ -148,7 +148,7 @@ async function restoreInMemory(file: string, path: string, term: number): Promis
   let snapshot: StateSnapshot | null = null;
   const stage = new StateSnapshotStage<ExecutionRecord>({
     readHeader: (reader) => newExecution().readRecord(reader),
-    startDecoding: () => ({ write: (bytes) => chunks.push(bytes.slice()), end: () => null }),
+    startDecoding: () => ({ write: (bytes) => chunks.push(new Uint8Array(bytes)), end: () => null }),
     install: ({ version }) => {
       const writer = new ByteWriter();
       newExecution(version).save(writer);

@@ -97,7 +97,7 @@ export class Execution<Result> {
     assert(entry.index === this.#appliedIndex + 1, 'entries are applied in index order, each once');
     this.#appliedIndex = entry.index;
     if (entry.origin === null) {
-      if (entry.command.length > 0) this.#configuration = entry.command.slice();
+      if (entry.command.length > 0) this.#configuration = new Uint8Array(entry.command);
       return null;
     }
     if (!this.#proposals.admit(entry.origin) || this.rules.raise(entry.command)) return null;

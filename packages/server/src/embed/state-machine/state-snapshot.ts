@@ -136,7 +136,7 @@ export class StateSnapshotStage<Header> implements SnapshotStage {
 
   write(bytes: Uint8Array): void {
     if (this.#state !== null) return this.#decode(this.#state, bytes);
-    this.#prefixChunks.push(bytes.slice());
+    this.#prefixChunks.push(new Uint8Array(bytes));
     this.#bufferedBytes += bytes.length;
     if (this.#bufferedBytes >= this.#retryAtBytes) this.#tryReadHeader();
   }

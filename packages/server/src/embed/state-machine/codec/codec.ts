@@ -61,7 +61,7 @@ export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): Sta
     startEncoding: (state) => singleChunkEncoding(new Uint8Array(userCodec.encode(state))),
     startDecoding: () => {
       const chunks: Uint8Array[] = [];
-      return { write: (bytes) => chunks.push(bytes.slice()), end: () => userCodec.decode(concatBytes(chunks)) };
+      return { write: (bytes) => chunks.push(new Uint8Array(bytes)), end: () => userCodec.decode(concatBytes(chunks)) };
     },
   };
 }
@@ -70,7 +70,7 @@ export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): Sta
 export function bufferThenDecode<State>(newDecoding: () => StateDecoding<State>): StateDecoding<State> {
   let chunks: Uint8Array[] = [];
   return {
-    write: (bytes) => chunks.push(bytes.slice()),
+    write: (bytes) => chunks.push(new Uint8Array(bytes)),
     end: () => {
       const decoding = newDecoding();
       const remaining = chunks.reverse();

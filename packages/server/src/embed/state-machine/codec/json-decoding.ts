@@ -60,7 +60,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
       }
     }
     // Copy the bytes, because the caller may reuse its buffer.
-    this.#undecodedBytes = this.#undecodedBytes.slice();
+    this.#undecodedBytes = new Uint8Array(this.#undecodedBytes);
   }
 
   /** Returns undefined if there were no bytes. */

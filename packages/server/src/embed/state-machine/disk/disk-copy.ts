@@ -120,7 +120,7 @@ export class DiskSnapshotReceiver implements AsyncIterable<Uint8Array> {
   /** Consumes received bytes. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
     if (this.#isComplete && bytes.length > 0) throw malformedCopyError('trailing bytes after its digest');
-    this.#buffers.push(bytes.slice());
+    this.#buffers.push(new Uint8Array(bytes));
     this.#bufferedBytes += bytes.length;
     while (!this.#isComplete && this.#bufferedBytes >= (this.#nextChunkBytes ?? LENGTH_BYTES)) this.#advance();
   }
