@@ -9,11 +9,16 @@ const folder = fileURLToPath(new URL('.', import.meta.url));
 /** Turns off the timing report, which the bundler would print for every build on a busy machine. */
 const rolldownOptions = { checks: { bundlerTimings: false } };
 
+/** The entry modules of workers, and the files of the static lesson pages, which must not load the whole lab. */
+const SEPARATE_MODULES = /worker\.ts$|[\\/]site[\\/]forward\.ts$|\.(html|css)$/;
+
 /**
- * Puts the core modules that a worker needs at startup into one chunk, which compresses better than one chunk per set
- * of lazy importers.
+ * Puts the modules that the page or a worker needs at startup into one chunk, which compresses better than one chunk
+ * per set of lazy importers.
  */
-const codeSplitting = { groups: [{ name: 'core', test: /[\\/]core[\\/]dist[\\/]/, tags: ['$initial' as const] }] };
+const codeSplitting = {
+  groups: [{ name: 'startup', test: (id: string) => !SEPARATE_MODULES.test(id), tags: ['$initial' as const] }],
+};
 
 export default defineConfig({
   root: folder,
@@ -24,7 +29,11 @@ export default defineConfig({
     emptyOutDir: false,
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
-    rolldownOptions: { ...rolldownOptions, input: { index: 'index.html', lesson: 'lessons/index.html' } },
+    rolldownOptions: {
+      ...rolldownOptions,
+      input: { index: 'index.html', lesson: 'lessons/index.html' },
+      output: { codeSplitting },
+    },
   },
   worker: {
     format: 'es',
