@@ -12,7 +12,7 @@ const TRANSACTIONS = 100_000;
 const OPERATIONS = 100_000;
 const CLIENTS = 20;
 const CONCURRENT_KEYS = 10;
-/** Writes after which a key is retired, so that lists stay short. */
+/** A key is retired after this many writes, so that lists stay short. */
 const MAX_WRITES_PER_KEY = 32;
 const ROUNDS = 3;
 
@@ -109,7 +109,6 @@ function generateTransactions(
 function generateSingleOperations(count: number): RecordedOperation[] {
   let randomCounter = 0;
   const randomInt = (bound: number): number => scaleRandom(randomAt(2, 0, 0, randomCounter++), bound);
-  // `at` is the number of log entries that the session's replica has applied.
   const sessions = Array.from({ length: 10 }, () => ({ at: 0, state: new Map<string, number>() }));
   const log: (readonly [string, number])[] = [];
   return Array.from({ length: count }, (_, index): RecordedOperation => {

@@ -1,4 +1,4 @@
-/** Compares the simulation speed of asynchronous members with that of the same protocol as a state machine. */
+/** Compares the simulation speed of one protocol written in two styles: with async/await, and as a state machine. */
 import {
   check,
   crash,

@@ -72,8 +72,8 @@ export interface CheckersReport {
    */
   readonly many: Measurement;
   /**
-   * The histories of `many`, checked by the peer. It gives up after 200,000 steps; any verdict that it reaches must
-   * match ours.
+   * The same histories as `many`, checked by the baseline. The baseline gives up after 200,000 steps. Any verdict that
+   * it does reach must match ours.
    */
   readonly manyByPeer: Measurement;
   /** Like `many`, but with eight clients per history. */
@@ -86,9 +86,9 @@ export interface CheckersReport {
    */
   readonly streamed: Measurement & { readonly mostKept: number };
   readonly atOnce: Measurement;
-  /** Ten logs of 50 clients that put, append to and get ten strings. */
+  /** Ten histories, in each of which 50 clients run put, append and get operations on ten strings. */
   readonly texts: Measurement;
-  /** The logs of `texts`, checked key by key by the peer, with at most 200,000 steps per key. */
+  /** The same histories as `texts`, checked key by key by the baseline, with at most 200,000 steps per key. */
   readonly textsByPeer: Measurement;
   /** Ten clients add unique values to a set. `halfSet` has half as many adds. */
   readonly set: Measurement;
@@ -243,7 +243,7 @@ export function formatCheckers(report: CheckersReport): string {
       manyByPeer,
       `; ${(manyByPeer.seconds / many.seconds).toFixed(1)} times as long`,
     ),
-    formatLine('10,000 more by eight clients each', crowded),
+    formatLine('10,000 registers, eight clients each', crowded),
     formatLine('1,000,000 operations, unique values', unique),
     formatLine('100,000 operations in one batch', atOnce),
     formatLine('100,000 operations streamed', streamed, `; at most ${streamed.mostKept} records kept`),

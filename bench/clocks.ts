@@ -18,9 +18,10 @@ type Operation = 'compare' | 'merge';
 type Counts = Record<string, number>;
 
 /**
- * The kinds of clock pairs. `one lineage`: both clocks have the same members, as when one derives from the other.
- * `other members`: the second clock lacks one member. `from the wire`: the second clock is decoded first, from bytes
- * for Polder and with JSON.parse for the other libraries.
+ * The kinds of clock pairs:
+ * - `one lineage`: both clocks have the same members, as they do if one was derived from the other.
+ * - `other members`: the second clock lacks one member.
+ * - `from the wire`: the second clock is decoded first. Polder decodes bytes, and the other libraries use JSON.parse.
  */
 const KINDS = ['one lineage', 'other members', 'from the wire'] as const;
 type Kind = (typeof KINDS)[number];
@@ -29,7 +30,7 @@ export interface ClockRow {
   readonly operation: Operation;
   readonly members: number;
   readonly kind: Kind;
-  /** Nanoseconds per operation in the fastest round, because other load only ever adds time. */
+  /** Nanoseconds per operation. The fastest round is reported, because background load can only add time. */
   readonly polderNs: number;
   readonly vectorclockNs: number;
   /** The same measurement for `@thi.ng/vclock`. */
@@ -146,7 +147,7 @@ export function formatClocks(rows: readonly ClockRow[]): string {
     `  ${cells.map((cell, i) => (i === 0 ? cell.padEnd(28) : cell.padStart(i === 1 ? 7 : 22))).join('')}`;
   const formatWithRatio = (ns: number, base: number): string => `${Math.round(ns)} (${(ns / base).toFixed(1)}x)`;
   return [
-    `vector clocks: ns per operation, fastest of ${ROUNDS} rounds; a quarter each before, after, equal, concurrent`,
+    `vector clocks: ns per operation, fastest of ${ROUNDS} rounds; equal mix of before/after/equal/concurrent`,
     formatLine(['', 'polder', 'vectorclock 0.0.0', '@thi.ng/vclock 0.1.10']),
     ...rows.map(({ operation, members, kind, polderNs, vectorclockNs, thingNs }) =>
       formatLine([

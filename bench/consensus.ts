@@ -1,6 +1,6 @@
 /**
- * Compares write performance of Raft, Multi-Paxos, PBFT and the strong registers. Real clusters get the same load in
- * alternating rounds.
+ * Compares the write performance of Raft, Multi-Paxos, PBFT, and registers at the `strong` consistency level. Real
+ * clusters get the same load in alternating rounds.
  */
 
 import { generateKeyPairSync } from 'node:crypto';

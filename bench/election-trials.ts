@@ -63,7 +63,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
     const downtimeUs = trial.run();
     if (downtimeUs === 'repeat') {
       repeated++;
-      assert(repeated < 20 * options.trials, 'election trials rarely lose their leader before the crash');
+      assert(repeated < 20 * options.trials, 'too many trials lost their leader before the crash');
       continue;
     }
     completedTrials++;
@@ -109,7 +109,10 @@ class ElectionTrial {
     this.#random = random;
   }
 
-  /** Runs one trial, and returns the microseconds from the crash until a new leader is elected. */
+  /**
+   * Runs one trial, and returns the microseconds from the crash until a new leader is elected. Returns 'repeat' if the
+   * trial is invalid and must be rerun, or 'unfinished' if the election timed out.
+   */
   run(): number | 'repeat' | 'unfinished' {
     const cluster = this.#cluster;
     const { timing, network, hasSlowHeartbeats, hasUnequalLogs, limitUs } = this.#options;
@@ -157,8 +160,8 @@ class ElectionTrial {
     cluster.setNetworkConditions(NORMAL_NETWORK);
     for (let attempt = 0; attempt < SETTLE_ATTEMPTS; attempt++) {
       if (cluster.runUntil(isSettled, SETTLE_LIMIT_US)) return;
-      // With fixed timeouts, members that time out together split the vote forever. Stagger them by restarting them one
-      // by one.
+      // With fixed timeouts, members that time out together split the vote forever. Restart the members one by one to
+      // stagger their timers.
       for (const id of cluster.ids) {
         cluster.crash(id);
         cluster.run(5_000 + this.#random.nextInt(RANDOM_STREAM.start, id, 20_000));

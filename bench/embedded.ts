@@ -202,7 +202,7 @@ export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: Emb
 export function formatEmbedded(report: EmbeddedReport): string {
   const { valueBytes, rounds, sliceMs, etcdPutsPerSecond: etcd } = report;
   const lines = [
-    `3 members, ${valueBytes} B values, ${rounds} x ${sliceMs} ms of each row, medians; proposer and leader are one process`,
+    `3 members, ${valueBytes} B values, ${rounds} x ${sliceMs} ms per row, medians; proposer and leader share a process`,
     'kind     concurrent  proposals/s    p50 ms    p99 ms  leader µs  followers µs  of etcd’s best',
   ];
   for (const row of report.rows) {

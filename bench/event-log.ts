@@ -1,4 +1,7 @@
-/** Measures an event log of a million events: load time, memory, and each query on random events. */
+/**
+ * Benchmarks a log of a million events. Measures load time, memory use, and the time of each kind of query on random
+ * events.
+ */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { randomAt, scaleRandom } from '@polder/core';
@@ -26,7 +29,10 @@ export interface EventLogReport {
   readonly recordUs: number;
   /** Time to parse and validate the file. */
   readonly loadSeconds: number;
-  /** Memory used by the log's columns (`columnsMb`) and by its strings (`heapMb`), which keep the file's text alive. */
+  /**
+   * `columnsMb` is the memory used by the log's typed arrays. `heapMb` is the memory used by its strings, which keep
+   * the file's text alive.
+   */
   readonly columnsMb: number;
   readonly heapMb: number;
   readonly happensBeforeNs: number;

@@ -1,7 +1,7 @@
 /**
  * Measures model-checking speed and memory per state: `npm run bench -- explore`.
  *
- * Run this file directly for bounds that are too large for a test. It prints progress, and a summary on Ctrl-C:
+ * To explore bounds too large for a test, run this file directly. It prints progress, and a summary on Ctrl-C:
  *
  *   node bench/explore.ts --timeouts 3 --proposals 1 --max-states 20000000
  *   node bench/explore.ts --timeouts 2 --crashes 1 --delayed

@@ -248,7 +248,7 @@ export function formatElections(report: ElectionsReport): string {
     formatRow(['election timeouts', 'median', 'mean', 'worst']),
     ...report.figure.map(formatSummary),
     '',
-    'The same, median and worst, when heartbeats are as slow as votes, and with pre-vote, which is Polder’s default',
+    'Median and worst of two variants: heartbeats as slow as votes, and pre-vote (Polder’s default)',
     formatRow(['election timeouts', 'figure', '', 'slow', '', 'pre-vote', '']),
     ...variantRows,
     '',

@@ -1,7 +1,7 @@
 /**
- * Replays the workload of a Kubernetes API server with about 1,000 nodes at typical rates, and checks each response. It
- * covers paginated lists at a fixed revision, compare-and-set transactions, watches with progress notifications, leases
- * and compactions.
+ * Replays the workload of a Kubernetes API server with about 1,000 nodes, at typical rates, and checks each response.
+ * The workload includes paginated lists at a fixed revision, compare-and-set transactions, watches with progress
+ * notifications, leases and compactions.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createMessage, EtcdClient, type EtcdRequest, prefixRangeEnd } from '@polder/client/etcd';
@@ -85,7 +85,10 @@ class ApiServer {
     }
   }
 
-  /** Creates an object that must not exist, or replaces the version that this server knows. */
+  /**
+   * Creates or replaces an object with compare-and-set. The expected revision is the last known one, or 0 for a new
+   * object.
+   */
   async write(kind: string, key: Uint8Array, lease = 0n): Promise<void> {
     const name = Buffer.from(key).toString();
     const knownRevision = this.#revisions.get(name) ?? 0n;
@@ -263,7 +266,7 @@ export async function benchKubernetes(
   const residentBytesBefore = cluster.residentBytes();
   const writesBefore = await server.countWrites();
   await runWorkload(server, minutes, progress);
-  // Count changes by object versions, which also include writes whose response was lost.
+  // Derive the number of changes from the objects' version counters, so that writes with a lost response count too.
   const podChanges = (await server.countWrites()) - writesBefore;
 
   // Give the watches time to catch up, because the machine may be busy.

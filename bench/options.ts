@@ -7,20 +7,22 @@ export interface BenchOptions {
   readonly markdown: boolean;
   /** A shorter run with rough figures. */
   readonly quick: boolean;
-  /** Duration of `idle` and `queue-soak`. */
+  /** Duration of the `idle` and `queue-soak` benchmarks. */
   readonly minutes: number | null;
   /** Number of busy-loop processes that compete for CPU during `idle`. */
   readonly busy: number;
-  /** The rows of `client`, `profile`, `simulator` or `size`; all if empty. */
+  /**
+   * Selects which result rows to measure in the `client`, `profile`, `simulator` or `size` benchmark. Empty means all.
+   */
   readonly rows: readonly string[];
   /** Filters for `client --row queue`: worker configurations such as `16x1`, and job durations. */
   readonly shapes: readonly string[];
   readonly jobMs: readonly string[];
-  /** Numbers of keys or watches for `size`, or of queues for `queue-count`; the defaults if empty. */
+  /** Key or watch counts for the `size` benchmark, or queue counts for `queue-count`. Empty means the defaults. */
   readonly sizes: readonly number[];
-  /** The axes of `growth`; all if empty. */
+  /** The parameters that the `growth` benchmark varies. Empty means all. */
   readonly axes: readonly string[];
-  /** The folder for the graphs of `profile`. Default: `bench-profiles/`. */
+  /** The output folder for the flame graphs of the `profile` benchmark. Default: `bench-profiles/`. */
   readonly out: string | null;
   /** Path of another built checkout to compare with, for benchmarks such as `async` and `simulator`. */
   readonly against: string | null;

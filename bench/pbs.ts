@@ -26,7 +26,7 @@ interface Store {
   readonly visibility: readonly (readonly [afterMs: number, percent: number])[];
 }
 
-/** Times are in milliseconds, as in the paper, and rates per millisecond. */
+/** Times are in milliseconds, as in the paper. Rates are per millisecond. */
 const pareto = (minMs: number, alpha: number): Latency => ({
   type: 'pareto',
   minUs: minMs * 1_000,
@@ -178,7 +178,7 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
     for (const { afterMs, published, ours, within: isWithin } of seen) {
       const difference = `${ours >= published ? '+' : ''}${(ours - published).toFixed(1)} points`;
       const verdict = isWithin ? '' : '  OUT OF TOLERANCE';
-      lines.push(`    seen ${afterMs} ms after, R=W=1: ${published} %, ${ours.toFixed(1)} %, ${difference}${verdict}`);
+      lines.push(`    visible ${afterMs} ms after the ack, R=W=1: ${published} %, ${ours.toFixed(1)} %, ${difference}${verdict}`);
     }
   }
   const quorumSizes = { n: REPLICAS, r: 1, w: 1 };

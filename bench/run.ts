@@ -190,9 +190,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['figure-16', { isDefault: false, run: (print) => printReport(benchElections(progress), formatElections, print) }],
 ]);
 
-/**
- * Creates the runner of a benchmark that prints a Markdown table instead of its usual report when `--markdown` is set.
- */
+/** Creates a benchmark's runner. With `--markdown`, the runner prints a table instead of the usual report. */
 function createRunner<Report>(
   bench: (print: (line: string) => void, quick: boolean, options: BenchOptions) => Promise<Report>,
   format: (report: Report) => string,

@@ -26,6 +26,7 @@ const { generalRaft, milliseconds, raft, Simulation, seconds } = core;
 
 const MEMBERS = 5;
 
+/** The benchmarks by name. Each `general…` function creates the default fault scenario of its protocol. */
 const SEARCHES = {
   raft: generalRaft,
   paxos: core.generalPaxos,
@@ -53,7 +54,7 @@ function createProductionSearch(): Search {
   );
 }
 
-/** A single cluster without clients. Instead of starting a new run, each seed advances it by 100 s. */
+/** A single cluster without clients. Each seed advances this cluster by 100 s instead of starting a new run. */
 function createIdleSearch(): Search {
   const simulation = new Simulation({ protocol: raft(MEMBERS, { timing: {} }), seed: 1 });
   return {

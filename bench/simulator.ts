@@ -4,12 +4,12 @@ import { runAlternating } from './checkouts.ts';
 import { type BenchOptions, selectNames } from './options.ts';
 import type { Row, Slice } from './simulator-subject.ts';
 
-/** `seeds` is chosen so that one slice takes about a third of a second. */
+/** `seeds` is the number of seeds per timed slice, chosen so that a slice takes about a third of a second. */
 const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: number }>> = {
-  raft: { title: 'general search of Raft', seeds: 3 },
-  paxos: { title: 'general search of Multi-Paxos', seeds: 3 },
-  pbft: { title: 'general search of PBFT', seeds: 8 },
-  registers: { title: 'general search of the registers', seeds: 2 },
+  raft: { title: 'Raft, default fault scenario', seeds: 3 },
+  paxos: { title: 'Multi-Paxos, default fault scenario', seeds: 3 },
+  pbft: { title: 'PBFT, default fault scenario', seeds: 8 },
+  registers: { title: 'registers, default fault scenario', seeds: 2 },
   production: { title: 'Raft with production timeouts', seeds: 4 },
   idle: { title: 'idle Raft cluster', seeds: 5 },
 };
@@ -31,7 +31,8 @@ interface Measurement {
 
 export async function benchSimulator({ quick, against, rows }: BenchOptions): Promise<readonly Measurement[]> {
   const modulePath = resolve(import.meta.dirname, 'simulator-subject.ts');
-  // Warm up first: V8 needs a few seconds to optimize the simulator, which is negligible in a real search.
+  // Warm up first. V8 needs a few seconds to optimize the simulator, and that time is negligible in a real multi-seed
+  // run.
   const sliceCounts = quick ? { warmUpRounds: 2, measuredRounds: 4 } : { warmUpRounds: 15, measuredRounds: 15 };
   const report: Measurement[] = [];
   for (const row of selectNames(Object.keys(ROWS) as Row[], rows, '--row')) {
@@ -60,7 +61,7 @@ function computeSpeed(slices: readonly Slice[]): Speed {
 }
 
 export function formatSimulator(report: readonly Measurement[]): string {
-  const heading = 'simulator with invariants at every step and history checks, per second of processor time:';
+  const heading = 'simulator throughput per CPU second, with history checks and per-step invariants:';
   return [heading, ...report.map(formatLine)].join('\n');
 }
 

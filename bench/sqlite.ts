@@ -1,6 +1,7 @@
 /**
- * Compares a replicated SQLite with a local one. The callers run in the leader's process, and the two followers in
- * separate processes. Every write is synced before it is acknowledged: on a majority, or on the local disk.
+ * Compares replicated SQLite with unreplicated SQLite. The callers run in the leader's process, and the two followers
+ * run in separate processes. Both databases sync every write before they acknowledge it; the replicated database syncs
+ * on a majority.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -170,7 +171,7 @@ export function formatSqliteTable({ other, rows, load }: SqliteReport): string {
     formatInteger(perSecond),
     formatCompact(timesPlain),
   ]);
-  const table = markdownTable(['', 'per second', `times ${other}`], lines);
+  const table = markdownTable(['', 'per second', `ratio to ${other}`], lines);
   return `${table}\n\nFinal load average: ${load.toFixed(1)}`;
 }
 

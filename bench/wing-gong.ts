@@ -1,6 +1,6 @@
 /**
- * The baseline checker: a plain implementation, for one object, of the search of Wing and Gong ("Testing and verifying
- * concurrent objects", 1993) with Lowe's memoization, as in Porcupine and Knossos.
+ * The baseline linearizability checker, for a single object. It is a plain implementation of Wing and Gong's algorithm
+ * ("Testing and verifying concurrent objects", 1993) with Lowe's memoization, as in Porcupine and Knossos.
  */
 import { type HistoryEvent, pairOperations } from '@polder/core/checkers';
 

@@ -44,8 +44,8 @@ const PLOT = { leftPx: 64, rightPx: 640, heightPx: 236 };
 const HEADER_PX = 74;
 const PANEL_PX = 346;
 /**
- * A warm-to-cool scale, because the lines are ordered. The colours also differ in greyscale and for colour-blind
- * readers.
+ * The lines are ordered, so their colours run from warm to cool. The colours stay distinguishable in greyscale and for
+ * colour-blind readers.
  */
 const COLOURS = ['#b5302a', '#dd7a2b', '#b8960f', '#3f8f5b', '#2673b3', '#5b3f99'];
 

@@ -14,6 +14,7 @@ const ROWS = ['calls', 'locks', 'watches', 'queue'] as const;
 export interface ClientReport {
   /** Null if only the queue was measured, which needs no etcd. */
   readonly etcdVersion: string | null;
+  /** The machine's load average at the end of the run. */
   readonly load: number;
   readonly seconds: number;
   readonly calls: readonly CallsRow[];

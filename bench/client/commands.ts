@@ -26,7 +26,7 @@ export interface Commands {
 
 export type QueueSubject = 'polder' | 'bullmq';
 
-/** A batch of jobs for one queue, and how many of them are added or processed concurrently. */
+/** A batch of jobs for one queue. `concurrency` is the number of jobs that are added or processed at a time. */
 export interface JobBatch {
   readonly queue: string;
   readonly jobs: number;

@@ -10,7 +10,7 @@ export interface QueueUnderTest {
   readonly client: SubjectProcess<QueueCommands>;
 }
 
-/** Starts the queues. Polder is the first in the result. */
+/** Starts the queues under test. Polder's queue comes first in the result. */
 export async function startComparedQueues(hasRedis: boolean): Promise<QueueUnderTest[]> {
   const cluster = await Cluster.start({ name: 'polder', members: 3 });
   const endpoints = cluster.members.map(({ address }) => address).join();

@@ -62,7 +62,7 @@ export function formatQueueCountTable(rows: readonly QueueCountRow[]): string {
       'start, s',
       'CPU s: workers',
       'member',
-      'more memory, MB',
+      'memory growth, MB',
       'heap, MB',
       'idle, % of a core: workers',
       'member',

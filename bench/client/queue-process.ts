@@ -104,7 +104,8 @@ async function openPolder(endpoints: string): Promise<Library> {
       const handleJob = async (): Promise<void> => {
         if (++completedJobs === jobs) controller.abort();
       };
-      // Completions are only known to be stored when `work` resolves, so the time includes the shutdown.
+      // Only when `work` resolves do we know that the completions are stored, so the measured time includes the
+      // worker's shutdown.
       await store.queue(queue).work(handleJob, { concurrency, signal: controller.signal });
       return async () => undefined;
     },

@@ -29,6 +29,7 @@ interface Sample extends Usage {
 }
 
 export interface SoakReport {
+  /** The machine's five-minute load average at the end of the run. */
   readonly load: number;
   /**
    * The peak values of each period. Peaks are reported because individual samples fluctuate with each compaction and

@@ -27,7 +27,7 @@ export interface QueueFigures {
 interface QueueRow {
   /** The concurrency: how many jobs are added or processed at the same time. */
   readonly atOnce: number;
-  /** Size of the backlog in the same queue, besides the measured jobs. */
+  /** Number of other jobs that wait in the same queue during the measurement. */
   readonly waiting: number;
   /** One result per queue library, in the order of `subjects`. */
   readonly measured: readonly QueueFigures[];

@@ -38,7 +38,7 @@ function buildTables({ calls, watches, locks, queues }: ClientReport): Table[] {
   const subjects = SUBJECTS.flatMap((subject) => [`${subject}/s`, 'ms', 'CPU µs']);
   return [
     [['operation', 'callers', ...subjects], ...calls.map(formatCallsRow)],
-    [['watched keys', '', 'all watched, ms', 'memory, MB', 'all have an event, ms'], ...watches.map(formatWatchesRow)],
+    [['watched keys', '', 'watch setup, ms', 'memory, MB', 'event delivery, ms'], ...watches.map(formatWatchesRow)],
     [['lock', 'median ms', 'max'], ...locks.map(formatLocksRow)],
     ...(queues === null ? [] : buildQueueTables(queues)),
   ].filter((table) => table.length > 1);
@@ -59,7 +59,7 @@ function buildQueueTables({ subjects, workers, rows, backlog }: QueuesReport): T
       ]),
     ],
     [
-      ['waiting jobs', '', 'all added, s', 'memory of a server, MB', 'disk of a server, MB'],
+      ['waiting jobs', '', 'time to add, s', 'memory of a server, MB', 'disk of a server, MB'],
       ...backlog.map(({ jobs, subject, seconds, residentMb, diskMb }) => [
         formatInteger(jobs),
         subject,

@@ -1,6 +1,6 @@
 /**
- * Measures how the queue scales with the number of workers and job groups. Each worker setup (selected with `--shape`)
- * drains a backlog of 1 kB jobs, alternating with BullMQ.
+ * Measures how the queue scales with the number of workers and job groups. In each worker setup (selected with
+ * `--shape`), Polder and BullMQ take turns draining a backlog of 1 kB jobs.
  */
 import { median } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
@@ -31,10 +31,7 @@ export interface DrainFigures {
   readonly serverCpuUs: number;
   /** Bytes per job that the workers received on their sockets. */
   readonly bytesRead: number;
-  /**
-   * Bytes per job that count toward the store's size quota, from adding the job to completing it. Null for BullMQ, and
-   * if the round timed out.
-   */
+  /** Storage quota that one job uses up over its lifetime, in bytes. Null for BullMQ, or if the round timed out. */
   readonly historyBytes: number | null;
 }
 

@@ -9,6 +9,7 @@ import { type LoadSummary, measureAlternating, median, summarize, warmUpByCount 
 import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
+/** The values of `--row`. `waits` measures latencies, and the others measure throughput by value size. */
 const ROWS = ['small', '4k', '16k', '64k', 'waits'] as const;
 const LARGE_VALUE_BYTES = { '4k': 4_096, '16k': 16_384, '64k': 65_536 } as const;
 const CALLERS = [1, 16, 64, 256];
@@ -23,9 +24,9 @@ const QUICK_PLAN = { clusterCount: 1, rounds: 3, sliceMs: 700 } as const;
 /** Warm-up rounds alternate too, because V8 shrinks the heap of a process that stays idle for long. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 /**
- * The plan for a single caller, who uses a different connection in each round. Every connection gets the same number of
- * rounds, because the leader responds much faster than followers. The rounds are short and numerous, because load
- * spikes distort the rate.
+ * The plan for measuring with one caller. The caller uses a different connection in each round. Every connection gets
+ * the same number of rounds, because the leader responds much faster than followers. Many short rounds limit the
+ * distortion from load spikes.
  */
 const SINGLE_CALLER = { rounds: 64, sliceMs: 100 } as const;
 const WATCHES = 1_000;
@@ -155,7 +156,10 @@ async function measure(
   return [current, other];
 }
 
-/** Measures on a single member how long a put takes while other puts and watches are active, and after a restart. */
+/**
+ * Measures put latency on a one-member cluster in two situations: under load from other puts and watches, and after a
+ * restart.
+ */
 async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise<CheckoutComparison['times']> {
   const subjects: StoreUnderTest[] = [];
   for (const checkout of checkouts) subjects.push(await StoreUnderTest.start('polder', checkout));

@@ -87,7 +87,7 @@ export class Cluster extends ProcessCluster {
     return listPids(this).map(readResidentBytes);
   }
 
-  /** Allocated disk space of all members, which is less than the size of their sparse files. */
+  /** Disk space allocated by all members. Their files are sparse, so this is less than the sum of the file sizes. */
   diskBytes(): number {
     return readDiskBytes(this.directory);
   }

@@ -1,7 +1,7 @@
 /**
- * Compares the CPU time of small requests in this checkout and in another built one. Two single members run the same
- * work concurrently, so both see the same background load. They are embedded, so network overhead does not mask the
- * cost of the store.
+ * Compares the CPU time of small requests between this checkout and another built checkout. Each checkout runs a
+ * one-member cluster. Both do the same work concurrently, so they see the same background load. The members are
+ * embedded, so network overhead does not mask the cost of the store.
  */
 import { execFile } from 'node:child_process';
 import { loadavg } from 'node:os';

@@ -61,7 +61,9 @@ export async function benchCpuRatio(
   return { etcd, rows: resultRows, load: loadavg()[0] ?? 0 };
 }
 
-/** This plan has no warm-up, so the members' only earlier load is kube-apiserver's startup. */
+/**
+ * This plan has no warm-up rounds. Before the measurement, the members only serve kube-apiserver's startup requests.
+ */
 const KUBERNETES_PLAN: Plan = {
   title: `create ${formatInteger(OBJECTS)} objects through kube-apiserver`,
   warmUpRounds: 0,

@@ -14,14 +14,17 @@ const PROTOCOLS = [
 ] as const;
 const ETCD_MEMBERS = 3;
 /**
- * The kernel closes the connections of a killed process. A stopped process keeps them open but never responds, like a
- * machine that has lost power.
+ * The two ways to fail a leader. `killed`: the kernel closes the process's connections. `vanished`: the process is
+ * suspended, so its connections stay open but silent, as if the machine had lost power.
  */
 const SIGNALS = { killed: 'SIGKILL', vanished: 'SIGSTOP' } as const;
 const ROUNDS = 7;
 const QUICK_ROUNDS = 2;
 const SETTLE_MS = 500;
-/** A request that finds no leader may hang long after the election, so the client sends a new one at this interval. */
+/**
+ * The client sends a new request at this interval, because a request sent while there is no leader may hang long after
+ * the election.
+ */
 const ATTEMPT_INTERVAL_MS = 200;
 const RESPONSE_TIMEOUT_MS = 5_000;
 const RETRY_MS = 5;
@@ -91,13 +94,16 @@ async function measureFailover(cluster: Cluster, failureMode: FailureMode): Prom
   cluster.startMember(leader);
   await cluster.waitUntilServing(leader);
   await sleep(SETTLE_MS);
-  // PBFT doubles its timeout on each view change and halves it after each fast request, so these puts bring it back
-  // down.
+  // Send a few puts to bring PBFT's timeout back down. PBFT doubles the timeout on each view change, and halves it
+  // after each fast request.
   for (const member of cluster.members) await cluster.waitUntilServing(member);
   return Math.min(...outagesMs);
 }
 
-/** Earlier attempts stay open, because on a busy machine each write may take longer than the time between attempts. */
+/**
+ * Sends puts until one is acknowledged. A new attempt does not cancel earlier ones: on a busy machine, every write may
+ * take longer than the interval between attempts.
+ */
 async function measureOutageMs(member: ProcessMember, startMs: number): Promise<number> {
   const timesMs: number[] = [];
   const ackController = new AbortController();

@@ -1,4 +1,7 @@
-/** How throughput and CPU of puts change with the number of members, the size of values and the number of keys. */
+/**
+ * Measures how the throughput and CPU cost of puts scale with the number of members, the value size and the number of
+ * keys.
+ */
 import { mkdirSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';

@@ -169,7 +169,8 @@ export class Http2Connection implements Connection {
       this.#encodeField(0, 'te', 'trailers'),
     ];
     const block = Buffer.concat(parts);
-    // A header block that inserts into the table is not cached, because it shifts the indexes of earlier entries.
+    // Do not cache a header block that adds entries to the dynamic table. New entries also shift the indexes of older
+    // ones, which invalidates the cached blocks.
     if (this.#dynamicTable.size === before) this.#headerBlockCache.set(path, block);
     else this.#headerBlockCache.clear();
     return block;
@@ -219,8 +220,8 @@ export class Http2Connection implements Connection {
   }
 
   /**
-   * Defers the write to coalesce requests: until the current chunk of responses is handled, or else until the next
-   * tick.
+   * Defers the socket write to coalesce requests. If responses are being handled, `#onData` flushes afterwards.
+   * Otherwise the flush happens on the next tick.
    */
   #flushLater(): void {
     if (this.#isReceiving || this.#isFlushScheduled) return;

@@ -108,8 +108,8 @@ class IdleSampler {
 }
 
 /**
- * Returns an election counter per member: the term if it is exported, because terms also count failed elections, and
- * otherwise the number of leader changes.
+ * Returns an election counter for each member. The term is preferred, because it also counts failed elections. If a
+ * member has no term metric, the number of leader changes is used.
  */
 function readElectionCounts(cluster: Cluster): Promise<number[]> {
   return Promise.all(
@@ -125,7 +125,7 @@ function readElectionCounts(cluster: Cluster): Promise<number[]> {
   );
 }
 
-/** Whether Polder held an election although nothing failed, which counts as a missed target. */
+/** Whether Polder held an election even though nothing failed. If so, the benchmark has missed its target. */
 export function hadSpuriousElection(reports: readonly IdleReport[]): boolean {
   return reports.some(({ store, elections }) => store === 'polder' && elections > 0);
 }

@@ -16,7 +16,7 @@ const QUICK_PLAN = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
 /** Warms up the JIT compiler. Cold code is several times slower. */
 const WARM_UP = { requests: 40_000, sliceMs: 1_000, maxSlices: 8 } as const;
 const WARM_UP_CALLERS = 64;
-/** The magic number of tmpfs, where fsync is free and put figures mean little. */
+/** The `statfs` magic number of tmpfs. On tmpfs, fsync is free, so write benchmarks mean little. */
 const TMPFS = 0x01021994;
 
 export interface LoadSummary {
@@ -105,8 +105,8 @@ export async function warmUpByCount(measure: MeasureSlice, requests: number = WA
 export type MeasureSlice = (durationMs: number) => Promise<Slice>;
 
 /**
- * Measures in alternating rounds, in both orders, so that other load affects all subjects equally. Returns the slices
- * by subject.
+ * Measures the subjects in turn, and reverses their order in each round, so that background load affects all of them
+ * equally. Returns one list of slices per subject.
  */
 export async function measureAlternating(
   measures: readonly MeasureSlice[],
@@ -149,7 +149,7 @@ export function median(values: readonly number[]): number {
 export function formatKv(report: KvReport): string {
   const { members, valueBytes, keys, rounds, sliceMs } = report;
   const lines = [
-    `${members} members, ${valueBytes} B values, ${keys} keys, ${rounds} x ${sliceMs} ms of each row and store in alternation, medians`,
+    `${members} members, ${valueBytes} B values, ${keys} keys, ${rounds} x ${sliceMs} ms per row, stores alternating, medians`,
     'operation     callers  store   requests/s    p50 ms    p99 ms  server µs/request  loader µs  loader share',
   ];
   for (const row of report.rows) {
@@ -165,7 +165,7 @@ export function formatNotes(report: Pick<KvReport, 'load' | 'memoryFileSystem' |
   const baselineNote =
     report.etcdVersion === null
       ? 'NO BASELINE: etcd is not on PATH, so there is nothing to compare with. Install etcd and run again.'
-      : `etcd ${report.etcdVersion}; both: default settings, loopback, the same disk, the same loader; load at the end ${report.load.toFixed(1)}.`;
+      : `etcd ${report.etcdVersion}; both: default settings, loopback, the same disk, the same load generator; final load average ${report.load.toFixed(1)}.`;
   const tmpfsWarning = 'The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.';
   return report.memoryFileSystem ? [baselineNote, tmpfsWarning] : [baselineNote];
 }

@@ -1,4 +1,4 @@
-/** Profiles Polder's processes: for each row, a merged flame graph and a table of self times. */
+/** Profiles Polder's processes. Each workload (`--row`) produces a merged flame graph and a table of self times. */
 
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Measures the time from the end of a partition to the next write that the affected member acknowledges. Each member
- * has its own network namespace, so this needs Linux, root and iproute2.
+ * Measures how long a member takes to acknowledge a write after its partition heals. Each member has its own network
+ * namespace, so this needs Linux, root and iproute2.
  */
 
 import { execFileSync, spawn } from 'node:child_process';
@@ -180,7 +180,8 @@ async function main(store: ComparedStore, rounds: number): Promise<void> {
         // Rotates over the members, because any of them may lead.
         const id = MEMBER_IDS[round % MEMBER_IDS.length] as number;
         detachFromBridge(id);
-        // Varies the duration by a fraction of a second, because both stores act at fixed intervals.
+        // Vary the duration by a fraction of a second, so that it does not stay in phase with the stores' periodic
+        // timers.
         await sleep(cutS * 1_000 + (round / rounds) * 1_000);
         attachToBridge(id);
         outagesMs.push(await measureOutageMs(id));

@@ -1,6 +1,6 @@
 /**
- * Preloaded into a member with `--import`. The first SIGUSR2 starts a CPU profile, and the next writes it to the
- * directory given by `?directory=`. Starting the profiler can take a second, so a `.begun` file signals that it is
+ * Preloaded into a member with `--import`. The first SIGUSR2 starts a CPU profile. The second writes the profile to the
+ * directory given by `?directory=`. The profiler can take a second to start, so a `.begun` file is created once it is
  * running.
  */
 import { renameSync, writeFileSync } from 'node:fs';

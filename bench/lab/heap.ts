@@ -14,7 +14,7 @@ export async function measureHeapBytes(page: Page): Promise<number> {
   session.on('Target.attachedToTarget', ({ sessionId, targetInfo }) => {
     if (targetInfo.type === 'worker') workers.push(sessionId);
   });
-  // Chromium responds after it has reported all existing workers.
+  // Chromium reports all existing workers before it responds to this command.
   await session.send('Target.setAutoAttach', { autoAttach: true, waitForDebuggerOnStart: false, flatten: false });
   await session.send('HeapProfiler.collectGarbage');
   let bytes = totalBytes(await session.send('Runtime.getHeapUsage'));
@@ -31,7 +31,7 @@ function totalBytes({ usedSize, embedderHeapUsedSize, backingStorageSize }: Heap
   return usedSize + embedderHeapUsedSize + backingStorageSize;
 }
 
-/** Playwright has sessions only for pages, so the page's session passes messages on to its workers. */
+/** Sends a CDP command to a worker through the page's session, because Playwright has no sessions for workers. */
 function sendToWorker(session: CDPSession, sessionId: string, method: string): Promise<unknown> {
   return new Promise((resolve, reject) => {
     session.once('Target.receivedMessageFromTarget', ({ message }) => {

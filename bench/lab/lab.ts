@@ -17,7 +17,10 @@ export interface LabFigure {
 
 export interface LabReport {
   readonly figures: readonly LabFigure[];
-  /** Memory of the page and its engine: after loading the long run, and after each simulated hour of use. */
+  /**
+   * Memory of the page and its simulation worker. `longRunBytes` is measured after loading a run of 100,000 events, and
+   * `hourBytes` after each simulated hour of use.
+   */
   readonly longRunBytes: number;
   readonly hourBytes: readonly number[];
 }
@@ -78,7 +81,7 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
     progress('simulating hours of use');
     const hourBytes = await measureMemory(lab, quick ? 2 : 4);
     const growth = ((hourBytes.at(-1) ?? 0) / (hourBytes[0] ?? 1) - 1) * 100;
-    const frameLabel = 'picture of 100 replicas, 1,000 messages in flight';
+    const frameLabel = 'time to render 100 replicas, 1,000 messages in flight';
     const figures: LabFigure[] = [
       { what: 'first event drawn after opening the page', value: p95(openMs), unit: 'ms', target: 1_000 },
       { what: 'page and Raft engine, compressed', value: bytes / 1_000, unit: 'kB', target: 160 },
@@ -168,8 +171,8 @@ async function measureSeeks(lab: ServedLab, count: number): Promise<{ jumpMs: nu
 }
 
 /**
- * Returns the memory after each simulated hour, in which a visitor opens and plays a series of runs with injected
- * faults.
+ * Returns the memory use after each simulated hour. In each hour, a visitor opens and plays a series of runs with
+ * injected faults.
  */
 async function measureMemory(lab: ServedLab, hours: number): Promise<number[]> {
   const page = await lab.newPage();

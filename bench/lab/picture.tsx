@@ -1,6 +1,6 @@
 /**
- * Runs inside the lab's page. Uses the page's rendering code to draw, frame by frame, a cluster larger than the
- * simulator supports.
+ * Runs inside the lab's page, and measures the page's rendering code frame by frame. The rendered cluster is larger
+ * than the simulator supports.
  */
 import { render } from 'preact';
 import { Ring } from '../../packages/lab/src/ring/ring.tsx';
@@ -53,8 +53,8 @@ async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promi
 }
 
 /**
- * Builds a recording of a few hundred frames in which a leader replicates an entry, with `inFlight` messages in flight
- * at all times.
+ * Builds a recording of a leader that replicates an entry. The recording lasts a few hundred frames, and always has
+ * `inFlight` messages in flight.
  */
 function buildRecording(size: number, inFlight: number, isPartitioned: boolean): Recording {
   const recording = new Recording(size);

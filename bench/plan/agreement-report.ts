@@ -1,4 +1,4 @@
-/** Compares measurements with the plan's predictions. */
+/** Compares measurements of a real cluster with the predictions of `polder plan`. */
 import type { PlanReport } from '@polder/core/simulation';
 import { type Calibration, estimateDiskMs, quantile } from './calibration.ts';
 
@@ -22,7 +22,7 @@ interface Row {
 interface VisibilityDelay {
   readonly writer: string;
   readonly reader: string;
-  /** The time after the acknowledgement at which half of the writes were visible. */
+  /** The median time from a write's acknowledgement until the reader sees the write. */
   readonly measuredMs: number;
   /** The interval that contains the predicted median. The plan samples visibility only at fixed times. */
   readonly plannedMs: readonly [number, number];
@@ -41,7 +41,7 @@ export interface AgreementReport {
   /** Number of visibility delays that fall within their predicted interval. */
   readonly sightingsWithin: number;
   /**
-   * The largest distance of a measured visibility delay from its predicted interval, relative to the measured value.
+   * The largest relative error of any visibility delay. The error is the delay's distance from the predicted interval.
    */
   readonly sightingError: number;
 }

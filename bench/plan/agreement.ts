@@ -1,7 +1,8 @@
 /**
- * Validates a plan's predictions against three real members on loopback. Their links are delayed, so that network
- * latency dominates. The benchmark first measures each link and the disks separately, and builds a plan from the
- * results. It then measures what the plan predicts: the latency of strong requests, and the staleness of reads.
+ * Validates the predictions of `polder plan` against three real members on loopback. Their links are delayed, so that
+ * network latency dominates. The benchmark first measures each link and the disks separately, and builds a plan from
+ * the results. It then measures what the plan predicts: the latency of strongly consistent requests, and the staleness
+ * of reads.
  */
 
 import { setLinks } from '@polder/test-support/links';
@@ -18,7 +19,10 @@ const DELAYS: readonly (readonly [from: string, to: string, delayMs: number])[] 
   ['m1', 'm3', 60],
   ['m2', 'm3', 45],
 ];
-/** Each round includes both calibration and measurement, so that changes in background load affect both. */
+/**
+ * Sample counts. Each round both calibrates and measures, so that changes in background load affect the two equally.
+ * `sightings` is the number of visibility probes for each pair of members.
+ */
 const FULL_PLAN = { rounds: 8, samples: 25, requests: 25, sightings: 8 };
 const QUICK_PLAN = { rounds: 3, samples: 15, requests: 15, sightings: 5 };
 /** Number of requests before the measurements, because a new process is slower. */
@@ -60,8 +64,9 @@ export async function benchAgreement(progress: (line: string) => void, quick: bo
 }
 
 /**
- * Measures the components of a request's latency. A weak request costs only the client overhead. An eventual write adds
- * a disk write, and a strong read with only one reachable peer adds the round trip to that peer.
+ * Measures the components of request latency by using different consistency levels. A `weak` request costs only the
+ * client overhead. An `eventual` write adds a disk write. A `strong` read with only one reachable peer adds the round
+ * trip to that peer.
  */
 async function calibrate(members: Members, calibration: Calibration, { samples }: SampleCounts): Promise<void> {
   for (const member of members) {
@@ -149,7 +154,7 @@ async function sampleLatencies(
 
 let probeCount = 0;
 
-/** Returns how long after its acknowledgement by one member a write is visible at another. */
+/** Returns the time from the writer's acknowledgement of a write until the reader sees that write. */
 async function measureVisibilityMs(writer: ProcessMember, reader: ProcessMember): Promise<number> {
   const [key, value] = [`sighting ${writer.name} ${reader.name}`, String(++probeCount)];
   await callRegisters(writer, 'write', { key, value, level: 'eventual' });

@@ -1,4 +1,7 @@
-/** Builds a plan from the calibration data. The plan has three regions, each with one member and one client. */
+/**
+ * Runs the latency predictor (`polder plan`) on the calibration data. The model has three regions, each with one member
+ * and one client.
+ */
 import { REGISTER_TIMING } from '@polder/core/registers';
 import { type Latency, Plan, type PlanReport } from '@polder/core/simulation';
 import { type Calibration, estimateDiskMs, linkName, quantile } from './calibration.ts';

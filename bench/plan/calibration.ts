@@ -1,15 +1,21 @@
-/** Measurements of the individual components of request latency, from which the plan is built. */
+/** Measurements of the individual components of request latency. They are the input of the latency predictor. */
 
 /** Samples in milliseconds. */
 export interface Calibration {
-  /** Latencies of strong reads at one end of a link while only the other end is reachable, keyed by `linkName`. */
+  /**
+   * Latency samples for each link, keyed by `linkName`. Each sample times a quorum read while the member can reach only
+   * the peer on that link.
+   */
   readonly linkLatenciesMs: Map<string, number[]>;
   readonly clientOverheadMs: number[];
   readonly weakWriteMs: number[];
   readonly eventualWriteMs: number[];
 }
 
-/** Returns how much longer an eventual write takes than a weak one, at the 10th and 90th percentile, in milliseconds. */
+/**
+ * Estimates the 10th and 90th percentile of disk latency, in milliseconds. An `eventual` write waits for the disk and a
+ * `weak` write does not, so the estimate is their difference.
+ */
 export function estimateDiskMs({ weakWriteMs, eventualWriteMs }: Calibration): [number, number] {
   const differenceAt = (fraction: number): number =>
     Math.max(0.01, quantile(eventualWriteMs, fraction) - quantile(weakWriteMs, fraction));

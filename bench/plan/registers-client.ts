@@ -1,4 +1,4 @@
-/** Sends one request at a time to the registers of a cluster's members, over HTTP, and times it. */
+/** An HTTP client for the members' register API. It sends one request at a time, and times each request. */
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { json } from 'node:stream/consumers';
 import type { ProcessMember } from '@polder/test-support/process-cluster';

@@ -124,8 +124,8 @@ async function stop({ polder, etcd }: Loads): Promise<void> {
 }
 
 /**
- * Counts read repairs, using the members' own counters. A read that finds different versions needs a second round trip
- * to write back the newest one.
+ * Counts read repairs, using the members' own counters. If the replicas return different versions, a read needs a
+ * second round trip to write back the newest one.
  */
 class ReadRepairCounter {
   readonly #cluster: Cluster;

@@ -14,7 +14,9 @@ export const REGISTER_OPERATIONS: readonly RegisterOperation[] = LEVELS.flatMap(
   (level) => [`${level} write`, `${level} read`] as const,
 );
 
-/** Each level has its own keys, because a weak write would force read repair on the next strong read. */
+/**
+ * Each consistency level has its own keys. Otherwise a `weak` write would force read repair on the next `strong` read.
+ */
 function createRegisterRequests(operation: RegisterOperation, value: Uint8Array): RequestTemplate {
   const [level, kind] = operation.split(' ') as [Level, 'write' | 'read'];
   const key = placeholderKey(`bench-${level}/`);

@@ -1,6 +1,7 @@
 /**
- * `npm run figures`: simulates the fleets and the outages, and compares the libraries' semantics. Writes the results to
- * fleet.svg and to the marked sections of README.md in this directory. Run `npm run build` first.
+ * `npm run figures`: simulates client fleets and service outages, and compares the semantics of the resilience
+ * libraries. Writes the results to fleet.svg and to the marked sections of README.md in this directory. Run `npm run
+ * build` first.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

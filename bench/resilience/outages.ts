@@ -77,7 +77,7 @@ class SimulatedService {
     throw Object.assign(new Error(`HTTP ${response.status}`), response);
   }
 
-  /** Like `fetch`, returns every response, and rejects when its signal is aborted. */
+  /** Behaves like `fetch`: it resolves even for an error status, and rejects if the signal is aborted. */
   async fetch(signal: AbortSignal | null | undefined): Promise<Response> {
     const aborted = new Promise<never>((_, reject) => {
       signal?.addEventListener('abort', () => reject(signal.reason as Error));
@@ -175,7 +175,7 @@ function startLoad(loadModel: keyof typeof LOAD_MODELS, clock: VirtualPlatform, 
   for (let index = 0; index < 200; index++) clock.schedule(clock.random() * 250, () => void runCaller());
 }
 
-/** Returns the time until three consecutive seconds have 90 % of the normal goodput. */
+/** Returns the time from the end of the outage until goodput stays at 90 % of normal or more for three seconds. */
 function measureRecoverySeconds(successesPerSecond: readonly number[]): number | null {
   const normalGoodput =
     successesPerSecond.slice(5, SLOW_PHASE[0]).reduce((sum, count) => sum + count, 0) / (SLOW_PHASE[0] - 5);

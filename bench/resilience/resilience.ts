@@ -72,7 +72,7 @@ export function formatResilience({ versions, outages, processes, measured, sizes
     '',
     `Resilience: ns per call, medians over ${processes} processes, compared with ${peers.join(', ')}`,
     '',
-    '| job | library | ns | empty wrappers | times Polder |',
+    '| policy | library | ns | ratio to an empty wrapper | ratio to Polder |',
     '|---|---|---:|---:|---:|',
   ];
   for (const { group, subject, ns, wrappers } of measured) {

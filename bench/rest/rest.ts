@@ -36,8 +36,8 @@ const WORKLOADS = [
   { operation: 'read', keys: 1_000 },
 ] as const;
 /**
- * `--stale_read 0` routes reads to the leader; by default they may be stale. The timeouts are raised because otherwise
- * a follower that lags by more than a second makes the leader start an election.
+ * `--stale_read 0` routes reads to the leader. By default, reads may be stale. The timeouts are raised too: with the
+ * defaults, the leader starts an election whenever a follower lags by more than a second.
  */
 const ANTIETCD_FLAGS = ['--stale_read', '0', '--replication_timeout', '60000', '--forward_timeout', '60000'] as const;
 

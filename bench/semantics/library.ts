@@ -18,7 +18,8 @@ export interface Library {
   readonly name: string;
   consecutiveBreaker(threshold: number, openForMs: number): BreakerGuard | null;
   /**
-   * Creates a breaker that opens if half of the calls in a window fail, with the library's default minimum call count.
+   * Creates a breaker that opens if half of the calls in a window fail. The minimum call count is left at the library's
+   * default.
    */
   samplingBreaker(windowMs: number, openForMs: number): BreakerGuard | null;
   /**

@@ -11,7 +11,7 @@ export const LIBRARIES = ['polder', 'cockatiel', 'opossum', 'p-retry'] as const;
 const SCENARIO_RUNNER = fileURLToPath(new URL('run-scenario.ts', import.meta.url));
 const execFileAsync = promisify(execFile);
 
-/** The scenario's verdict, null if the library lacks the feature, or a description of how the process died. */
+/** The scenario's verdict, or a description of how the process died. Null if the library lacks the feature. */
 export type Result = Verdict | { readonly died: string };
 
 export interface Row {

@@ -1,6 +1,6 @@
 /**
- * Measures operations whose cost may grow with the number of keys or watches, and the latency of a concurrent small
- * put. Polder and etcd each run as a single member, and are measured alternately.
+ * Measures operations whose cost may grow with the number of keys or watches. Also measures the latency of small puts
+ * that run during each operation. Polder and etcd each run as a single member, and are measured alternately.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ComparedStore, installedStores } from '../kv/cluster.ts';
@@ -13,13 +13,16 @@ const QUICK_SIZES = { keys: [10_000], watches: [100] } as const;
 const ROUNDS = 3;
 /** Short operations are repeated for at least this long, because the kernel accounts CPU time in 10 ms steps. */
 const ROUND_MS = 200;
-/** An operation that takes longer counts as timed out, and its store is restarted. */
+/** An operation times out after this long, and its store is restarted. */
 const OPERATION_TIMEOUT_MS = 40_000;
 /** Timeout for filling one store. On an idle machine, a million keys take a fraction of this time. */
 const FILL_TIMEOUT_MS = 60_000;
 /** Time budget of one row. Once it is spent, no further round starts. */
 const ROW_BUDGET_MS = 5_000;
-/** Time budget for starting rounds in the whole run. It keeps a run under 3 minutes on an idle machine. */
+/**
+ * Time budget of the whole run. No round starts after it is spent, which keeps a run under 3 minutes on an idle
+ * machine.
+ */
 const BUDGET_MS = 150_000;
 const PAGE_KEYS = 1_000;
 const RESUME_PLAN = { watches: 100, changes: 1_000 } as const;
@@ -30,7 +33,9 @@ const WATCHED_PUTS = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } 
 interface Revisions {
   /** The revision after each key was written once. */
   readonly afterFill: number;
-  /** The revision before the final writes, which resumed watches replay. */
+  /**
+   * The revision before the last batch of writes. The `resume` row starts its watches here, so they replay that batch.
+   */
   readonly beforeReplay: number;
 }
 
@@ -230,7 +235,10 @@ class SizeRun {
   }
 }
 
-/** Writes all keys, overwrites every tenth, and then makes the writes that resumed watches will replay. */
+/**
+ * Writes all keys and overwrites every tenth key. Then writes a last batch for the watches of the `resume` row to
+ * replay.
+ */
 async function fill(subject: StoreUnderTest, keys: number): Promise<Revisions> {
   await subject.fill(keys);
   const afterFill = await subject.fetchRevision();

@@ -17,8 +17,8 @@ export async function readSamples(page: string): Promise<string[]> {
 }
 
 /**
- * Compiles and runs a program made of samples in an empty folder, and returns the lines that it prints. Import
- * statements may appear in any block, and duplicates are removed.
+ * Compiles a program assembled from doc samples, and runs it in an empty folder. Returns the printed lines. Imports may
+ * appear anywhere in the program; they are hoisted and deduplicated.
  */
 export async function runSamples(name: string, program: string): Promise<readonly string[]> {
   const placeholder = PLACEHOLDER.exec(program);

@@ -17,7 +17,7 @@ export interface Claim {
 
 export type JobCommand =
   | { readonly type: 'add'; readonly job: string }
-  /** `term`: the term in which the claiming member leads. The claim is void in any other term. */
+  /** `term` is the claiming leader's term. The claim is void if it is logged in any other term. */
   | { readonly type: 'claim'; readonly term: number }
   | { readonly type: 'finish'; readonly job: string; readonly token: number };
 

@@ -1,4 +1,7 @@
-/** What the packages guarantee, as functions of the states that the programs expose. Simulated and real runs share them. */
+/**
+ * Checks of the guarantees that the gallery's packages make. Each check reads the states that the programs expose.
+ * Simulated and real runs use the same checks.
+ */
 import type { States } from '@polder/testing';
 
 export interface LockState {

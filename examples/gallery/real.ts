@@ -139,7 +139,7 @@ async function reproduceAntietcd(): Promise<string> {
   return Promise.race([...crashes, pause(), ...[1, 2, 3, 1, 2, 3].map(write)]);
 }
 
-/** No fault is needed. The wait shows that the message is lost, not late. */
+/** Needs no fault. Waits 10 s to show that the message is lost rather than late. */
 async function reproduceAedes(): Promise<string> {
   start('stores/aedes-broker.mjs', 2);
   const client = start('stores/aedes-client.mjs', 1);

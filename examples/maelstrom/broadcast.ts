@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * Challenge 3, a to e: every node learns every message, even across partitions, with little inter-node traffic. The
+ * Challenges 3a to 3e: every node learns every message, even across partitions, with little inter-node traffic. The
  * node that receives a message from a client sends it directly to all others, so delivery takes one hop. Messages are
  * batched per interval and retransmitted until acknowledged. Duplicates are harmless.
  */

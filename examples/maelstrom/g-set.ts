@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** A grow-only set. Each node periodically sends all its elements to the others, which may merge them in any order. */
+/** A grow-only set. Each node periodically sends all its elements to its peers. The order of merges does not matter. */
 import { type Node, serve } from '@polder/testing/maelstrom';
 
 const INTERVAL_MS = 200;

@@ -19,7 +19,10 @@ const TIMEOUT_MS = 1_000;
 
 export default function transactions(node: Node): void {
   const store = new Map<number, Version>();
-  /** The transactions that each peer has not acknowledged, each reduced to its last write per key. */
+  /**
+   * For each peer, the transactions that it has not acknowledged. A transaction is stored as its last write to each
+   * key.
+   */
   const unacked = new Map<string, Set<[number, Version][]>>();
   const busyPeers = new Set<string>();
   let clock = 0;

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** Challenge 2: unique IDs without messages between nodes. An ID is the node's name with a counter. */
+/** Challenge 2: unique IDs without messages between nodes. An ID is the node's name followed by a counter. */
 import { type Node, serve } from '@polder/testing/maelstrom';
 
 export default function uniqueIds(node: Node): void {

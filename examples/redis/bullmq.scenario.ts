@@ -1,5 +1,6 @@
 /**
- * Two BullMQ workers. Every added job must complete. No job may start before its delay or before its children finish.
+ * Runs two BullMQ workers. Every added job must complete. No job may start before its delay has passed or its children
+ * have finished.
  */
 import {
   check,

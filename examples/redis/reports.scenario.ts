@@ -1,4 +1,4 @@
-/** A service that takes a lock in one step and gives it an expiry in the next. */
+/** A service that acquires a lock with one Redis command, and sets the lock's expiry with a second command. */
 import { check, crash, directWorkload, program, redis, scenario, seconds } from '@polder/testing';
 
 const locksExpireCheck = check('Locks expire', (history) => {

@@ -1,10 +1,10 @@
-/** A load generator: customers who order continuously, and statistics of the responses. */
+/** A load generator. Simulated customers place orders continuously, and the responses are counted per second. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Balancer } from '@polder/client/balancer';
 import type { Order } from './handler.ts';
 
 const ORDERS_PER_SECOND = 10;
-/** Orders are spread over several titles, because concurrent orders of one title conflict. */
+/** Orders are spread over several book titles, because concurrent orders for the same title conflict. */
 export const TITLES = Array.from({ length: 20 }, (_, index) => `book-${index + 1}`);
 /** Maximum number of attempts per order while the shop is unavailable. */
 const MAX_ATTEMPTS = 5;

@@ -5,7 +5,7 @@
  *
  *   npx polder hunt --scenario examples/simulation/chain-replication.ts --seeds 1000
  *
- * This finds nothing. With an injected `bug`, it finds a violation, as chain-replication.test.ts shows.
+ * The command finds no violation unless a `bug` is injected, as in chain-replication.test.ts.
  */
 import {
   blackout,
@@ -38,7 +38,7 @@ interface Update {
   readonly value: Json;
 }
 
-/** The head numbers updates from 1. */
+/** The head assigns each update a sequence number, starting at 1. */
 type Message =
   | { readonly type: 'update'; readonly number: number; readonly update: Update }
   /** The tail has stored all updates up to and including number `through`. */
@@ -208,7 +208,7 @@ function chain(members: number, bug: InjectedBug = 'none'): Protocol<Participant
   });
 }
 
-/** For `polder compare --with`. The chain has no fail-over. */
+/** Lets `polder compare --with` benchmark this protocol. The chain has no failover. */
 export const contestant: ComparedProtocol<ParticipantTypes> = {
   name: 'Chain replication',
   protocol: chain,

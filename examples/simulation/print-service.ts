@@ -1,4 +1,4 @@
-/** Workers that share a printer under a lock of the npm package `redlock`. Member 1 emulates Redis. */
+/** Workers that share a printer, guarded by a lock from the npm package `redlock`. Member 1 emulates Redis. */
 import { createServer, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';

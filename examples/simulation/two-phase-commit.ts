@@ -5,7 +5,7 @@
  *
  *   npx polder hunt --scenario examples/simulation/two-phase-commit.ts --seeds 1000
  *
- * This finds nothing. It finds a violation if an injected `bug` sends a vote or decision before storing it.
+ * The command finds no violation unless an injected `bug` sends a vote or decision before storing it.
  */
 import {
   blackout,
@@ -107,7 +107,7 @@ class Member implements Participant<Message> {
       case 'decide':
         return this.#decide(transaction, message.decision);
       case 'ask':
-        // A coordinator that does not know the transaction has not decided to commit it, and now never will.
+        // Presumed abort: if the coordinator has no record of the transaction, it cannot have committed, so it aborts.
         if (entry.deciding === null && entry.client === 0) this.#decide(transaction, 'abort');
         else if (entry.decision !== null)
           this.#self.send(from, { type: 'decide', transaction, decision: entry.decision });

@@ -1,7 +1,7 @@
 /**
- * `node examples/sqlite/archive.ts 5000` stores 5,000 MB in a replicated SQLite on three processes with 200 MB of heap
- * each. While writing, it deploys three versions of the program and loses a machine. It then moves to a new cluster
- * from a backup. Every acknowledged document must survive.
+ * `node examples/sqlite/archive.ts 5000` stores 5,000 MB in a replicated SQLite database. Each of the three processes
+ * has only 200 MB of heap. During the writes, the script deploys three versions of the program and simulates the loss
+ * of a machine. It then restores a backup into a new cluster. Every acknowledged document must survive.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -88,7 +88,7 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
   const getMember = (name: string): Member => runningMembers.get(name) as Member;
   const documentsPerFill = Math.ceil((megabytes * 1_000_000) / DOCUMENT_BYTES / 4);
   let documentCount = 0;
-  /** Adds a quarter of the documents at this member. */
+  /** Adds a quarter of the documents through the named member. */
   const fill = async (name: string): Promise<void> => {
     const from = documentCount;
     documentCount += documentsPerFill;

@@ -1,6 +1,6 @@
 /**
- * A document archive in a replicated SQLite, which `archive.ts` starts in several processes. argv holds the member's
- * options and the program version. Each deployment increments the version, which adds a schema migration.
+ * One member of a document archive that is stored in replicated SQLite. `archive.ts` starts this program in several
+ * processes. argv holds the member's options and the program version. Each new version adds a schema migration.
  */
 import { replicatedSqlite, type Sql } from '@polder/server/sqlite';
 

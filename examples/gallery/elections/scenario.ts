@@ -1,7 +1,9 @@
 import { crash, network, partition, pause, program, scenario, seconds, swarm } from '@polder/testing';
 import { checkOneLeader, type Role } from '../guarantees.ts';
 
-/** Checks that exactly one member leads after the faults end. These packages allow two leaders in a partition. */
+/**
+ * Checks that exactly one member leads after the faults end. During a partition, the tested packages allow two leaders.
+ */
 export async function createElectionScenario(name: string) {
   const replicas = await program<Role>(new URL(`${name}.mjs`, import.meta.url), {
     members: 3,

@@ -24,7 +24,7 @@ interface State {
 }
 
 interface Bug {
-  /** The routes of the program, among which clients choose at random. */
+  /** The program's HTTP routes. Clients pick one at random for each request. */
   readonly routes: readonly string[];
   readonly faults: readonly ReturnType<typeof crash>[];
   readonly hosts?: () => NonNullable<ProgramOptions['hosts']>;
@@ -39,7 +39,10 @@ const withPostgres = () => ({ db: postgres() });
 const DISK_FAULTS = [crash(), disk.slow(), pause()];
 /** Faults that only cause delays. Use them for guarantees that hold only if no process dies. */
 const DELAY_FAULTS = [network.any(), partition(), pause()];
-/** Crashes without power loss. After a power loss, a peer that only reads would hang in every version. */
+/**
+ * Kills processes without simulating power loss. A power loss closes no connections, so a peer that only reads would
+ * hang with or without the fix.
+ */
 const KILL = crash({ loseUnsynced: false });
 const KILL_AND_DELAY_FAULTS = [KILL, ...DELAY_FAULTS];
 /** The latency of a server in another zone: long enough for other events to occur during a round trip. */

@@ -22,7 +22,7 @@ const replicas = await program<Messages>(new URL('aedes-client.mjs', import.meta
   settled: checkAllReceived,
 });
 
-// No member crashes, since both packages keep sessions in memory by default.
+// The scenario injects no crashes, because the broker and the client both keep sessions in memory by default.
 export default scenario({ replicas, clients: 1, paceUs: seconds(1), faultPhaseUs: seconds(10), thinkUs: seconds(1) })
   .workload(directWorkload('messages', 'none', ({ fresh }) => ({ f: 'publish', key: 'to', value: fresh() })))
   .faults(swarm(partition(), pause(), network.any()))

@@ -1,6 +1,7 @@
 /**
- * A stand-in for the cluster, because a real member loads a native module, which the simulator cannot run. The state machine,
- * the watches and the leases are Polder's own. It serves the part of etcd's API that Polder's client uses, without Raft or a disk.
+ * A single-process stand-in for the cluster. The simulator cannot run a real member, because members load a native
+ * module. The stand-in serves the part of etcd's API that Polder's client uses. It has Polder's real state machine,
+ * watches and leases, but no Raft and no disk.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';

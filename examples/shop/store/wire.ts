@@ -40,7 +40,9 @@ export function encodeResponse(response: kv.ResponseOp): Uint8Array {
   }
 }
 
-/** Converts the fields that Polder's client sets. It never asks for sorting, filters or previous values. */
+/**
+ * Converts only the fields that Polder's client sets. The client never asks for sorting, filters or previous values.
+ */
 function requestFromWire({ $case, value }: WireRequest): kv.RequestOp {
   switch ($case) {
     case 'requestRange': {

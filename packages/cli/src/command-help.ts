@@ -5,7 +5,7 @@ import type { ExitCode } from './exit-code.ts';
 /** The heading of the flags that `clusterCommand` adds. */
 export const CONNECTION_FLAGS_HEADING = 'Options to connect:';
 
-/** The examples of `polder --help`. A test runs them as typed. */
+/** The examples in `polder --help`. A test runs them verbatim. */
 export const EXAMPLES_HELP = `
 Examples:
   polder up --members 3                     # run a cluster on this machine, until Ctrl-C

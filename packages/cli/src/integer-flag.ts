@@ -10,7 +10,7 @@ export function integer(minimum: number, maximum: number): (text: string) => num
   };
 }
 
-/** Extends a parser for a number of seconds to durations such as `1h30m`. */
+/** Wraps a parser that takes a number of seconds, so that it also accepts durations such as `1h30m`. */
 export function orDuration<Seconds>(parseSeconds: (text: string) => Seconds): (text: string) => Seconds {
   return (text) => {
     const durationMs = Math.round(parseDuration(text));

@@ -10,7 +10,7 @@ export class TestProcess {
   stdout = '';
   stderr = '';
   readonly child: ChildProcessWithoutNullStreams;
-  /** Resolves with the exit code once every process that inherited stdout or stderr has ended, too. */
+  /** Resolves with the exit code. It also waits for any descendants that inherited stdout or stderr to exit. */
   readonly closed: Promise<number | null>;
 
   constructor(file: string, args: readonly string[], env: NodeJS.ProcessEnv = {}) {

@@ -9,8 +9,9 @@ const TIMEOUT_MS = 60_000;
 const RETRY_MS = 100;
 
 /**
- * Starts the member, changes the password in the whole cluster, and stops the member. If the flags are ambiguous,
- * `alternativeUser` is their other interpretation, which wins if that user exists.
+ * Starts the member, changes the password in the whole cluster, and stops the member.
+ * `--user a:b` can be ambiguous, because a user name may contain a colon. `alternativeUser` treats the whole value as
+ * the name, and takes precedence if such a user exists.
  */
 export async function resetLostPassword(
   config: MemberConfig,
@@ -38,7 +39,7 @@ export async function resetLostPassword(
   terminal.progress(`${user.name} has the new password and the root role. Start ${config.name} again.`);
 }
 
-/** Retries while the member, which has just started, knows no leader. */
+/** The member has only just started, so this retries until it has found the leader. */
 async function userExists(member: Member, user: string, signal: AbortSignal): Promise<boolean> {
   for (;;) {
     try {
@@ -51,7 +52,10 @@ async function userExists(member: Member, user: string, signal: AbortSignal): Pr
   }
 }
 
-/** Files written by another user, even root, would be unreadable by the member. */
+/**
+ * Checks that the current OS user owns the data directory. The member could not read files written by another user,
+ * even root.
+ */
 function checkOwner(directory: string): void {
   const owner = statSync(directory, { throwIfNoEntry: false })?.uid;
   if (owner === undefined) {

@@ -34,7 +34,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   /** Why a member could not join yet, or null. */
   #joinFailure: string | null = null;
   #isStopping = false;
-  /** The member whose files were damaged, until it is known to be repaired. */
+  /** The member whose files were damaged. Reset to null once its repair is confirmed. */
   #damagedMember: ChaosMember | null = null;
 
   private constructor(directory: string, plan: ClusterPlan, slowdown: number, observer: ClusterObserver) {
@@ -107,7 +107,10 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     return this.#joinFailure === null ? [] : [`a new member could not join: ${this.#joinFailure}`];
   }
 
-  /** Starts a new member as soon as the cluster has added it to its configuration, which needs a leader. */
+  /**
+   * Adds a member to the cluster's configuration, and then starts it. Retries until there is a leader to accept the
+   * change.
+   */
   async #join(): Promise<void> {
     const [clientPort = 0, peerPort = 0] = await findFreePorts(2);
     const request = { type: 'add', host: HOST, port: peerPort, keepsPlaceFor: 'voter' } as const;

@@ -217,7 +217,9 @@ export class ChaosMember implements ClusterMember {
   }
 }
 
-/** The directory in which `UnsyncedData` tracks what was synced, next to the member's data. */
+/**
+ * Returns the directory in which `UnsyncedData` tracks what was synced. It is a sibling of the member's data directory.
+ */
 function syncRecordPath(directory: string): string {
   return `${directory}-synced`;
 }

@@ -1,4 +1,4 @@
-/** Injects the faults of a script into real members and into the processes of a workload, under load. */
+/** Runs a fault script under load. Faults are injected into real members and into the workload's processes. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatDuration, pluralize } from '../simulate/duration.ts';
@@ -28,7 +28,7 @@ const REPAIR_LIMIT_MS = 60_000;
 /** Scripts with more faults than this show a progress line instead of printing each fault. */
 const MAX_PRINTED_FAULTS = 60;
 
-/** The context that a run passes to its load. */
+/** The context that a run passes to its load generator (`Load`). */
 export interface LoadContext {
   /** The directory of the members' data. It is kept after a violation. */
   readonly directory: string;
@@ -41,8 +41,8 @@ export interface LoadContext {
 }
 
 /**
- * The clients of a run. The run calls `start`, injects and heals the faults, and then calls `drain`, `check`, `stop`
- * and `result`.
+ * The load generator of a run, that is, its clients. The run calls `start` first. After it has injected and healed the
+ * faults, it calls `drain`, `check`, `stop` and `result`.
  */
 export interface Load {
   /** Number of operations that have succeeded. */
@@ -93,7 +93,7 @@ export type ChaosRecord = LoadResult & {
 export interface RunOptions {
   readonly script: FaultScript;
   readonly slowdown: number;
-  /** The faults end after this time, even in mid-script. Default: at the end of the script. */
+  /** Fault injection stops after this time, even in mid-script. Default: at the end of the script. */
   readonly forMs?: number | undefined;
   /** The directory for the members' data. */
   readonly directory: string;

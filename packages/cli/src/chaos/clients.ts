@@ -8,7 +8,7 @@ import { expectEventually } from './script.ts';
 
 const REGISTER_CLIENTS = 5;
 const ACTIVE_KEYS = 4;
-/** Clients switch to new keys after this time. Short histories keep the search for a violation fast. */
+/** Clients switch to new keys after this time. Short per-key histories keep the linearizability check fast. */
 const KEY_GROUP_MS = 3_000;
 const THINK_MS = 20;
 const WRITE_ONCE_THINK_MS = 60;
@@ -21,7 +21,7 @@ interface Member {
   readonly url: string;
 }
 
-/** An acknowledged write to a key that nobody else writes, with the name of the member that acknowledged it. */
+/** An acknowledged write to a write-once key. `memberName` is the member that acknowledged the write. */
 interface AcknowledgedWrite {
   readonly memberName: string;
   readonly key: string;
@@ -68,7 +68,7 @@ export class Clients {
     return this.#keys;
   }
 
-  /** Starts clients that use all members until `pause`. */
+  /** Starts the background clients, spread over all members. They run until `pause` is called. */
   start(): void {
     this.#isRunning = true;
     const loops = Array.from({ length: REGISTER_CLIENTS }, (_, n) =>
@@ -175,7 +175,7 @@ export class Clients {
     for (const member of members) member.client.close();
   }
 
-  /** Reports a write as a read of its key at the write's revision. */
+  /** Adds a write to the revision log. The write is logged as a read that saw the new value at the write's revision. */
   #reportWrite(member: string, minRevision: number, { key, value, revision }: CompletedWrite): void {
     const answer = { revision, kvs: [{ key, value, modRevision: revision }] };
     this.#revisionLog?.add({ type: 'read', member, atLeast: minRevision, asked: { key }, answer });

@@ -1,4 +1,4 @@
-/** A cluster of real members: the faults that a script can cause, and the conditions that it can wait for. */
+/** A cluster of real members. It lets a fault script inject faults and wait for conditions such as convergence. */
 import type { Fault, FaultType, ShutdownMode } from '@polder/core/simulation';
 import { fetchStatus, isLeader, knowsLeader, type LinkFault, type MemberStatus } from '../cluster/member-http.ts';
 import { Links } from './links.ts';
@@ -6,7 +6,10 @@ import { expectEventually, pollUntil } from './script.ts';
 
 const UNSUPPORTED_FILE_FAULT = 'the files of real members differ from simulated ones';
 
-/** A simulator fault, or the Byzantine fault `lie`, after which only the listed members equivocate. */
+/**
+ * A simulator fault, or the Byzantine fault `lie`. `lie` makes the listed members equivocate, and makes all others
+ * honest again.
+ */
 export type ClusterFault = Fault | { readonly type: 'lie'; readonly members: readonly number[] };
 
 /** A fault that targets one member. */
@@ -53,7 +56,10 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     return member === undefined ? `there is no member ${fault.member}` : member.apply(fault);
   };
 
-  /** For each type of fault: the function that injects it, or the reason why it is unsupported. */
+  /**
+   * Maps each fault type to the function that injects it, or to the reason why it is unsupported. `weather` sets
+   * network conditions (loss and delay). `rot` and `storeRot` are bit rot.
+   */
   readonly #injectors: {
     readonly [Type in FaultType | 'lie']:
       | string
@@ -98,7 +104,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     return 'these members were not started by this command';
   }
 
-  /** Reasons why the cluster has not converged, apart from the members' states. */
+  /** Additional reasons why the cluster has not converged, which the members' statuses do not show. */
   protected get pendingProblems(): readonly string[] {
     return [];
   }

@@ -7,8 +7,9 @@ import { isStoreName } from '@polder/server';
 const MIN_MEMBERS = 3;
 
 /**
- * Flips one bit in the store's file. `randomValue` selects a nonzero byte, since most zeros are unused
- * space. A running member has memory-mapped the file, so it sees the change. Returns false if there is no store yet.
+ * Flips one bit in the store's file. `randomValue` selects the byte. Zero bytes are skipped, because most of them are
+ * unused space. A running member sees the change, because the file is memory-mapped. Returns false if there is no store
+ * yet.
  */
 export function flipStoreBit(directory: string, randomValue: number): boolean {
   const name = existsSync(directory) ? readdirSync(directory).find(isStoreName) : undefined;

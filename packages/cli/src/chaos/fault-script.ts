@@ -63,7 +63,8 @@ const FAULT_DEFINITIONS: Readonly<Record<string, { readonly fields: Readonly<Rec
 type Fields = Record<string, unknown>;
 
 /**
- * `processes` is the number of workload processes. Throws a `CommandError` that names the invalid step and the remedy.
+ * Reads and validates a script. `processes` is the number of workload processes. For an invalid step, throws a
+ * `CommandError` that names the step and the remedy.
  */
 export function readScript(path: string, processes = 0): FaultScript {
   try {
@@ -152,7 +153,7 @@ function checkMembers(fault: Fault, memberCount: number, stepName: string): void
   throw scriptError(`${stepName} names member ${unknownMember}, but there are only ${memberCount}`);
 }
 
-/** Processes connect only to the initial members. */
+/** Rejects a fault that names an unknown process or member. Processes connect only to the initial members. */
 function checkProcess(fault: ProcessFault, processCount: number, memberCount: number, stepName: string): void {
   if (processCount === 0)
     throw scriptError(`${stepName} targets a workload process. Name the workload with --workload`);

@@ -6,7 +6,7 @@ const MAX_DELAY_MS = 60_000;
 /** The rule that makes a member send conflicting messages to its peers. `polder corrupt` sets the same rule. */
 const EQUIVOCATE: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: 'equivocate' };
 
-/** Links as `[from, to]`. Members are numbers; the nodes of `polder maelstrom` are names. */
+/** Directed links as `[from, to]`. An endpoint is a member ID, or a node name in `polder maelstrom`. */
 export type LinkList<Endpoint extends number | string> = readonly (readonly [Endpoint, Endpoint])[];
 
 /** Returns every link between the two groups, in both directions. */
@@ -56,9 +56,9 @@ export class Links {
   }
 
   /**
-   * Returns all link rules of a member. Rules are enforced by the receiver, not the sender: a member that has just
-   * started accepts new rules only once it has reached the leader, so a rule that blocked its outgoing traffic might
-   * never be lifted.
+   * Returns all link rules of a member. Rules are enforced by the receiver, not the sender. The reason: a newly started
+   * member accepts rule changes only after it has reached the leader. If a rule blocked its outgoing traffic, that rule
+   * might never be lifted.
    */
   rulesFor(member: number, members: readonly { readonly id: number; readonly name: string }[]): LinkFault[] {
     const peers = members.filter(({ id }) => id !== member);

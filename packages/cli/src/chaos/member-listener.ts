@@ -1,6 +1,6 @@
 /**
- * A client that is pinned to one member and needs no leader: it watches all keys, and makes serializable reads. It thus
- * observes the member's local state from the moment it starts serving.
+ * A client that is pinned to one member. It watches all keys and makes serializable reads. Neither needs a leader, so
+ * the client observes the member's local state as soon as the member starts serving.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,7 +15,7 @@ import { decodeValue } from './recorded-client.ts';
 import type { RevisionLog } from './revision-log.ts';
 
 const CONNECT_TIMEOUT_MS = 1_000;
-/** Short, because a member that has just started may serve stale data for less than a second. */
+/** The retry delay is short, because a newly started member may serve stale data for only a fraction of a second. */
 const RETRY_MS = 50;
 const READ_EVERY_MS = 100;
 const READ_TIMEOUT_MS = 1_000;
@@ -67,8 +67,8 @@ export class MemberListener {
   }
 
   /**
-   * Waits until the member is serving. If the member has stopped trying to catch up with its peers (`alone`), this is
-   * logged, because its reads may then be stale.
+   * Waits until the member is serving. The status `alone` means that the member gave up on catching up with its peers.
+   * That status is logged, because the member's reads may then be stale.
    */
   async #waitUntilServing(client: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !client.closed) {

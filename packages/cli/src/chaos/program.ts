@@ -35,7 +35,7 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
     )
     .option(
       '--workload <file>',
-      'module that generates the load, in processes that also get faults; "jobs" tests the queue and locks',
+      'load generator module (faults hit its processes too); "jobs" tests the queue and locks',
     )
     .option(
       '--seed <n>',
@@ -45,14 +45,14 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
     .option('--members <n>', 'size of the cluster for random faults (default: 3)', integer(1, MAX_MEMBERS))
     .option(
       '--slowdown <n>',
-      'play the file this many times slower (default: 10 for traces of "polder hunt", else 1)',
+      'play the file this many times slower (default: 10 for "polder hunt" traces, else 1)',
       integer(1, MAX_SLOWDOWN),
     )
     .option('--out <dir>', 'directory for the reports', 'polder-chaos')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      '\nThe file is a trace of "polder hunt", or a script in the same form. Without it, the faults are random.',
+      '\nThe file is a "polder hunt" trace, or a script in the same format. Without a file, faults are random.',
     )
     .action(async (file: string | undefined, flags: ChaosFlags) => {
       setExit(await interruptible((signal) => chaos(file, flags, terminal, signal)));
@@ -60,7 +60,7 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
   addDeprecatedAlias(command, '--stretch <n>', '--slowdown');
   withExitCodes(command, {
     0: 'no violation',
-    1: 'violation found: a write was lost, a response was wrong, a member stopped or did not recover, or the workload has a finding',
+    1: 'violation found: a write was lost, a response was wrong, a member stopped or did not recover, or a workload check failed',
     2: 'it could not run, was interrupted, or was inconclusive; or wrong usage',
   });
 }

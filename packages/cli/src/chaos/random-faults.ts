@@ -26,20 +26,20 @@ import { CUT_MODES, type ProcessFault } from './workload/process-faults.ts';
 /** The average time from one fault to the next. Members need about two seconds to elect a leader. */
 const FAULT_INTERVAL_US = 1_000_000;
 /**
- * The average time between member faults when a workload runs. It is longer, because faults of workload processes only
- * matter while the cluster is available.
+ * The average time between member faults if there is a workload. It exceeds `FAULT_INTERVAL_US` to keep the cluster
+ * available more often: faults in the workload's processes only matter while the cluster is available.
  */
 const WORKLOAD_FAULT_INTERVAL_US = 8_000_000;
-/** Length of the fault-free period after each full heal, in which a workload's check can verify liveness. */
+/** Length of the fault-free period after each full heal. A workload's check can verify liveness in this period. */
 const WORKLOAD_FAULT_FREE_US = 30_000_000;
-/** The longest time between two faults of a process, and the longest fault. */
+/** The maximum gap between two faults of a process, and the maximum duration of such a fault. */
 const MAX_PROCESS_FAULT_GAP_US = 20_000_000;
 const MAX_PROCESS_FAULT_US = 8_000_000;
 /** Half of the drift that the client's leases tolerate. */
 const PROCESS_DRIFT_PPM = 50_000;
 /**
- * The largest clock jump of a process. It is small, because a job scheduled while the clock is ahead delays the end of
- * the run by this much.
+ * The largest clock jump of a process. It is kept small: a job scheduled while the clock is ahead can delay the end of
+ * the run by the size of the jump.
  */
 const PROCESS_JUMP_MS = 30_000;
 /** After this many faults everything is repaired, so that clients make progress. */
@@ -49,7 +49,9 @@ const FAULTS_BEFORE_DAMAGE = 2;
 /** The largest clock drift that the members' leases tolerate. */
 const DRIFT_PPM = 500;
 const JUMP_MS = 3_600_000;
-/** The simulated time for which faults are generated at first. It is doubled if that yields too few. */
+/**
+ * The initial length of the simulation that generates the faults. The length is doubled until there are enough faults.
+ */
 const INITIAL_SPAN_US = 600_000_000;
 
 /** A participant that does nothing: the simulation runs only to produce a fault schedule. */

@@ -7,8 +7,8 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /**
- * Members store large values differently from small ones, so a load may pad every tenth value. Histories omit the
- * padding.
+ * Padding that makes a value large. A client may pad every tenth value, because members store large values differently
+ * from small ones. Histories omit the padding.
  */
 const PADDING = '.'.repeat(3_000);
 
@@ -125,7 +125,7 @@ function compareAndSet(key: Uint8Array, expected: Uint8Array, next: Uint8Array):
 
 export type OperationKind = HistoryEvent['f'];
 
-/** Records the history as the clients see it: each event at the moment when its client starts or ends an operation. */
+/** Records the history as the clients see it. An event is added whenever a client starts or finishes an operation. */
 export class Recorder {
   readonly #events: HistoryEvent[] = [];
   readonly #startedMs = performance.now();

@@ -1,6 +1,6 @@
 /**
- * The default load of `polder chaos`: clients in this process that read and write, and a `MemberListener` that watches
- * each member.
+ * The default workload of `polder chaos`. Clients in this process read and write keys, and each member is watched by a
+ * `MemberListener`.
  */
 import { join } from 'node:path';
 import { messageOf } from '../exit-code.ts';

@@ -1,6 +1,6 @@
 /**
- * Runs fault scripts against real processes. It is used by `polder chaos`, `polder tour` and `polder maelstrom`, each
- * of which supplies a `ScriptTarget` that injects the faults.
+ * Runs fault scripts against real processes, for `polder chaos`, `polder tour` and `polder maelstrom`. Each command
+ * supplies a `ScriptTarget` that injects the faults.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -11,10 +11,13 @@ const POLL_MS = 50;
 export interface Step<Fault> {
   /** A human-readable description of the step. */
   readonly description: string;
-  /** Delay after the previous step has finished waiting for its expected outcome. Default: 0. */
+  /**
+   * Delay between the previous step and this one, excluding the time spent in the previous step's `verify`. Default: 0.
+   */
   readonly afterMs?: number;
   /**
-   * Returns the faults to inject, all concurrently. It may inspect the cluster first, for example to find the leader.
+   * Returns the step's faults, which are injected concurrently. The function may inspect the cluster first, for example
+   * to find the leader.
    */
   readonly getFaults?: () => readonly Fault[] | Promise<readonly Fault[]>;
   /** Waits for the expected outcome and describes it, or throws. It receives the time at which the faults were injected. */
@@ -32,7 +35,7 @@ export interface ScriptTarget<Fault> {
   readonly apply: (fault: Fault, description: string) => unknown;
   /** Called after each step. Without it, a step that throws ends the script. */
   readonly onStep?: (description: string, outcome: StepOutcome) => void;
-  /** The script ends after this time, or when the signal aborts. A step in progress is finished. */
+  /** The script ends after this time, or when the signal aborts. A step in progress runs to completion. */
   readonly forMs?: number | undefined;
   readonly signal?: AbortSignal;
 }

@@ -8,6 +8,7 @@ export const StreamPurpose = {
   latency: 1,
   partitions: 2,
   operations: 3,
+  // The delays between client requests.
   pace: 4,
   sequential: 5,
   lastWriteWins: 6,
@@ -16,7 +17,10 @@ export const StreamPurpose = {
   damage: 9,
 } as const;
 
-/** A random stream from a seed. The seed determines the choices, but not their timing, because the run is in real time. */
+/**
+ * A seeded stream of random numbers. The seed determines the choices but not their timing, because the run uses real
+ * time.
+ */
 export class SeededStream {
   readonly #seed: number;
   readonly #purpose: number;

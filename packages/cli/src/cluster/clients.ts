@@ -29,8 +29,8 @@ export function toCommandError(error: ClientError): CommandError {
 }
 
 /**
- * Returns whether `--user a:b` is a user name that contains a colon (with the password in POLDER_PASSWORD), rather than
- * name:password. It finds out by trying to log in both ways.
+ * Returns whether `--user a:b` means the user name `a:b` rather than name:password. In that case, the password comes
+ * from POLDER_PASSWORD. To find out, this function tries to log in both ways.
  */
 export async function isUserNameWithColon(flags: ClusterFlags): Promise<boolean> {
   if (!isAmbiguousUser(flags, process.env)) return false;

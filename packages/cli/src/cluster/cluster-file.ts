@@ -9,7 +9,7 @@ import type { CredentialFiles } from './credentials.ts';
 
 export const CLUSTER_FILE_VERSION = 1;
 export const MAX_MEMBERS = 31;
-/** etcd's client port. A new cluster of `polder up` uses it and the following ports if they are free. */
+/** etcd's client port. `polder up` assigns a new cluster's ports starting here, if they are free. */
 export const DEFAULT_BASE_PORT = 2379;
 
 export interface MemberEntry {
@@ -42,7 +42,10 @@ export function clientUrl({ tls }: Pick<ClusterFile, 'tls'>, member: MemberEntry
   return `${tls === undefined ? 'http' : 'https'}://${member.clientHost}:${member.clientPort}`;
 }
 
-/** Whether the cluster uses default ports, which another cluster or etcd may take while it is stopped. */
+/**
+ * Whether the cluster uses the default ports. While such a cluster is stopped, etcd or another cluster may take over
+ * its ports.
+ */
 export function usesDefaultPorts({ members }: Pick<ClusterFile, 'members'>): boolean {
   const end = DEFAULT_BASE_PORT + 2 * MAX_MEMBERS;
   return members.some(({ clientPort }) => clientPort >= DEFAULT_BASE_PORT && clientPort < end);
@@ -92,7 +95,10 @@ function damagedFileError(path: string, reason: string, cause?: unknown): Comman
   return new CommandError(ExitCode.failure, `${path} is damaged: ${reason}. ${advice}`, { cause });
 }
 
-/** Returns the path of the pointer file, which names the directory of the cluster started last on this machine. */
+/**
+ * Returns the path of the pointer file. The file contains the directory of the most recently started cluster on this
+ * machine.
+ */
 export function lastClusterPointerPath(): string {
   const state = process.env['XDG_STATE_HOME'];
   return join(state !== undefined && state !== '' ? state : join(homedir(), '.local', 'state'), 'polder', 'last');

@@ -1,4 +1,4 @@
-/** A cluster that `polder up` started on this machine, and the commands that start it again. */
+/** Describes a cluster that `polder up` started on this machine, and formats advice on how to restart it. */
 import { polderCommand, shellQuote } from '../shell-word.ts';
 import type { ClusterFile } from './cluster-file.ts';
 
@@ -7,7 +7,10 @@ export interface LocalCluster {
   readonly file: ClusterFile;
 }
 
-/** Returns the command that restarts the cluster with its data. By default, `--breakable` stays as it is. */
+/**
+ * Returns the command line that restarts the cluster with its data. By default, the cluster keeps its `--breakable`
+ * setting.
+ */
 export function formatStartCommand({ directory, file }: LocalCluster, breakable = file.breakable): string {
   const flags = [...(file.tls === undefined ? [] : ['--tls']), ...(breakable ? ['--breakable'] : [])];
   return [polderCommand(), 'up --data', shellQuote(directory), ...flags].join(' ');

@@ -21,8 +21,8 @@ export interface LocatedCluster {
 }
 
 /**
- * Finds the cluster: by --endpoints, else by --data, else by the environment, else the one started last on this machine.
- * Also sets the user and the certificates that this run of the command presents to members.
+ * Finds the cluster. The order of precedence is --endpoints, --data, the environment, and the most recently started
+ * cluster on this machine. Also sets the user and the certificates that this process presents to members.
  */
 export function locateCluster(options: ClusterFlags, environment: NodeJS.ProcessEnv = process.env): LocatedCluster {
   setUser(options, environment);
@@ -49,8 +49,8 @@ export function locateCluster(options: ClusterFlags, environment: NodeJS.Process
       : `The last cluster's directory, ${directory}, has no cluster file. Start a new cluster with polder up, or name one with --endpoints.`;
     throw new CommandError(ExitCode.noCluster, text);
   }
-  // This cluster is stopped, so any server on the default ports probably belongs to another cluster, which must not
-  // receive our writes.
+  // Fail if this cluster is stopped. Any server on the default ports then probably belongs to another cluster, and must
+  // not receive our writes.
   if (usesDefaultPorts(file) && !isAlive(file.pid)) {
     const advice = 'To reach a cluster that was started in another way, use --endpoints.';
     throw new CommandError(ExitCode.noCluster, `${notRunningMessage({ directory, file })}\n${advice}`);

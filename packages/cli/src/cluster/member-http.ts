@@ -25,18 +25,18 @@ export interface MemberStatus {
   readonly peersReachable: readonly string[];
   readonly faults: readonly unknown[];
   readonly pid: number;
-  /** Why the member rejects writes. null if it accepts them; undefined from older members. */
+  /** Why the member rejects writes, or null if it accepts them. Older releases omit this field. */
   readonly whyNoSpace?: string | null;
-  /** Why the CORRUPT alarm affects this member. null if it does not; undefined from older members. */
+  /** Why the CORRUPT alarm affects this member, or null if it does not. Older releases omit this field. */
   readonly whyCorrupt?: string | null;
-  /** Whether the member's disk is stalled; undefined from older members. */
+  /** Whether the member's disk is stalled. Older releases omit this field. */
   readonly isDiskStalled?: boolean;
   /**
-   * `alone` means that the member has restarted without a quorum, so its reads may be stale. undefined from older
-   * members.
+   * The member's progress in catching up after a restart. `alone` means that it found no quorum, so its reads may be
+   * stale. Older releases omit this field.
    */
   readonly catchUp?: 'underWay' | 'alone' | 'done';
-  /** The state-machine version that the cluster has agreed on; undefined from older members. */
+  /** The state-machine version that the cluster has agreed on. Older releases omit this field. */
   readonly rulesVersion?: number;
   readonly members: readonly ConfiguredMember[];
   readonly configuration: {
@@ -56,7 +56,10 @@ export interface ConfiguredMember {
   readonly clientUrl: string;
 }
 
-/** A fault on the links of the member that receives this request. */
+/**
+ * A fault to inject into a member's peer links. The mode `lie` makes the member Byzantine, and the field `lie` says
+ * how.
+ */
 export interface LinkFault {
   readonly peer: string;
   readonly direction: 'in' | 'out' | 'both';
@@ -84,7 +87,7 @@ export async function fetchStatus(
   }
 }
 
-/** Requests a member's hash, which makes it read all of its data. Returns whether that succeeded. */
+/** Makes a member read all of its data, by requesting a hash of its store. Returns whether that succeeded. */
 export async function canReadAllData(url: string): Promise<boolean> {
   try {
     const request = { json: '{}', signal: AbortSignal.timeout(HASH_TIMEOUT_MS) };

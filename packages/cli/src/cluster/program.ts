@@ -25,7 +25,7 @@ States:
   joining      waits to be added to the cluster
   unreachable  does not answer: stopped, paused or cut off ("failed" in the JSON)
   no space     rejects writes until there is space ("healthy" in the JSON, with "whyNoSpace")
-  corrupt      has the alarm CORRUPT ("healthy" in the JSON, with "whyCorrupt")
+  corrupt      has a CORRUPT alarm ("healthy" in the JSON, with "whyCorrupt")
   stalled      its disk does not respond ("healthy" in the JSON, with "isDiskStalled")`;
 
 export function addStatus(program: Command, terminal: Terminal): void {
@@ -49,7 +49,7 @@ Modes:
   silent       sends no messages
   forge        impersonates other members
   replay       resends old messages
-  stale        sends every client its first response again
+  stale        always repeats its first reply to a client
   slow         as the primary, holds each request until just before the timeout`;
 
 /** Adds the commands that stop members and inject link faults. */

@@ -13,7 +13,8 @@ export function quorumAdvice(): string {
 }
 
 /**
- * Creates the error for a command that reached no member. Without a `reason`, it probes the first member to find one.
+ * Creates the error for a command that reached no member. If `reason` is omitted, the first member is probed to find
+ * the cause.
  */
 export async function unreachableError({ local, members }: LocatedCluster, reason?: string): Promise<CommandError> {
   const [first] = members;

@@ -29,7 +29,7 @@ export function setUser(options: UserOptions, environment: NodeJS.ProcessEnv): v
 /** Reads the user from the flags, or else from the environment. Never prompts for a password. */
 export function resolveUser(options: UserOptions, environment: NodeJS.ProcessEnv): User | null {
   const user = readUser(options, environment);
-  // Node replaces bytes that are not UTF-8, such as those of a terminal in Latin-1, with this character.
+  // Node replaces invalid UTF-8 with U+FFFD. Such input can come from a Latin-1 terminal, for example.
   if (`${user?.name}${user?.password}`.includes('\uFFFD')) {
     throw new CommandError(ExitCode.unknown, 'The user or the password is not valid UTF-8. Use a terminal in UTF-8.');
   }
@@ -46,7 +46,7 @@ function readUser(options: UserOptions, environment: NodeJS.ProcessEnv): User | 
   const text = options.user ?? environment['POLDER_USER'] ?? '';
   if (text === '') return null;
   const colon = text.indexOf(':');
-  // As in etcdctl, the complete text is the name if the password has its own flag.
+  // As in etcdctl, the whole string is the user name if the password is given by a separate flag.
   if (colon >= 0 && options.passwordFile === undefined && options.isWholeName !== true)
     return { name: text.slice(0, colon), password: text.slice(colon + 1) };
   const password =

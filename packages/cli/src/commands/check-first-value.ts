@@ -1,4 +1,7 @@
-/** The initial values of a history's objects: the flag --first-value, and the advice to use it. */
+/**
+ * Handles --first-value, which sets the initial values of a history's objects. Also suggests the flag if it could
+ * explain a violation.
+ */
 import { PolderError, parseExactJson } from '@polder/core';
 import {
   checkLinearizable,
@@ -45,8 +48,8 @@ function tryParseJson(json: string): unknown {
 }
 
 /**
- * Returns the options for the checker, and a line that says which values it used. Throws if a value belongs to a key
- * that the history does not have, which is probably a typo.
+ * Returns the initial values for the checker, and an output line that lists the inferred values. Throws if a flag names
+ * a key that is not in the history, because that is probably a typo.
  */
 export function resolveFirstValues(
   { shouldInfer, ...explicitValues }: FirstValueFlags,

@@ -7,8 +7,8 @@ import {
 } from '@polder/core/checkers';
 
 /**
- * Calls `checkLinearizable`. If the operations fit several models (a read-only history does, for example), all of those
- * models must agree. Otherwise the verdict is undecided.
+ * Calls `checkLinearizable`. Some histories fit several models, for example read-only histories. Unless all of these
+ * models agree, the verdict is undecided.
  */
 export function checkOperations(events: readonly HistoryEvent[], options: CheckOptions): Verdict {
   const verdict = checkLinearizable(events, options);

@@ -28,10 +28,10 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
     )
     .option(
       '--first-revision <n>',
-      'revision of the empty store before the first event, for the model kv (default: 1)',
+      'revision of the empty store before the first event, for --model kv (default: 1)',
       integer(1, Number.MAX_SAFE_INTEGER),
     )
-    .option('--max-states <n>', 'stop the search for a key after n states', integer(1, Number.MAX_SAFE_INTEGER))
+    .option('--max-states <n>', 'give up checking a key after n states', integer(1, Number.MAX_SAFE_INTEGER))
     .option('--json', 'print the complete verdict as JSON')
     .action((path: string, { json, ...options }: CheckFileOptions & { json?: boolean }) => {
       const { exitCode, verdict, text } = checkFile(path, options);

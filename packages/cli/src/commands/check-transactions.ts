@@ -20,8 +20,8 @@ const EMPTY_KEYS_ADVICE =
   'this assumes that all keys were initially empty; if not, start the file with a transaction that writes their values';
 
 /**
- * Whether to check transactions: the model is an isolation level, or no model is given and the history has
- * transactions.
+ * Whether to use the transaction checker. True if `model` is an isolation level. Without a model, true if the history
+ * contains transactions.
  */
 export function shouldCheckTransactions(events: readonly HistoryEvent[], model: string | undefined): boolean {
   return findTransactionModel(model) !== undefined || (model === undefined && events.some(({ f }) => f === 'txn'));

@@ -51,7 +51,7 @@ export interface CheckOutput {
   readonly text: string;
 }
 
-/** Maximum number of operations of a valid order to print. The JSON has all of them. */
+/** When a linearization order is printed, at most this many operations are shown. The JSON output has all of them. */
 const SHOWN_OPERATIONS = 12;
 /** What to do with a file that is too large. */
 const SPLIT_ADVICE = `Check a part of it:
@@ -86,7 +86,10 @@ export function verdictJson(verdict: CheckOutput['verdict']): string {
   });
 }
 
-/** Names the format that was detected, because a malformed file is often not a history at all. */
+/**
+ * Returns advice for a parse error. The advice names the detected format, because a malformed file is often not a
+ * history at all.
+ */
 function formatAdvice(content: string, error: unknown): string {
   // An error with `knownFormats` means that no format was recognized, and already lists them.
   if (!(error instanceof PolderError) || error.code !== 'MalformedHistory' || 'knownFormats' in error) return '';

@@ -32,7 +32,7 @@ export function addCopy(program: Command, terminal: Terminal): void {
     .description('copy all keys to another cluster, from etcd to Polder or back, and follow new writes until Ctrl-C')
     .requiredOption('--from <list>', 'endpoints of the source: host:port,host:port')
     .requiredOption('--to <list>', 'endpoints of the target')
-    .option('--once', 'end as soon as both clusters are equal')
+    .option('--once', 'exit once the clusters are in sync')
     .option('--replace', 'delete keys that exist only in the target')
     .option('--no-raise', "leave the target's revision as it is; fencing tokens may then repeat")
     .option('--json', 'print the result as JSON')
@@ -41,14 +41,14 @@ export function addCopy(program: Command, terminal: Terminal): void {
     .option('--cert <file>', 'client certificate')
     .option('--key <file>', 'private key of the client certificate')
     .option('--from-user <name[:password]>', 'user of the source')
-    .option('--from-password-file <file>', 'file that contains the password of this user')
+    .option('--from-password-file <file>', 'password file for --from-user')
     .option('--to-user <name[:password]>', 'user of the target')
-    .option('--to-password-file <file>', 'file that contains the password of this user')
+    .option('--to-password-file <file>', 'password file for --to-user')
     .optionsGroup('Options:')
     .action((flags: CopyFlags) => interruptible((signal) => run(flags, terminal, signal)));
   withExitCodes(command, {
     0: 'done: both clusters have the same keys',
-    1: 'failed or interrupted; the same command continues the copy',
+    1: 'failed or interrupted; rerun the command to resume',
     2: 'wrong usage, or the target has other data',
     3: 'no member answers',
   });

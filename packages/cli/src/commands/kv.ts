@@ -166,7 +166,10 @@ export async function memberList(cluster: LocatedCluster, options: KvOptions, te
   terminal.data(formatTable(['ID', 'NAME', 'ROLE', 'PEER URL', 'CLIENT URL'], rows));
 }
 
-/** Without a leader, falls back to any member's local list, because the list helps to repair the cluster. */
+/**
+ * Lists the members. If there is no leader, this falls back to any member's local list, because operators need the list
+ * to repair the cluster.
+ */
 async function listMembers(cluster: LocatedCluster, timeoutMs: number): Promise<rpc.MemberListResponse> {
   const limits = { timeoutMs: Math.min(timeoutMs, LEADER_TIMEOUT_MS) };
   try {
@@ -227,7 +230,8 @@ export function keyValueJson(kv: StoredKey) {
 }
 
 /**
- * Returns the field `value`, or `valueBase64` if the bytes are not UTF-8. The register commands use the same format.
+ * Returns the bytes as one JSON field: `<name>` for valid UTF-8, and `<name>Base64` otherwise. The register commands
+ * use the same format.
  */
 export function textOrBase64(name: string, bytes: Uint8Array): Record<string, string> {
   try {

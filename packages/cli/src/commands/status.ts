@@ -4,9 +4,11 @@ import { formatTable } from '../terminal.ts';
 import { escapeSingleLine } from '../visible-text.ts';
 
 /**
- * healthy: the member answers and reaches a majority, itself included. partitioned: it answers but reaches no majority, so it
- * cannot serve writes or linearizable reads. joining: it waits to be added. failed: it does not answer, because it is dead,
- * paused or unreachable.
+ * The state of a member:
+ * - `healthy`: it responds and reaches a majority, itself included.
+ * - `partitioned`: it responds but reaches no majority, so it cannot serve writes or linearizable reads.
+ * - `joining`: it is waiting to be added to the cluster.
+ * - `failed`: it does not respond, because it is dead, paused or unreachable.
  */
 export type MemberState = 'healthy' | 'partitioned' | 'joining' | 'failed';
 
@@ -29,8 +31,8 @@ export interface StatusRow {
   readonly whyCorrupt: string | null;
   readonly isDiskStalled: boolean;
   /**
-   * The state-machine version that the cluster has agreed on; null if the member is unreachable or runs the first
-   * release.
+   * The state-machine version that the cluster has agreed on. Null if the member is unreachable, or if it runs Polder's
+   * first release, which does not report the version.
    */
   readonly rulesVersion: number | null;
 }

@@ -67,7 +67,10 @@ export async function watch(
   }
 }
 
-/** Returns the store's current revision. Unlike a running watch, which waits for a leader, this fails without one. */
+/**
+ * Returns the store's current revision. Fails if there is no leader, whereas a running watch would wait for an
+ * election.
+ */
 async function readRevision(cluster: LocatedCluster, { key }: Range): Promise<number> {
   try {
     const request = { key, countOnly: true };

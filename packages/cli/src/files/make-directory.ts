@@ -2,8 +2,8 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 
 /**
- * Creates a directory and its parents durably (with fsync). Node's `recursive` option loops forever where mkdir fails
- * with ENOENT, as in /proc and below some mount points; this function throws that error.
+ * Creates a directory and its parents durably (with fsync). In /proc and below some mount points, mkdir fails with
+ * ENOENT. Node's `recursive` option then loops forever, whereas this function throws the error.
  */
 export function makeDirectory(path: string, mode = 0o777): void {
   const directory = resolve(path);

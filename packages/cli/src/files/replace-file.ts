@@ -5,8 +5,8 @@ const ATTEMPTS = 50;
 const RETRY_MS = 20;
 
 /**
- * Renames a file, replacing the target. On Windows this fails while another program has the target open, such as a
- * command that reads it.
+ * Renames a file, replacing the target. Retries, because on Windows a rename fails while another process has the target
+ * open, even just for reading.
  */
 export function replaceFile(from: string, to: string, rename: (from: string, to: string) => void = renameSync): void {
   for (let attempt = 1; ; attempt++) {

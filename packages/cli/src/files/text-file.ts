@@ -14,14 +14,14 @@ const MIB = 1 << 20;
 const PIPE_POLL_MS = 5;
 /** V8 does not support longer strings. */
 const MAX_STRING_BYTES = 511 * MIB;
-/** Bytes of heap that a history needs per byte of its file. Measured: 11, for events of 40 bytes. */
+/** Estimated heap use of a parsed history, per byte of its file. The measured value is 11, with 40-byte events. */
 const HEAP_BYTES_PER_FILE_BYTE = 11.5;
 /** The part of V8's heap limit that is reserved for the young generation. */
 const YOUNG_GENERATION_BYTES = 192 * MIB;
 
 /**
- * Reads a file in any encoding that `decodeText` supports, gzipped or not. Throws if the text would not fit in memory;
- * `advice` is the remedy in that error's message.
+ * Reads a file in any encoding that `decodeText` supports, gzipped or not. Throws if the text would not fit in memory,
+ * and appends `advice` to the error message.
  */
 export function readTextFile(path: string, advice = 'Split the file.', maxBytes: number = maxFileBytes()): string {
   const file = path === STANDARD_INPUT ? 0 : openSync(path, 'r');

@@ -11,7 +11,10 @@ import type { LocatedCluster } from '../cluster/locate.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** Advice for etcd's error strings, which are part of its protocol but name no remedy. */
+/**
+ * Maps etcd's error strings to advice. The strings are fixed by etcd's protocol, and do not say how to solve the
+ * problem.
+ */
 const ADVICE = new Map([
   [
     'etcdserver: mvcc: database space exceeded',
@@ -32,7 +35,10 @@ export interface CallOptions extends Pick<EtcdClientOptions, 'needsLeader'> {
   readonly timeoutMs: number;
 }
 
-/** Throws a `CommandError` on failure. A `read` may be retried at another member even if it took effect. */
+/**
+ * Throws a `CommandError` on failure. A request of type `read` may be retried at another member, even if the first
+ * member has already executed it.
+ */
 export async function callCluster<Name extends EtcdMethod>(
   cluster: LocatedCluster,
   type: 'read' | 'write',

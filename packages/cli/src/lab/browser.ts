@@ -15,7 +15,7 @@ export function isInteractiveDesktop({ env, platform, stdout }: ProcessInfo): bo
   return platform === 'darwin' || platform === 'win32' || hasAny('DISPLAY', 'WAYLAND_DISPLAY', 'WSL_DISTRO_NAME');
 }
 
-/** Never fails, because the command has printed the address, which the user can open manually. */
+/** Opens the URL and ignores failures. The command has already printed the URL, so the user can open it manually. */
 export async function openBrowser(url: string): Promise<void> {
   try {
     const { default: open } = await import('open');

@@ -42,8 +42,8 @@ export interface PageServer {
   /** The URL to show to the user, with the secret that the page needs to watch a real cluster. */
   readonly urlWithSecret: string;
   /**
-   * Returns a single-use URL that redirects to `urlWithSecret` with this fragment. Every user of the machine can read a
-   * browser's command line, so secrets must not appear there.
+   * Returns a single-use URL that redirects to `urlWithSecret` plus `fragment`. Use it to launch a browser: every user
+   * of the machine can read the browser's command line, so the secret must not appear there.
    */
   createOneTimeUrl(fragment: string): string;
   close(): void;
@@ -60,7 +60,10 @@ function isCrossOrigin({ headers: { host = '', origin } }: IncomingMessage): boo
   return !LOOPBACK_HOST.test(host) || (origin !== undefined && origin !== `http://${host}`);
 }
 
-/** Accepts a target such as `http://host/path`, whose host replaces the header (RFC 9112 §3.2.2). */
+/**
+ * Converts an absolute-form request target, such as `http://host/path`, to origin form. The target's host overrides the
+ * Host header (RFC 9112 §3.2.2).
+ */
 function toOriginForm(request: IncomingMessage): void {
   const target = URL.parse(request.url ?? '');
   if (target?.protocol !== 'http:') return;

@@ -15,7 +15,7 @@ export interface ServedScenario {
   readonly code: Buffer;
 }
 
-/** Throws a `CommandError` if the file has no scenario, or one that browsers cannot run. */
+/** Throws a `CommandError` if the file exports no scenario, or if the scenario cannot run in a browser. */
 export async function bundleScenario(source: ScenarioFile, signal: AbortSignal): Promise<ServedScenario> {
   // Loads the scenario as `polder hunt` does, so that errors are explained the same way.
   const { emptyReport, members, canRewind } = await withThreads(1, signal, ([thread]) =>

@@ -44,7 +44,7 @@ export function addLeases(program: Command, terminal: Terminal): void {
 function leaseIdCommand(parent: Command, name: string): Command {
   return leaseCommand(parent, name).argument(
     '<id>',
-    'ID of the lease, as "polder lease grant" prints it',
+    'lease ID, as printed by "polder lease grant"',
     parseLeaseId,
   );
 }

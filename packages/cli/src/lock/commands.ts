@@ -13,8 +13,8 @@ import { runGuarded } from './guarded-process.ts';
 import { type Session, WaitInterrupted, withSession } from './session.ts';
 
 /**
- * The client reports a lease as lost when a tenth of its TTL is left. A command gets half of that to exit, so that it is
- * dead before the next holder can start.
+ * The fraction of the TTL that a command gets to exit after the lock is lost. The client reports the loss while a tenth
+ * of the TTL is still left. The command gets half of that time, so it is dead before the next holder can start.
  */
 const LOSS_GRACE_FRACTION = 1 / 20;
 /** The timeout of one read, within which the client fails over to other members. */
@@ -58,8 +58,8 @@ export function lock(
     const [file, ...args] = commandLine;
     return runWhileHeld(session, handle, { name, subject, terminal }, async (holder) => {
       if (file === undefined) return printAndWait(holder, handle, session.stopSignal, options, terminal);
-      // As in etcdctl, the revision is one at which this process held the lock. `handle.token` is older, and may be
-      // lower than the ETCD_LOCK_REV of an etcdctl process that held the lock earlier.
+      // As in etcdctl, ETCD_LOCK_REV is a revision at which this process held the lock. `handle.token` would not work
+      // here. It is older, so it may be lower than the ETCD_LOCK_REV of an earlier holder that used etcdctl.
       const env = { ...process.env, ETCD_LOCK_KEY: holder.entry.key, ETCD_LOCK_REV: String(holder.revision) };
       const { graceMs } = options;
       const lossGraceMs = Math.min(graceMs, ttlMs * LOSS_GRACE_FRACTION);
@@ -86,8 +86,8 @@ export function campaign(
   const subject = `the leadership of "${name}"`;
   return withSession(cluster, { waitingFor: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
     const { store, stopSignal, waitSignal } = session;
-    // Aborting the signal passed to `lead` ends the term, so `waitSignal` is forwarded to `candidacy` only until this
-    // process is elected.
+    // Forward `waitSignal` to `candidacy` only until this process is elected. After that, aborting `candidacy` would
+    // end the leadership.
     const candidacy = new AbortController();
     const withdraw = (): void => candidacy.abort();
     waitSignal.addEventListener('abort', withdraw);

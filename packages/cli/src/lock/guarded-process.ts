@@ -18,13 +18,14 @@ const POLL_MS = 20;
 const HAS_PROCESS_GROUPS = process.platform !== 'win32';
 
 /**
- * A script that kills the process group when the script's stdin closes, which happens even if the parent gets SIGKILL.
+ * A watchdog script that kills the command's process group when its own stdin closes. Stdin closes whenever this
+ * process dies, even from SIGKILL.
  */
 const WATCHDOG = "process.stdin.resume().on('close', () => process.kill(-process.argv[1], 'SIGKILL'))";
 
 export interface GuardOptions {
   readonly env: NodeJS.ProcessEnv;
-  /** Aborted to stop the command. Its reason is the signal to forward; SIGKILL follows after `graceMs`. */
+  /** Aborted to stop the command. The abort reason names the OS signal to forward. SIGKILL follows after `graceMs`. */
   readonly stopSignal: AbortSignal;
   readonly graceMs: number;
   /** Aborted when the lock is lost. The command gets SIGTERM, and SIGKILL after `lossGraceMs`. */
@@ -34,12 +35,12 @@ export interface GuardOptions {
 }
 
 /**
- * Returns the command's exit code, as a shell reports it. If either signal has aborted, also waits for the rest of
- * the process group.
+ * Returns the command's exit code, as a shell reports it. If `stopSignal` or `lossSignal` was aborted, also waits for
+ * the rest of the process group to exit.
  */
 export async function runGuarded(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
-  // The command starts before `supervise` handles Ctrl-Z. This listener makes Node defer the signal, instead of
-  // suspending only itself.
+  // Ctrl-Z may arrive after the command has started, but before `supervise` installs its handler. This empty listener
+  // makes Node defer the signal. Without it, Node would be suspended while the command kept running.
   const deferSuspend = (): void => {};
   if (HAS_PROCESS_GROUPS) process.on('SIGTSTP', deferSuspend);
   try {

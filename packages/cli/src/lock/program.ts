@@ -10,7 +10,10 @@ import { campaign, type HoldOptions, type LockOptions, lock, observe } from './c
 const MAX_TTL_SECONDS = 86_400;
 /** The longest delay of a Node timer. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
-/** Flags that many programs accept. If `lock` consumed them, it would succeed without running the command as typed. */
+/**
+ * Flags that both `polder lock` and many other programs accept. If `lock` consumed one that was meant for the wrapped
+ * command, it would report success without running that command as typed.
+ */
 const AMBIGUOUS_FLAGS = ['-h', '--help', '--json'];
 const SEPARATOR_ADVICE = 'Put -- before a command that has flags: polder lock NAME -- COMMAND ARGUMENTS';
 

@@ -34,8 +34,8 @@ export class WaitInterrupted extends CommandError {
 }
 
 /**
- * Runs `body` with a connected store. Unlike with `interruptible`, a second signal does not kill the process: npx forwards
- * the terminal's Ctrl-C, so it arrives twice, and the lock must still be released.
+ * Runs `body` with a connected store. In contrast to `interruptible`, a second signal does not kill the process. Under
+ * npx, one Ctrl-C arrives twice (from the terminal and from npx), and the lock must still be released.
  */
 export async function withSession<T>(
   cluster: LocatedCluster,
@@ -74,7 +74,7 @@ export async function withSession<T>(
   }
 }
 
-/** Reports failovers, so that a wait during an outage does not look like a wait for another holder. */
+/** Reports failovers, so that the user can tell a cluster outage from ordinary lock contention. */
 function connectionReporter(terminal: Terminal): (event: ConnectionEvent) => void {
   let isDown = false;
   return ({ type, endpoint, reason }) => {

@@ -1,4 +1,4 @@
-/** Nodes with one bug each, chosen by the argument. The runner must find every bug. */
+/** Buggy Maelstrom nodes. The command-line argument selects one bug. The runner must detect every bug. */
 import { createInterface } from 'node:readline';
 
 interface Body {

@@ -265,7 +265,7 @@ export class Recorder {
     return operation;
   }
 
-  /** Turns the previous round's final reads into ordinary reads, before they are retried. */
+  /** Reclassifies the previous round's final reads as ordinary reads. Call this before retrying the final reads. */
   demoteFinalReads(): void {
     for (const [index, operation] of this.#history.entries()) {
       if (operation.final) this.#history[index] = { ...operation, final: false };

@@ -41,7 +41,7 @@ interface Flags {
   readonly json: boolean;
 }
 
-/** `10` clients in total, or `2n` for two on each node. */
+/** The parsed `--concurrency` flag: `10` means ten clients in total, and `2n` means two per node. */
 interface Concurrency {
   readonly count: number;
   readonly isPerNode: boolean;
@@ -60,11 +60,11 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
     .option('--node-count <n>', 'number of nodes', numberParser(1, MAX_NODES, 'integer'), 5)
     .option(
       '--time-limit <seconds>',
-      'time during which clients start operations',
+      'how long clients keep issuing operations',
       orDuration(numberParser(0.1, 86_400)),
       10,
     )
-    .option('--rate <n>', 'operations per second, of all clients together', numberParser(0.01, 100_000), 5)
+    .option('--rate <n>', 'total operations per second across all clients', numberParser(0.01, 100_000), 5)
     .addOption(
       new Option('--concurrency <n>', 'number of clients; 2n means two for each node')
         .argParser(parseConcurrency)
@@ -97,21 +97,21 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
     .option('--max-txn-length <n>', 'maximum number of operations in a transaction', numberParser(1, 1_000, 'integer'))
     .option(
       '--max-writes-per-key <n>',
-      'writes after which a key is replaced by a new one',
+      'switch to a new key after this many writes',
       numberParser(1, 1_000_000, 'integer'),
     )
     .addOption(
-      new Option('--consistency-models <name>', 'isolation level that transactions must have')
+      new Option('--consistency-models <name>', 'isolation level to check')
         .choices(CONSISTENCY_MODELS)
         .default('read-committed'),
     )
     .option(
       '--recovery <seconds>',
-      'time limit for the final reads to become correct',
+      'time limit for the final reads to converge',
       orDuration(numberParser(0, 3_600)),
       10,
     )
-    .option('--timeout <ms>', 'time limit of an operation', numberParser(10, 600_000), 5_000)
+    .option('--timeout <ms>', 'timeout per operation', numberParser(10, 600_000), 5_000)
     .option('--seed <n>', 'seed of the random choices', numberParser(0, 0xffffffff, 'integer'), 1)
     .option('--log-dir <dir>', 'save the history, messages, results and the stderr of the nodes in this directory')
     .option('--log-stderr', 'print the stderr of the nodes', false)

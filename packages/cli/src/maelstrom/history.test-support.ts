@@ -3,7 +3,7 @@ import type { Operation } from './workloads/workload.ts';
 /** The fields of an operation that matter to a test. The others get defaults. */
 export type PartialOperation = Pick<Operation, 'f' | 'value'> & Partial<Operation>;
 
-/** Builds a sequential history, unless the operations have their own positions. */
+/** Builds a history. The operations are sequential, unless they specify their own `invokedAt` and `completedAt`. */
 export function history(...operations: readonly PartialOperation[]): Operation[] {
   return operations.map((operation, index) => ({
     process: 0,

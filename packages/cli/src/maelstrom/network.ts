@@ -155,7 +155,10 @@ export interface Partition {
   readonly links: LinkList<string>;
 }
 
-/** Gives every node a different majority: its neighbours on a ring. */
+/**
+ * Arranges the nodes in a circle, and connects each node only to its nearest neighbours. Every node then sees a
+ * different majority (Jepsen's "majorities ring").
+ */
 export function ringPartition(ring: readonly string[]): Partition {
   const majority = Math.floor(ring.length / 2) + 1;
   const maxDistance = Math.ceil((majority - 1) / 2);
@@ -166,7 +169,10 @@ export function ringPartition(ring: readonly string[]): Partition {
   };
 }
 
-/** Chooses one isolated node, two halves, or a majorities ring. Needs at least two nodes. */
+/**
+ * Picks a random partition: one isolated node, two halves, or overlapping majorities (`ringPartition`). Needs at least
+ * two nodes.
+ */
 export function randomPartition(nodes: readonly string[], stream: SeededStream): Partition {
   const shuffledNodes = stream.shuffle(nodes);
   const kind = stream.nextInt(nodes.length >= 4 ? 3 : 2);
@@ -177,8 +183,8 @@ export function randomPartition(nodes: readonly string[], stream: SeededStream):
 }
 
 /**
- * Alternately partitions and heals the network, forever. A null step heals. `intervalMs` is the mean time between two
- * steps.
+ * Alternately partitions and heals the network, forever. A fault of null means "heal". `intervalMs` is the mean time
+ * between two steps.
  */
 export function* nemesis(
   nodes: readonly string[],

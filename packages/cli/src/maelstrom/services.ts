@@ -29,8 +29,8 @@ export interface ApplyResult {
 }
 
 /**
- * Applies a request to its key: `read`, `write` or `cas`. A `cas` fails with error 20 if the key does not exist, unless
- * `create_if_not_exists` is set, and with error 22 if the value differs. Values are compared as JSON.
+ * Applies a `read`, `write` or `cas` request to its key. A `cas` fails with error 22 if the value differs. It fails
+ * with error 20 if the key does not exist and `create_if_not_exists` is not set. Values are compared as JSON.
  */
 export function applyToKey(cell: Cell, request: Body): ApplyResult {
   switch (request.type) {
@@ -97,9 +97,9 @@ interface Version {
 }
 
 /**
- * seq-kv: a sequentially consistent store. All changes have one total order, in which each client only moves forward. A
- * request that changes nothing may use any version that is not older than the last one its client used. A change uses the
- * latest version.
+ * seq-kv: a sequentially consistent store. All changes are totally ordered, and each client's view only moves forward.
+ * A request that changes nothing may see a stale version, but never one older than its client has already seen. A
+ * change always applies to the latest version.
  */
 export class SequentialKeyValue implements Service {
   readonly #stream: SeededStream;
@@ -137,8 +137,8 @@ export class SequentialKeyValue implements Service {
     this.#latestVersion++;
     const versions = this.#versions.get(key) ?? [];
     versions.push({ version: this.#latestVersion, cell });
-    // Keeps the newest version that is outside the window, because a read at the start of the window may still return
-    // it.
+    // Discard versions that are more than `MAX_VERSION_LAG` behind. Keep the newest of them, because a maximally stale
+    // read may still return it.
     while ((versions[1]?.version ?? Number.POSITIVE_INFINITY) <= this.#latestVersion - MAX_VERSION_LAG)
       versions.shift();
     this.#versions.set(key, versions);
@@ -160,8 +160,9 @@ interface Replica {
 }
 
 /**
- * lww-kv: a store that may lose acknowledged writes. It has five replicas with Lamport clocks. Before each request, a random
- * replica merges the state of another one, where newer timestamps win. A random replica then serves the request.
+ * lww-kv: a last-write-wins store that may lose acknowledged writes. It has five replicas with Lamport clocks. Before
+ * each request, one random replica merges in the state of another, and newer timestamps win. A random replica then
+ * serves the request.
  */
 export class LastWriteWinsKeyValue implements Service {
   readonly #stream: SeededStream;

@@ -11,7 +11,8 @@ import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /**
- * The membership according to the leader or, without a leader, according to the member with the newest configuration.
+ * The cluster's membership, as reported by the leader. If there is no leader, the member with the newest configuration
+ * is used.
  */
 export interface ClusterView {
   readonly members: readonly ConfiguredMember[];

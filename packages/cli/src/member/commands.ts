@@ -98,7 +98,7 @@ export async function replaceMember(
   await printMember(newName ?? '', options, terminal);
 }
 
-/** Changes a member's peer address. The member may already listen there, or move later. */
+/** Changes a member's peer address. The member's process may move to the new address before or after this call. */
 export async function updateMember(
   name: string,
   options: MemberOptions & { readonly peerUrl: string },

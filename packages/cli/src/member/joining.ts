@@ -17,14 +17,18 @@ export interface JoinOptions extends ClusterFlags {
   /** The peer address of a process that was started with --join. */
   readonly peerUrl?: string;
   /**
-   * If no process responds at `peerUrl`, add the member anyway, and give it this role once it starts. Default: fail.
+   * Lets the member be added before its process responds at `peerUrl`. The value is the role that the member gets once
+   * it starts. If omitted, adding such a member fails.
    */
   readonly keepsPlaceFor?: 'voter' | 'learner';
   /** Time limit for the learner to catch up. */
   readonly timeoutMs: number;
 }
 
-/** Returns the learner: a new one, or the one that an earlier, interrupted run of the command added. */
+/**
+ * Adds a learner and returns it. If an interrupted run of the command has already added the member, returns that member
+ * instead.
+ */
 export async function joinAsLearner(
   name: string | undefined,
   options: JoinOptions,

@@ -30,15 +30,15 @@ export function addMemberCommands(program: Command, rawTerminal: Terminal): void
     .description('list the members with their IDs and addresses')
     .action((options: ClusterFlags & KvOptions) => memberList(locateCluster(options), options, terminal));
   memberCommand(member, 'add [name]')
-    .description('start a new member, add it as a learner, and make it a voter when it has caught up')
-    .option('--peer-url <url>', 'add the member with this peer address, which you start with "polder serve --join"')
-    .option('--learner', 'keep it a learner, without a vote', false)
+    .description('start a new member, add it as a learner, and promote it once it has caught up')
+    .option('--peer-url <url>', 'peer address of the new member; start it yourself with "polder serve --join"')
+    .option('--learner', 'keep it as a non-voting learner', false)
     .addHelpText('after', RESUME_HELP)
     .action((name: string | undefined, options: MemberOptions & JoinOptions & { learner: boolean }) =>
       addMember(name, options, terminal),
     );
   memberCommand(member, 'promote <name>')
-    .description('make a learner a voter when it has caught up')
+    .description('promote a learner to voter once caught up')
     .addHelpText('after', RESUME_HELP)
     .action((name: string, options: MemberOptions) => promoteMember(name, options, terminal));
   memberCommand(member, 'remove <name>')
@@ -46,8 +46,8 @@ export function addMemberCommands(program: Command, rawTerminal: Terminal): void
     .addHelpText('after', RESUME_HELP)
     .action((name: string, options: MemberOptions) => removeMember(name, options, terminal));
   memberCommand(member, 'replace <old> [new]')
-    .description('start a new member, and let it replace an old one, which may be dead')
-    .option('--peer-url <url>', 'use the member with this peer address, which you started with "polder serve --join"')
+    .description('start a new member to replace an old (possibly dead) one')
+    .option('--peer-url <url>', 'peer address of the new member; start it first with "polder serve --join"')
     .addHelpText('after', RESUME_HELP)
     .action((oldName: string, name: string | undefined, options: MemberOptions & JoinOptions) =>
       replaceMember(oldName, name, options, terminal),

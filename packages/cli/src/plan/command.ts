@@ -38,9 +38,9 @@ export function addPlan(program: Command, terminal: Terminal): void {
       integer(0, 1_000_000_000_000),
     )
     .option('--requests <n>', 'number of simulated requests (default: from the file, or 20000)', integer(1, 10_000_000))
-    .option('--svg <file>', 'draw a chart of latency and staleness to this file')
+    .option('--svg <file>', 'write a latency and staleness chart to this file')
     .option('--json', 'print JSON')
-    .option('--example', 'print the example plan, to start your own')
+    .option('--example', 'print the example plan as a template')
     .action(async (path: string | undefined, flags: PlanFlags) => {
       if (flags.example) return terminal.data(JSON.stringify(EXAMPLE_PLAN, null, 2));
       const { seed, requests } = flags;

@@ -1,4 +1,4 @@
-/** The plan for `polder plan` without a file: three regions with one member each. */
+/** The plan that `polder plan` uses if no file is given: three regions with one member each. */
 export const EXAMPLE_PLAN = {
   regions: [
     { name: 'ireland', members: 1, load: 5 },

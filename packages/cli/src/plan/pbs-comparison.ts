@@ -1,6 +1,6 @@
 /**
- * Compares a plan with Probabilistically Bounded Staleness (PBS; Bailis et al., 2012). PBS models a store with the
- * plan's delays, in which a request waits for one member (R = W = 1) or for a majority.
+ * Compares a plan with the predictions of Probabilistically Bounded Staleness (PBS; Bailis et al., 2012). The PBS model
+ * is given the plan's delays. Each request waits either for one member (R = W = 1) or for a majority.
  */
 import {
   getMemberRegions,
@@ -29,11 +29,14 @@ export interface PbsComparison {
   /** The latency of reads from a majority, which take one round trip. */
   readonly strongReads: readonly PbsLatency[];
   /**
-   * The latency of writes, which query a majority and then store at a majority. The percentiles of both phases are
-   * added, so the real value is lower.
+   * The latency of writes. A write has two phases: it queries a majority, and then stores the value on a majority. This
+   * estimate adds the percentiles of the two phases, so it is too high.
    */
   readonly strongWrites: readonly PbsLatency[];
-  /** The fraction of writes that are visible to reads after `us`, for R = W = 1, weighted by each region's load. */
+  /**
+   * Returns the fraction of writes that reads can see `us` microseconds after the acknowledgement, for R = W = 1.
+   * Regions are weighted by their load.
+   */
   readonly visibleFraction: (us: number) => number;
 }
 

@@ -1,4 +1,4 @@
-/** Draws the latency and staleness of each level, as an SVG without external resources. */
+/** Draws the latency and staleness of each consistency level as a self-contained SVG. */
 import { escapeMarkup } from '@polder/core/clocks';
 import type { Level } from '@polder/core/registers';
 import type { PlanReport } from '@polder/core/simulation';
@@ -29,7 +29,10 @@ const WIDTH_PX = 920;
 const HEIGHT_PX = 430;
 const PLOT = { topPx: 96, bottomPx: 350, widthPx: 340 };
 const PANEL_LEFT_PX = [74, 524] as const;
-/** Dots that are closer than this overlap. The ones underneath are drawn larger, to stay visible. */
+/**
+ * Two dots count as overlapping if they are closer than this. The dot underneath is drawn larger, so that it stays
+ * visible.
+ */
 const DOT_OVERLAP_PX = 10;
 /** These colours are also distinguishable in greyscale and for colour-blind readers. */
 const COLOURS: Readonly<Record<Level, string>> = {

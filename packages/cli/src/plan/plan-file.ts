@@ -175,7 +175,9 @@ function parseRegionIndex(link: FieldReader, field: string, regions: readonly Pl
   );
 }
 
-/** A durable write is an append and a sync. Each takes half of the time. */
+/**
+ * Parses `diskWriteMs`. A durable write takes two disk operations, an append and a sync, so each gets half of the time.
+ */
 function parseDisk(fields: FieldReader): PlanSpec['disk'] {
   const value = fields.has('diskWriteMs') ? fields.get('diskWriteMs') : [0.15, 0.3];
   const [min = 0, max = 0] = parseList(value, 'diskWriteMs', { min: 2, max: 2 }).map((ms) =>

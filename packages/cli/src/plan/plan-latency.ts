@@ -84,7 +84,7 @@ export function constantLatency(ms: number): Latency {
   return { type: 'uniform', minUs: us, maxUs: us };
 }
 
-/** Returns the one-way latency: half of the round trip, increased by up to the fraction `jitter`. */
+/** Returns a one-way latency that is uniform between `rtt / 2` and `(1 + jitter) * rtt / 2`. */
 export function oneWayLatency(roundTripMs: number, jitter: number): Latency {
   const minUs = toUs(roundTripMs / 2);
   return { type: 'uniform', minUs, maxUs: minUs + Math.round(minUs * jitter) };

@@ -101,7 +101,10 @@ function formatVisibility({ visibility, probedUs }: PlanReport, comparison: PbsC
   return formatTable(['WRITTEN', 'READ', 'TRIED', ...headers, '99 % BY'], [...rows, pbsRow]);
 }
 
-/** Returns the smallest probed delay beyond which at least `fraction` of reads see a write. */
+/**
+ * Returns how long a write takes to become visible to at least `fraction` of reads, and to stay so. The result is one
+ * of the delays in `probedUs`, or null if none is long enough.
+ */
 export function timeToVisibilityUs(
   { seen }: PlannedVisibility,
   probedUs: readonly number[],

@@ -44,7 +44,10 @@ export class FaultyDisk {
     return this.#conditions.isFull ? NO_FREE_SPACE : AMPLE_FREE_SPACE;
   }
 
-  /** LMDB writes on its own thread, so a stall can only hold back the results. */
+  /**
+   * Creates LMDB storage that can stall. LMDB writes on its own thread, so a stall delays only the results, not the
+   * writes.
+   */
   newStorage(options: ConstructorParameters<typeof LmdbStorage>[0]): LmdbStorage {
     return new LmdbStorage({
       ...options,

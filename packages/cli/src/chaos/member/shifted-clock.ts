@@ -1,4 +1,4 @@
-/** Injects clock drift into all clocks of this process, and jumps into its wall clock. */
+/** Injects clock faults into this process. Drift affects all clocks, whereas jumps affect only the wall clock. */
 import type { ClockConditions } from './messages.ts';
 
 const MILLION = 1_000_000n;

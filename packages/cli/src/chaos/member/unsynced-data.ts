@@ -1,7 +1,7 @@
 /**
  * Simulates power loss for a member's files. A killed process loses nothing that it wrote, because the page cache
- * survives. This class therefore records what has been synced, next to the data, so that the rest can be discarded
- * after a kill.
+ * survives. This class therefore keeps an on-disk record of what has been synced, so that everything else can be
+ * discarded after a kill.
  *
  * A directory entry is durable once the directory is synced, and bytes are durable once their file is synced. Each
  * durable file has a hard link in `recordPath`, so that a later rename or unlink can be undone. Truncation cannot be
@@ -67,8 +67,8 @@ export class UnsyncedData {
   }
 
   /**
-   * Call this before a rename. A renamed directory keeps its files, so a new directory with the old name must start
-   * empty.
+   * Call this before a rename. If `from` is a directory, its recorded entries are dropped: the files move with it, and
+   * must not reappear in a new directory of the same name.
    */
   onRename(from: string): void {
     if (this.#record.names[from] === undefined) return;
@@ -118,7 +118,9 @@ export class UnsyncedData {
     }
   }
 
-  /** Writes atomically: a kill in between leaves the previous record, as if the sync had not finished. */
+  /**
+   * Saves the record atomically. A kill during the save leaves the previous record, as if the sync had not finished.
+   */
   #saveRecord(): void {
     const path = join(this.#recordPath, 'synced.json');
     writeFileSync(`${path}.new`, JSON.stringify(this.#record));

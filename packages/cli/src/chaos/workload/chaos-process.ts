@@ -1,4 +1,6 @@
-/** One process of a workload, with its connections to the members, and the faults that can be injected into both. */
+/**
+ * One process of a workload. Faults can be injected into the process itself and into its connections to the members.
+ */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { constants } from 'node:os';
@@ -162,13 +164,13 @@ export class ChaosProcess {
 }
 
 /**
- * A TCP proxy between one process and one member. Bytes held back during a cut are delivered after it, as TCP
- * retransmission would.
+ * A TCP proxy between one process and one member. While the link is cut, the proxy holds bytes back. It delivers them
+ * once the link is restored, as TCP retransmission would.
  */
 export class TcpProxy {
   readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   readonly #port: number;
-  /** Maps each socket from the process to its upstream socket to the member. */
+  /** Maps each downstream socket (the process's side) to its upstream socket (the member's side). */
   readonly #upstreamByDownstream = new Map<Socket, Socket>();
   #cutMode: CutMode | null = null;
   #endpoint = '';

@@ -9,20 +9,25 @@ import type { CompletedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts
 export const DONE_PREFIX = 'chaos/done/';
 /** A `transacted` job is added in one transaction with a key under this prefix. */
 export const ORDERS_PREFIX = 'chaos/orders/';
-/** A `repeated` job is added with a dedup ID, and retried until a member responds. */
+/**
+ * The ways to add a job. `repeated` does not mean recurring: the add has a dedup ID, and is retried until a member
+ * responds.
+ */
 export const KINDS = ['plain', 'keyed', 'delayed', 'repeated', 'transacted'] as const;
-/** With fewer completed jobs of any kind, or fewer writes under the lock, a run is inconclusive. */
+/**
+ * A run is conclusive only with at least this many completed jobs of each kind, and this many writes under the lock.
+ */
 const MIN_COMPLETED = 3;
 /** The jobs that one process adds stay in order, unless its clock is set back by more than about a minute. */
 const MAX_CLOCK_REWIND_MS = 59_000;
 
 /**
- * The value of `add` events. `wallMs` is the process's wall clock: it is read just before the call for `invoke` events,
- * and just after the call has started for the others.
+ * The value of `add` events. `wallMs` is the process's wall clock. For `invoke` events, it is read just before the
+ * call. For all other events, it is read just after the call has started.
  */
 export interface AddRecord {
   readonly name: string;
-  /** `bulk`: one of the jobs of an `addAll`, which all have the same `batch`. */
+  /** `bulk` marks a job that was added with `addAll`. All jobs of one such call have the same `batch`. */
   readonly kind: (typeof KINDS)[number] | 'bulk';
   readonly batch?: string | undefined;
   readonly key?: string | undefined;
@@ -33,7 +38,8 @@ export interface AddRecord {
 }
 
 /**
- * The value of `hold` events: an interval during which the process knew that it held the lock, a job or a group's slot.
+ * The value of `hold` events: an interval in which the process knew that it held a resource. A resource is the lock, a
+ * job, or a slot in a job group.
  */
 export interface Hold {
   /** The resource that was held. */
@@ -68,7 +74,7 @@ export function checkJobs(
 ): WorkloadVerdict {
   const eventsNamed = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
   const adds = eventsNamed<AddRecord>('add');
-  // The last event of each job. If that is its `invoke`, its process was killed, and the outcome is unknown.
+  // Keep the last `add` event of each job. If it is an `invoke`, the process was killed and the outcome is unknown.
   const jobs = [...new Map(adds.map((event) => [event.value.name, event])).values()];
   const writes = eventsNamed<WriteRecord>('write').filter(({ type }) => type === 'ok');
   const completed = new Set(eventsNamed<{ name: string }>('done').map(({ value }) => value.name));
@@ -153,7 +159,7 @@ function findOverlaps(events: readonly Event<Hold>[]): string[] {
   return findings;
 }
 
-/** Finds fencing violations: writes with a token that is older than that of an earlier write. */
+/** Finds fencing violations: writes whose token is older than the token of an earlier write. */
 function findFencingViolations(writes: readonly Event<WriteRecord>[]): string[] {
   let newestToken = 0;
   return writes
@@ -166,9 +172,10 @@ function findFencingViolations(writes: readonly Event<WriteRecord>[]): string[] 
 }
 
 /**
- * Finds jobs that overtook more earlier jobs in their group than the group's limit allows. Job A is earlier than job B
- * if A was stored before B's add began, or if A precedes B in a successful `addAll`. If different processes added them,
- * both clocks must agree on the order. For a clock that was set back, its highest reading so far is used.
+ * Finds jobs that completed too early. Within a group, a job may overtake at most `limit - 1` earlier jobs.
+ * Job A is earlier than job B if A was stored before B's add began, or if A precedes B in a successful `addAll`. If
+ * different processes added the two jobs, both clocks must agree on the order. If a clock was set back, its highest
+ * reading so far is used.
  */
 function findOrderViolations(adds: readonly Event<AddRecord>[], { doneKeys }: FinalState): string[] {
   const groups = new Map<string, (AddRecord & { process: string; revision: number; latestMs: number })[]>();

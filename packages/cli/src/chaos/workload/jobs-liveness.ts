@@ -8,28 +8,32 @@
  */
 import type { Interval, WorkloadEvent } from './workload.ts';
 
-/** The workers' concurrency. The check relies on this and the following worker settings. */
+/**
+ * The workers' concurrency. This and the following worker settings are defined here, because the check depends on them.
+ */
 export const CONCURRENCY = 4;
-/** Shorter than many faults, so that those faults make leases expire. */
+/** The lease TTL. It is shorter than many faults, so that those faults make leases expire. */
 export const TTL_MS = 3_000;
 export const RETRY_DELAY_MS = 1_000;
 export const PROBE_EVERY_MS = 200;
 
 const MAX_WAIT_MS = 2_000;
 const TICK_MS = 50;
-/** Ticks are not counted while a probe is later than this. */
+/** A probe is slow if it is overdue by more than this. Ticks during a slow probe are not counted. */
 const SLOW_PROBE_MS = 100;
 /**
- * A probe that is later than this counts as a fault, because it may indicate an election, a timeout or a lost lease.
+ * A probe counts as a fault if it is overdue by more than this. Such a delay may indicate an election, a timeout or a
+ * lost lease.
  */
 const STALLED_PROBE_MS = 1_000;
 /** Grace period after a fault: long enough for leases to expire and for the client's maximum backoff of 2 s to end. */
 const SETTLE_MS = TTL_MS + 3_000;
-/** A slot counts as busy claiming a job, rather than idle, for this long before the job starts. */
+/** The time allowed for claiming a job. For this long before a job starts, its slot does not count as idle. */
 const CLAIM_MS = 200;
 
 /**
- * The value of `probe` events: a round trip over the worker's connection has ended. `wallMs` is the process's clock.
+ * The value of `probe` events. A probe is one round trip over the worker's connection, and is recorded when it ends.
+ * `wallMs` is the process's wall clock.
  */
 export interface Probe {
   readonly worker: string;
@@ -64,7 +68,10 @@ interface AddedJob {
   readonly wallMs: number;
 }
 
-/** The earliest start of a job: after `atMs`, and once all clocks have reached `dueWallMs`. */
+/**
+ * The earliest time at which a job may start: `atMs` must have passed, and all wall clocks must have reached
+ * `dueWallMs`.
+ */
 interface Readiness {
   readonly atMs: number;
   readonly dueWallMs: number;
@@ -74,19 +81,19 @@ interface Attempt {
   readonly worker: string;
   readonly fromMs: number;
   /**
-   * When the attempt ended, and the job could run again. If its process was killed, this is the time of that process's
-   * last event.
+   * When the job became ready again after this attempt. If the worker's process was killed, this is the time of the
+   * process's last event.
    */
   retryReadiness: Readiness;
 }
 
 interface JobHistory extends AddedJob {
-  /** When the new job became ready. null if the add was not acknowledged, so that the time is unknown. */
+  /** When the job first became ready. Null (unknown) if the add was not acknowledged. */
   initialReadiness: Readiness | null;
   readonly attempts: Attempt[];
 }
 
-/** For each tick of a worker from `firstTick` on: whether it was full, claiming or idle. */
+/** The state of a worker's slots in each tick, starting at `firstTick`. */
 interface WorkerSlots {
   readonly worker: string;
   readonly firstTick: number;
@@ -135,12 +142,14 @@ export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods
 }
 
 /**
- * Classifies each tick, from the fault-free periods and the probes: `disturbed` by a fault, `slow` because a probe was
- * late, or `judged`, which means that it counts against the queue.
+ * Uses the fault-free periods and the probes to classify each tick:
+ * - `disturbed`: a fault affected the tick.
+ * - `slow`: a probe was late.
+ * - `judged`: waiting time in this tick counts against the queue.
  */
 class TickClassifier {
   readonly #states: ('disturbed' | 'slow' | 'judged')[];
-  /** How far the slowest clock was ahead of the shared one. */
+  /** For each tick, the offset of the slowest wall clock from the shared monotonic clock. */
   readonly #clockOffsetsMs: number[];
 
   constructor(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]) {
@@ -247,8 +256,8 @@ function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & 
 }
 
 /**
- * Returns the parts of `bounds` in which the group had a free slot and none of its jobs took one. A job keeps its slot from its
- * first start to the end of its last attempt.
+ * Returns the parts of `bounds` in which the group had a free slot, but no job started. A job occupies its slot from
+ * the start of its first attempt to the end of its last.
  */
 function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, bounds: Interval): Interval[] {
   const changes = group.flatMap(({ attempts }) => {

@@ -10,8 +10,8 @@ const PROBES_PREFIX = 'chaos/probes/';
 const TIMEOUT_MS = 1_000;
 
 /**
- * Repeatedly writes a key and waits until a watch reports it, until `signal` aborts. Requests and watches may use
- * different members, and a worker depends on both.
+ * Runs probes until `signal` aborts. Each probe writes a key and waits for its watch event. This tests both paths that
+ * a worker depends on, because requests and watches may use different members.
  */
 export async function runProbes(
   store: Store,

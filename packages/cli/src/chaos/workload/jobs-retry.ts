@@ -6,7 +6,8 @@ export const RETRY_PAUSE_MS = 500;
 const TRANSIENT_CODES = ['NoAnswer', 'NoLeader', 'Timeout', 'Unknown', 'TooManyRequests', 'NoSpace'];
 
 /**
- * Returns the error if faults explain it. Any other error is rethrown, which ends the process and becomes a finding.
+ * Returns the error if injected faults can explain it. Any other error is rethrown, which ends the process and is
+ * reported as a violation.
  */
 export function expectTransient(error: unknown): ClientError {
   if (error instanceof ClientError && TRANSIENT_CODES.includes(error.code)) return error;

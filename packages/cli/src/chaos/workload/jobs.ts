@@ -40,12 +40,12 @@ const FAILING_FRACTION = 0.05;
 /** Fraction of jobs that are long enough to keep a stopping worker alive. */
 const LONG_FRACTION = 0.04;
 /**
- * Fraction of adds that are followed by a bulk backlog. If the backlog's group has a concurrency limit of 1, its last
- * jobs wait for half a minute.
+ * The probability that an add is followed by a bulk add of `BACKLOG_JOBS` jobs. If these jobs share a group with a
+ * concurrency limit of 1, the last of them wait for half a minute.
  */
 const BACKLOG_FRACTION = 0.015;
 const BACKLOG_JOBS = 30;
-/** More attempts than faults can use up, so a dead-lettered job is a finding. */
+/** The attempt limit of a job. Faults cannot use up this many attempts, so a dead-lettered job is a violation. */
 const ATTEMPTS = 1_000;
 const PAGE_SIZE = 5_000;
 
@@ -145,8 +145,8 @@ class Service {
     for (let count = 1; !endSignal.aborted; count++) {
       const stop = new AbortController();
       const worker = this.#runWorker(await this.#openConnection(), `${this.#process.name}/w${count}`, stop.signal);
-      // `then()` creates a promise that has no handler until the end, so a worker's error is an unhandled rejection and
-      // ends the process immediately.
+      // A worker's error should end the process immediately. `then()` creates a promise that has no handler yet, so the
+      // error becomes an unhandled rejection.
       workers.push(worker.then());
       const lifetime = sleep(Math.random() * MAX_DEPLOY_INTERVAL_MS, undefined, { signal: endSignal }).catch(
         () => undefined,

@@ -1,4 +1,7 @@
-/** One process of a workload: runs the workload's `run` on a clock that can be shifted, and writes its events to a file. */
+/**
+ * Entry point of a workload process. It installs a clock that faults can shift, calls the workload's `run`, and writes
+ * the recorded events to a file.
+ */
 import { once } from 'node:events';
 import { openSync, writeSync } from 'node:fs';
 import { ShiftedClock } from '../member/shifted-clock.ts';

@@ -1,6 +1,6 @@
 /**
  * A variant of the `jobs` workload. Process 1 stalls in its first job, and process 2 stalls when it first holds the
- * lock, both for longer than their leases. `MISTAKES=yes` also injects the bugs that the check must find. With
+ * lock. Both stalls outlast the leases. `MISTAKES=yes` also injects the bugs that the check must find. With
  * `MISTAKES=stall`, no process stalls, but the queue delays each process's first job.
  */
 import { key, type LockHandle, type Queue, type Store } from '@polder/client';

@@ -15,7 +15,7 @@ const POLL_MS = 100;
  * time during which the machine is suspended does not count.
  */
 const NO_PROGRESS_LIMIT_MS = 180_000;
-/** How long processes that still make progress may take to finish. */
+/** Time limit for the processes to finish, even if they keep making progress. */
 const FINISH_LIMIT_MS = 900_000;
 const CHECK_LIMIT_MS = 600_000;
 /** Reported findings are capped, because one bug often causes many. */
@@ -32,7 +32,10 @@ export class WorkloadRunner implements Load {
   #successCount = 0;
   #summary: readonly string[] = ['it was not checked'];
   #isConclusive = false;
-  /** Whether the processes were stopped before they finished, which the workload's check would mistake for a bug. */
+  /**
+   * Whether the processes were stopped before they finished. If so, the check is skipped, because it would mistake the
+   * unfinished work for a bug.
+   */
   #wasStoppedEarly = false;
 
   constructor(workload: LoadedWorkload, context: LoadContext) {
@@ -143,7 +146,10 @@ function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1_000_000n);
 }
 
-/** Parses one line of an event file. It may be empty (each start writes one) or torn by a kill. */
+/**
+ * Parses one line of an event file. The line may be truncated by a kill, or empty, because each process start writes a
+ * newline.
+ */
 function parseEvent(line: string): WorkloadEvent[] {
   try {
     return [JSON.parse(line) as WorkloadEvent];

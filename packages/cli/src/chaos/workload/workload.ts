@@ -23,7 +23,7 @@ export interface Workload {
 export interface WorkloadProcess {
   /** A name that is unique to this incarnation, such as `p2.5` for the fifth start of process 2. */
   readonly name: string;
-  /** Addresses of the members, over connections that faults can cut. */
+  /** Addresses of the members. They point to proxies, so that faults can cut the connections. */
   readonly endpoints: readonly string[];
   /** Aborted when all faults have ended. The process then finishes its work and returns from `run`. */
   readonly ending: AbortSignal;

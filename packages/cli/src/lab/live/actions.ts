@@ -8,7 +8,7 @@ import { LiveError, type Visitor } from './visitor.ts';
 
 const TIMEOUT_MS = 10_000;
 
-/** Throws a `LiveError` if the members do not allow it. */
+/** Performs the action. Throws a `LiveError` if the cluster rejects it. */
 export async function performAction(cluster: LocatedCluster, visitor: Visitor, action: LiveAction): Promise<void> {
   const names = await Promise.all(cluster.members.map(async (each) => (await fetchStatus(each.url))?.name ?? null));
   if (action.type === 'cut') return cutLinks(cluster, names, visitor, action.links);

@@ -4,7 +4,7 @@ import { type EtcdClient, type EtcdResponse, prefixRangeEnd } from '@polder/clie
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 
 const ROWS_PER_PAGE = 40;
-/** The maximum number of reads per page. Each prefix needs its own read. */
+/** The maximum number of range requests per page. Skipping past the keys of a folder may take an extra request. */
 const MAX_READS = 12;
 const VALUES_PER_PAGE = 8;
 const SHOWN_BYTES = 8_192;
@@ -17,7 +17,8 @@ const TIMEOUT_MS = 8_000;
 type KeyValue = EtcdResponse<'range'>['kvs'][number];
 
 /**
- * Lists the keys with this prefix, starting at `from`. Keys that share the next segment, up to a `/`, become one row.
+ * Lists the keys with this prefix, starting at `from`. Keys that share their next path segment (up to a `/`) are
+ * collapsed into one folder row.
  */
 export async function listKeys(
   client: EtcdClient,

@@ -2,7 +2,7 @@
 import type { LeaderPeriod } from '@polder/lab/live-api.d.ts';
 
 export const HOUR_MS = 3_600_000;
-/** The leader is unknown between observations that are further apart than this. */
+/** If two observations are further apart than this, the leader between them is considered unknown. */
 const MAX_GAP_MS = 5_000;
 const MAX_PERIODS = 500;
 
@@ -17,7 +17,8 @@ export class LeaderHistory {
   record(atMs: number, leader: string, term: number): void {
     const last = this.#periods.at(-1);
     const isContiguous = last !== undefined && atMs - last.toMs <= MAX_GAP_MS;
-    // A term has only one leader, so the same leader and term imply no change during a gap in the observations.
+    // A term has only one leader. So if the leader and term are the same after a gap in the observations, nothing
+    // changed during the gap.
     const isSame = last?.leader === leader && (leader === '' ? isContiguous : last.term === term);
     // Extend the last period to the current time. If the leader has changed, this is the latest possible end of that
     // period.

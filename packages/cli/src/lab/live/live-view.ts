@@ -39,8 +39,8 @@ const QUERIES: Readonly<Record<string, (client: EtcdClient, params: URLSearchPar
 
 export class LiveView {
   /**
-   * Part of the address that the command prints. Other programs on this machine can reach the port, but without the secret
-   * they cannot stop members.
+   * The access secret, which is part of the URL that the command prints. Other programs on this machine can reach the
+   * port, but they cannot stop members without the secret.
    */
   readonly secret = randomBytes(24).toString('base64url');
   readonly #locateCluster: () => LocatedCluster;
@@ -132,7 +132,8 @@ export class LiveView {
     // The closures must not capture the visitor, or its password would stay in memory for the lifetime of the stream.
     const { isAnonymous } = visitor;
     const unsubscribe = this.#poller.subscribe({
-      // Each state is complete, so under backpressure states are dropped instead of buffered.
+      // Under backpressure, drop updates instead of buffering them. That is safe, because each update contains the full
+      // state.
       onState: (state) => {
         if (!response.writableNeedDrain && !response.writableEnded)
           response.write(`data: ${JSON.stringify(state)}\n\n`);

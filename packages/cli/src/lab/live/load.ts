@@ -15,7 +15,7 @@ export interface Counters {
   readonly atMs: number;
   readonly writes: Histogram;
   readonly reads: Histogram;
-  /** This member's ID, which is its key in the `roundTrips` of other members. */
+  /** This member's ID. Other members' `roundTrips` maps are keyed by it. */
   readonly id: string;
   readonly roundTrips: ReadonlyMap<string, Histogram>;
 }
@@ -89,7 +89,10 @@ export class LoadTracker {
     return this.#roundTrips.get(`${leader} ${member}`) ?? null;
   }
 
-  /** Called when polling resumes, because the increase during the gap cannot be attributed to any interval. */
+  /**
+   * Discards the previous readings. Call this when polling resumes, because counter increases during the gap cannot be
+   * attributed to any interval.
+   */
   reset(): void {
     this.#previousCounters = new Map();
     this.#load = null;

@@ -35,7 +35,7 @@ export class Visitor {
 
   /** Throws a `LiveError` unless the members let this visitor use the cluster. */
   async authenticate(): Promise<void> {
-    // Password checks are serialized, and slow on a busy machine.
+    // A login gets a longer timeout, because members check passwords one at a time, which is slow on a busy machine.
     const signal = AbortSignal.timeout(this.isAnonymous ? STATUS_TIMEOUT_MS : LOGIN_TIMEOUT_MS);
     const checks = this.#members.map(({ url }) => isAuthorized(this.memberClient(url), signal));
     // The first response decides. If no member responds, let the visitor in: the page then shows only that the members
@@ -57,7 +57,10 @@ export class Visitor {
   }
 }
 
-/** Parses `Polder <base64url of JSON [name, password]>`. The `Basic` scheme allows no colons in names. */
+/**
+ * Parses `Polder <base64url of JSON [name, password]>`. A custom scheme is needed, because `Basic` allows no colons in
+ * names.
+ */
 function parseAuthorization(authorization: string | undefined): User | undefined {
   if (authorization === undefined) return undefined;
   const [, encoded = ''] = /^Polder ([\w-]+)$/.exec(authorization) ?? [];
@@ -71,8 +74,8 @@ function parseAuthorization(authorization: string | undefined): User | undefined
 }
 
 /**
- * Checks whether the user of `member` has any access to the cluster, by trying to list the members. Throws if there is
- * no response.
+ * Checks whether the client's credentials grant any access to the cluster, by trying to list the members. Throws if
+ * there is no response.
  */
 export async function isAuthorized(member: PolderMember, signal: AbortSignal): Promise<boolean> {
   const response = await member.fetch('/v3/cluster/member/list', { json: '{}', signal });

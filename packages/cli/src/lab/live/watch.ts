@@ -105,7 +105,8 @@ export class ClusterPoller {
   }
 
   /**
-   * A cluster that can no longer be located has stopped. Its members are shown as down, even if their ports are in use.
+   * Locates the cluster. If that no longer works, the cluster has stopped. Its members are then shown as down, even if
+   * another process listens on their ports.
    */
   #locate(): { readonly cluster: LocatedCluster; readonly isRunning: boolean } {
     try {

@@ -26,7 +26,10 @@ export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): 
   };
 }
 
-/** Every final read must equal the sum of all acknowledged deltas plus some subset of those with an unknown outcome. */
+/**
+ * Checks that every final read equals the sum of all acknowledged deltas, plus any subset of the deltas whose outcome
+ * is unknown.
+ */
 export function checkCounter(history: readonly Operation[]): Findings {
   const adds = history.filter(({ f }) => f === 'add');
   const acknowledgedSum = adds

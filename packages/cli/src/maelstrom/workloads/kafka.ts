@@ -18,9 +18,9 @@ const DEFAULT_WRITES_PER_KEY = 256;
 const MAX_POLLS_IN_DRAIN = 10_000;
 
 /**
- * A Kafka-style workload with one log per key. `send` appends a message, `poll` reads from the client's position,
- * `commit` stores that position, and `assign` continues from the committed one. Finally all clients read all logs from
- * the start (`drain`).
+ * A Kafka-style workload with one log per key. `send` appends a message. `poll` reads from the client's offset,
+ * `commit` stores that offset, and `assign` resumes from the committed offset. At the end, every client reads all logs
+ * from the start (`drain`).
  */
 export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptions): Workload {
   const activeKeys = Array.from({ length: keyCount ?? DEFAULT_KEY_COUNT }, (_, key) => ({

@@ -22,8 +22,8 @@ interface OperationArgument {
 }
 
 /**
- * Reads, writes and compare-and-sets on a few keys. Keys are rotated regularly, because short per-key histories are
- * faster to check.
+ * A workload of read, write and compare-and-set operations on a few keys. Keys are rotated regularly, because short
+ * per-key histories are faster to check.
  */
 export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: WorkloadOptions): Workload {
   const activeKeys = Array.from({ length: keyCount ?? Math.max(1, Math.ceil(concurrency / 5)) }, (_, key) => ({

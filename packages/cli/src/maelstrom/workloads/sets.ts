@@ -59,7 +59,7 @@ interface Element {
   /** When the element was first known to be in the set: at its acknowledgement, or at the first read that returned it. */
   knownAtMs: number;
   wasObserved: boolean;
-  /** The start of the last read that missed the element after it was known. */
+  /** The start time of the last read that missed the element. Only reads that started after `knownAtMs` count. */
   lastMissedAtMs: number;
   missingOnNodes: string[];
   isDuplicated: boolean;
@@ -169,8 +169,8 @@ export const TOPOLOGIES = ['line', 'grid', 'tree2', 'tree3', 'tree4', 'total'] a
 export type TopologyName = (typeof TOPOLOGIES)[number];
 
 /**
- * Returns each node's neighbours, as the broadcast workload suggests them to the nodes. The graph is connected and
- * symmetric.
+ * Builds the topology that the broadcast workload suggests to the nodes: a list of neighbours per node. The graph is
+ * connected and symmetric.
  */
 export function buildTopology(name: TopologyName, nodes: readonly string[]): Record<string, string[]> {
   const areNeighbours = createAdjacencyTest(name, nodes.length);
