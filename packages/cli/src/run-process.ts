@@ -4,7 +4,8 @@ import { createProcessTerminal } from './terminal.ts';
 
 /** Runs the command that this process was started for, and ends the process. */
 export async function runProcess(groups: readonly CommandGroup[]): Promise<void> {
-  // A closed pipe is not an error: `polder get ... | head`. A command that must clean up first adds its own listener.
+  // A closed pipe is not an error, as in `polder get ... | head`. If a command must clean up before it exits, it adds
+  // its own listener.
   process.stdout.on('error', () => {
     if (process.stdout.listenerCount('error') === 1) process.exit(0);
   });

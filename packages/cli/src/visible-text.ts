@@ -1,6 +1,6 @@
 import type { Terminal } from './terminal.ts';
 
-/** Characters that control a terminal or reverse the text, except line breaks and tabs. */
+/** Matches terminal control characters and bidirectional text controls, but not newlines or tabs. */
 const CONTROL_CHARACTERS = /[^\P{Cc}\n\t]|\p{Bidi_Control}|[\u2028\u2029]/gu;
 
 /** Escapes control characters as in JSON (`\u001b`), because text from a file or a cluster must not control the terminal. */
@@ -18,8 +18,8 @@ function escapeCharacter(character: string): string {
 }
 
 /**
- * Wraps a terminal so that all text is escaped, except for the colour codes that `style` has produced for the next
- * progress message. `bytes`, which carries raw keys and values, is not escaped.
+ * Wraps a terminal so that it escapes control characters in all text. Colour codes from `style` are exempt, but only in
+ * the next progress message. `bytes` carries raw keys and values, and is never escaped.
  */
 export function withEscaping(terminal: Terminal): Terminal {
   const styledFragments: string[] = [];

@@ -34,8 +34,8 @@ const template = {
 };
 
 /**
- * Makes all bytes fields share one empty default. Allocating one per field took a third of the time to decode a large
- * range.
+ * Makes all fields of type `bytes` share one empty default value. Allocating a default per field took a third of the
+ * decoding time of a large range response.
  */
 function shareEmptyBytes(path) {
   const text = readFileSync(path, 'utf8');

@@ -97,8 +97,8 @@ export class EtcdClient {
   }
 
   /**
-   * Like `Store.watch`, but `from` may be the compacted revision, as in etcd's API. etcd omits that revision's
-   * deletions.
+   * Like `Store.watch`, but `from` may equal the compaction revision, as in etcd's API. In that case, etcd omits the
+   * deletions made at that revision.
    */
   watch(
     range: KeyRange,

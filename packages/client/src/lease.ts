@@ -23,7 +23,7 @@ export interface KeepLeaseOptions {
   readonly id: bigint;
   /** The TTL that the server granted. */
   readonly ttlMs: number;
-  /** When the grant was requested. Default: now. */
+  /** The time at which the grant was requested. A `Moment` is a stopwatch started at that time. Default: now. */
   readonly asked?: Moment | undefined;
   /**
    * Sends one keep-alive. Resolves with the granted TTL in milliseconds, or 0 if the server has no such lease. If no
@@ -42,8 +42,8 @@ export interface KeepLeaseOptions {
   /** Creates the abort reason for the lease's `lost` signal. Default: a `ClientError`. */
   readonly lossError?: LossErrorFactory | undefined;
   /**
-   * Aborted when the store is closed. The lease is then lost with the signal's reason, but not revoked, because the
-   * work that it protects may still be running.
+   * Aborted when the store is closed. The lease then counts as lost, with this signal's reason. It is not revoked,
+   * because the work that it protects may still be running.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -141,7 +141,8 @@ class ManagedLease implements Lease {
     for (;;) {
       const dueMs = this.#ttlMs * RENEW_FRACTION - this.#ttlStartedAt.elapsedMs();
       if (dueMs > 0) await this.#clock.sleep(dueMs, this.#endController.signal, true);
-      // After a pause, renewing a lease that counts as lost would only delay the next holder.
+      // Check for expiry first, in case the process was paused. Renewing a lease that already counts as lost would only
+      // delay the next holder.
       this.#checkExpiry();
       if (this.#endController.signal.aborted) return;
       await this.#renew();

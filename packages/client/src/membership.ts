@@ -13,8 +13,8 @@ export type MembershipRequest =
       readonly host: string;
       readonly port: number;
       /**
-       * If no process responds at the address, adds the member anyway, and gives it this role once it starts. By
-       * default the request fails.
+       * If set, the member is added even if no process responds at the address, and gets this role once it starts. If
+       * unset, the request fails in that case.
        */
       readonly keepsPlaceFor?: 'voter' | 'learner';
     }

@@ -19,7 +19,7 @@ export interface PolderMemberOptions {
   /** Certificates for https URLs. `{}` trusts Node's CAs. */
   readonly tls?: Certificates | undefined;
   readonly user?: User | undefined;
-  /** Whether requests without a `user` are made as the user in the certificate of `tls`. Default: false. */
+  /** Whether to authenticate as the user named in the `tls` certificate if `user` is not set. Default: false. */
   readonly isCertificateUser?: boolean | undefined;
 }
 
@@ -56,7 +56,7 @@ export interface RegisterResponse {
   readonly siblings?: readonly Pick<RegisterResponse, 'value' | 'valueBase64'>[];
   /** The causal context of a siblings read. Pass it to the write that replaces those siblings. */
   readonly context?: string;
-  /** If the register is missing, whether the key-value store has a key of that name. */
+  /** Set if the register does not exist: whether the key-value store has a key with the same name. */
   readonly isInStore?: boolean;
 }
 
@@ -184,7 +184,8 @@ function noResponseError(error: unknown, hasCertificate = false): ClientError {
   const tlsProblem = explainTlsFailure(reason);
   if (tlsProblem !== null) return new ClientError('NotTrusted', 'notApplied', tlsProblem, { cause: error });
   const outcome = reason.code === 'ECONNREFUSED' ? 'notApplied' : 'unknown';
-  // A member verifies the client certificate after the handshake, so it can reject it only by closing the connection.
+  // A member verifies the client certificate only after the handshake. Its only way to reject a certificate is to close
+  // the connection.
   const isDropped = hasCertificate && (reason.code === 'ECONNRESET' || reason.code === 'EPIPE');
   const text = isDropped ? `the connection was closed: ${TLS_CLOSED_HINT}` : reason.message || String(reason.code);
   return new ClientError('NoAnswer', outcome, text, { cause: error });

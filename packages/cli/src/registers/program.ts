@@ -52,7 +52,7 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
     });
   withExitCodes(addReadOrWriteCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
     .description('write a register (a separate store from "polder put")')
-    .option('--tag <tag>', 'retry a strong write whose outcome was unknown, with its tag as the idempotency key')
+    .option('--tag <tag>', 'idempotency key, for retrying a strong write whose outcome is unknown')
     .option('--siblings', 'add a concurrent value to a key with siblings enabled')
     .option(
       '--context-file <file>',

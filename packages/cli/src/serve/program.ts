@@ -55,7 +55,7 @@ function addStoreFlags(command: Command): Command {
         'consensus protocol, the same on every member; cannot change later (default: raft)',
       ).choices(Object.keys(PROTOCOLS)),
     )
-    .option('--signing-key-file <file>', 'private key (Ed25519, PEM) with which this member signs; only for pbft')
+    .option('--signing-key-file <file>', 'private signing key of this member (Ed25519, PEM); pbft only')
     .option('--public-keys-file <file>', 'public keys of all members; only for pbft')
     .addOption(
       new Option('--storage <kind>', 'where to keep the data: on disk or in memory (default: lmdb)').choices([
@@ -82,7 +82,7 @@ function addClientFlags(command: Command): Command {
     .option('--max-request-bytes <bytes>', 'maximum size of a request, at most 2.5 MiB (default: 1.5 MiB)')
     .option(
       '--max-connections <n>',
-      'maximum number of client connections (default: 32768, or 3/4 of the files that the process may open)',
+      'maximum number of client connections (default: 32768, or 3/4 of the open file limit)',
     )
     .option(
       '--cors <origins>',
@@ -98,7 +98,7 @@ function addClientFlags(command: Command): Command {
     )
     .option(
       '--listen-metrics-urls <urls>',
-      'more addresses for health and metrics, without certificates, such as http://0.0.0.0:2381',
+      'extra health and metrics addresses (no certificate needed), such as http://0.0.0.0:2381',
     )
     .option(
       '--watch-progress-notify-interval <duration>',
@@ -109,7 +109,7 @@ function addClientFlags(command: Command): Command {
       '--auth-token <kind>',
       'tokens for clients that log in: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m (default: simple)',
     )
-    .option('--auth-token-ttl <seconds>', 'time without use after which simple tokens expire (default: 300)')
+    .option('--auth-token-ttl <seconds>', 'idle time after which simple tokens expire (default: 300)')
     .option(
       '--max-concurrent-streams <n>',
       'maximum number of gRPC calls and streams in flight on one client connection (default: no limit)',

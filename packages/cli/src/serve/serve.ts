@@ -9,13 +9,15 @@ import { collectGarbageOnceStarted, tuneV8 } from './tune-v8.ts';
 /** Hooks for programs that extend `polder serve`. */
 export interface ServeHooks {
   readonly environment?: MemberEnvironment;
-  /** Called when the member has started, and again whenever it restarts while rejoining the cluster as a new member. */
+  /**
+   * Called after each start of the member, including the restarts that it needs to rejoin the cluster as a new member.
+   */
   readonly onStarted?: (member: Member) => void;
 }
 
 /**
- * Runs one member until it is asked to stop, or until it fails in a way that it cannot repair by rejoining as a new
- * member.
+ * Runs one member until it is asked to stop or fails for good. Where possible, a failed member rejoins the cluster as a
+ * new member instead.
  */
 export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks: ServeHooks = {}): Promise<void> {
   tuneV8();
@@ -72,7 +74,7 @@ function makeDataDirectory(path: string): void {
   }
 }
 
-/** Creates an error that names the code, because docs/TROUBLESHOOTING.md says what to do for each code. */
+/** Creates an error whose message includes the error code, so that users can look it up in docs/TROUBLESHOOTING.md. */
 export function memberError(summary: string, error: unknown): CommandError {
   const code = errorCode(error);
   // The message of a PolderError includes its cause.

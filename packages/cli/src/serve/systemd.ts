@@ -11,7 +11,9 @@ const SOCK_DGRAM = 2;
 /** MSG_DONTWAIT and MSG_NOSIGNAL. */
 const SEND_FLAGS = 0x40 | 0x4000;
 const EXTEND_EVERY_MS = 10_000;
-/** The extension is generous, because replaying a large log may block the member's timers. */
+/**
+ * Each extension of the unit's start timeout is generous, because replaying a large log may block the member's timers.
+ */
 const EXTEND_BY_US = 60_000_000;
 
 export class Systemd {

@@ -78,8 +78,8 @@ function readTlsFiles(readSetting: SettingReader, fields: readonly [TlsField, Tl
 }
 
 /**
- * Adds restrictions on the remote side's certificate, and the cipher suites, which are the same for the client and peer
- * ports.
+ * Adds the cipher suites and any restrictions on the remote side's certificate. The client and peer ports use the same
+ * cipher suites.
  */
 function withRestrictions<Files extends object>(
   readSetting: SettingReader,

@@ -10,11 +10,13 @@ export function tuneV8(): void {
   // would trigger a full GC every 16 MB, which costs half of the member's CPU. This flag lets the heap grow by 300%
   // between full GCs.
   setFlagsFromString('--heap-growing-percent=300');
-  // After a burst of requests, V8 would pretenure some objects of every later request. They would keep the rest of the
-  // request alive, and each minor GC would take three times as long.
+  // Disable pretenuring. After a burst of requests, V8 would allocate some objects of every later request in the old
+  // generation. Those objects would keep the rest of the request alive, and each minor GC would take three times as
+  // long.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // A minor GC copies the newest log entries and changes, and pauses every request. By default V8 starts one when the
-  // young generation is 80% full. Going below 25% barely shortens the pauses further, and costs CPU.
+  // Run minor GCs earlier, to shorten them. Each copies the newest log entries and changes, and pauses every request.
+  // By default V8 waits until the young generation is 80% full. Going below 25% barely shortens the pauses further, and
+  // costs CPU.
   setFlagsFromString('--minor-gc-task-trigger=25');
   // Optimize functions sooner. Most of a member's functions run once per batch and take few of their branches. With
   // V8's default of 3,000, a member with few clients would run partly optimized code for tens of thousands of requests,

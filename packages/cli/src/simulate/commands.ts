@@ -95,7 +95,7 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
     .addOption(
       new Option(
         '--init [program]',
-        'write a first scenario for the service in this folder, to --scenario or polder.scenario.mjs',
+        'generate a scenario for the service in this folder (to --scenario or polder.scenario.mjs)',
       ).conflicts([
         'protocol',
         'export',
@@ -125,7 +125,7 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
   });
   const merge = command
     .command('merge <files...>')
-    .description('merge the results of all parts of a campaign')
+    .description('merge the results of all shards of a hunt')
     .option('--json', 'print the summary as JSON')
     // The parent command "hunt" also has --json, and consumes it.
     .action((files: string[]) => setExitCode(mergeParts(files, merge.optsWithGlobals<{ json?: boolean }>(), terminal)));

@@ -21,9 +21,9 @@ const REGISTER_OPERATIONS: readonly string[] = ['read', 'write', 'cas'];
 
 export interface DrawableRun extends Pick<RunReport, 'history' | 'faultTimes' | 'violation'> {
   readonly members?: number;
-  /** Maximum number of events in the explanation. Default: that of `formatStory`. */
+  /** The maximum number of events to show from `story`. `formatStory` supplies the default. */
   readonly maxMoments?: number;
-  /** The events on which the violation depends. Without them, only the clients' history is drawn. */
+  /** The events that led to the violation, in order. Without them, only the clients' history is drawn. */
   readonly story?: readonly StoryStep[];
 }
 
@@ -43,8 +43,8 @@ export function drawRun(report: DrawableRun): string {
 }
 
 /**
- * Lists the network frames that a trace drops or delays. Returns [] for simulated programs, because their explanation
- * already lists those frames.
+ * Lists the network frames that a trace drops or delays. Returns [] for simulated programs, because their `story`
+ * already includes those frames.
  */
 export function formatFrames(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
   if (hasProgramActions(story)) return [];
@@ -66,7 +66,7 @@ function toHistoryDrawing(report: DrawableRun): HistoryDrawing {
   return { operations, violation, timesUs, faults: computeFaultSpans(faultTimes) };
 }
 
-/** Keeps the operations that occur in the explanation, and adds the member to which each was sent. */
+/** Keeps only the operations that appear in `story`, and annotates each with the member that it was sent to. */
 function selectRelevantOperations(
   operations: readonly DrawnOperation[],
   history: readonly HistoryEvent[],

@@ -24,7 +24,7 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
     );
   snapshot
     .command('status <file>')
-    .description('check a backup file completely, and summarize its content')
+    .description('verify a whole backup file and summarize its contents')
     .option('--json', 'print JSON')
     .action(async (file: string, options: { json?: boolean }) => {
       const summary = await inspectSnapshot(file);

@@ -9,8 +9,8 @@ import type { Terminal } from '../terminal.ts';
 import { inspectSnapshot } from './inspect.ts';
 
 /**
- * A member that sends nothing for this long is considered dead. A large store may take several seconds to start
- * sending.
+ * The download fails if the member sends nothing for this long. The limit is generous, because a large store may take
+ * several seconds to start sending.
  */
 const IDLE_TIMEOUT_MS = 60_000;
 

@@ -117,7 +117,7 @@ export class ByzantineSteps {
     return expectEventually(attempt, () => 'the Byzantine members have not caused a violation');
   }
 
-  /** Returns no fault if exactly these members are already Byzantine. */
+  /** Returns the fault that makes these members Byzantine (type `lie`), or [] if exactly these members already are. */
   #makeByzantine(...byzantine: readonly ClusterMember[]): ClusterFault[] {
     const isNew =
       byzantine.length !== this.#byzantineMembers.length ||
@@ -131,8 +131,8 @@ export class ByzantineSteps {
   }
 
   /**
-   * Returns the primary according to an honest member. Retries, because a member that has started a view change alone
-   * has no primary until the others follow.
+   * Returns the primary according to an honest member. This may take retries: if a member starts a view change on its
+   * own, it has no primary until the others follow.
    */
   #findPrimary(): Promise<ClusterMember> {
     const findPrimary = async (): Promise<ClusterMember | null> => {

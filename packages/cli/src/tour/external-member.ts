@@ -30,8 +30,8 @@ export class ExternalMember implements ClusterMember {
   }
 
   /**
-   * Also clears link faults left by other commands. A member that is down needs no clearing, because it restarts with
-   * no faults.
+   * Replaces all of the member's link faults, including any left by other commands. A member that is down needs no
+   * clearing, because it restarts with no faults.
    */
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
     const faults = rules.filter(({ mode }) => mode !== 'clear');

@@ -1,6 +1,7 @@
 /**
- * The step of the tour that shows consistency levels: it writes and reads a register at each level on both sides of a
- * partition, then waits for both sides to agree. Its operations are not in the history, as weaker levels are not linearizable.
+ * The tour step that demonstrates consistency levels. It writes and reads a register at each level on both sides of a
+ * partition, then waits for the sides to converge. These operations are left out of the tour's history, because the
+ * weaker levels are not linearizable.
  */
 import type { RegisterResponse, Reply } from '@polder/client/polder';
 import { expectEventually } from '../chaos/script.ts';
@@ -19,7 +20,7 @@ interface RequestedLevel {
   readonly degradeTo?: string;
 }
 
-/** From the weakest to the strongest, so that durable writes replace volatile ones. */
+/** The levels are tested from weakest to strongest, so that durable writes replace volatile ones. */
 const LEVELS: readonly RequestedLevel[] = [
   { level: 'weak' },
   { level: 'eventual' },
@@ -27,7 +28,7 @@ const LEVELS: readonly RequestedLevel[] = [
   { level: 'strong' },
   { level: 'strong', degradeTo: 'eventual' },
 ];
-/** Time limit for strong requests that must fail. Short, to keep the tour short. */
+/** The timeout on the minority side, where `strong` requests are expected to fail. It is low to keep the tour short. */
 const MINORITY_TIMEOUT_MS = 800;
 const TIMEOUT_MS = 5_000;
 const MAX_ATTEMPTS = 5;
@@ -72,7 +73,7 @@ export class RegisterSteps {
     return formatTable(headers, rows);
   }
 
-  /** Waits until all members return the same value at level eventual, and strong reads agree. */
+  /** Waits until all members return the same value, both for `eventual` and for `strong` reads. */
   waitForConvergence(urls: readonly string[], healedAtMs: number): Promise<string> {
     let values: (string | null)[] = [];
     const checkAgreement = async (): Promise<string | null> => {
@@ -104,8 +105,8 @@ export class RegisterSteps {
     const expectedLevel =
       hasMajority || requestedLevel.level !== 'strong' ? requestedLevel.level : (requestedLevel.degradeTo ?? null);
     let reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
-    // Retries, because a request that falls back to a weaker level gets only half of the time limit, which a busy
-    // machine may exceed.
+    // Retry unexpected failures. A request with a fallback level gets only half of the timeout, which may be too little
+    // on a busy machine.
     for (let attempt = 1; attempt < MAX_ATTEMPTS && reply.type === 'refused' && expectedLevel !== null; attempt++) {
       reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
     }

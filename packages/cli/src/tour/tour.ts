@@ -227,7 +227,7 @@ export class Tour {
     return `strong needs a majority, weaker levels stay available; the caller chooses\n${table}`;
   }
 
-  /** Waits until all members have the same commit index, revision, and keys of this tour. */
+  /** Waits until all members agree on the commit index, the revision, and the keys that this tour wrote. */
   async #expectConvergence(healedAtMs: number): Promise<string> {
     const { members } = this.#cluster;
     this.#registerConvergence = this.#registers.waitForConvergence(

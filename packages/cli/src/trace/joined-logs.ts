@@ -1,7 +1,7 @@
 /**
- * Joins the event logs of a cluster's members. While the cluster runs, or after a power failure, one log may record
- * that a message was received although the sender's log does not yet record that it was sent. Such events are removed,
- * so that every remaining event has its causes.
+ * Joins the event logs of a cluster's members. While the cluster runs, or after a power failure, a log may contain a
+ * receive event whose send event is missing from the sender's log. Such events are removed, so that the result is a
+ * consistent cut.
  */
 import { shiVizDelimiter, shiVizHeader } from '@polder/core/clocks';
 
@@ -31,7 +31,8 @@ export function joinLogs(texts: readonly string[]): string {
   while (hasChanged) {
     hasChanged = false;
     for (const log of logs) {
-      // Clocks only grow, so if an event's causes are all present, so are those of earlier events.
+      // Checking the last event is enough. Vector clocks only grow, so its causes include the causes of all earlier
+      // events.
       while (log.events.length > 0 && lastEventLacksCause(log)) {
         log.events.pop();
         eventCounts.set(log.process, log.events.length);
@@ -53,7 +54,7 @@ function parse(text: string): Log | null {
   const lines = text.slice(header.length).split('\n');
   const events: Log['events'] = [];
   let process = '';
-  // A complete file ends with a line break, so its last element is empty.
+  // A complete file ends with a line break, so the last element of `lines` is empty.
   const isComplete = lines.at(-1) === '';
   for (let lineIndex = 0; lineIndex + (isComplete ? 2 : 1) < lines.length; lineIndex += 2) {
     const [first = '', second = ''] = lines.slice(lineIndex, lineIndex + 2);

@@ -17,7 +17,10 @@ export interface QueryOptions extends TraceOptions {
   readonly json?: boolean;
 }
 
-/** Counts the events that have this relation to an event, and lists the first ones. */
+/**
+ * Counts the events in the causal past or future of the named event, or concurrent with it. Lists up to `limit` of
+ * them.
+ */
 export function traceRelation(path: string, name: string, relation: Relation, options: QueryOptions): string {
   const log = readLog(path, options);
   const event = findEvent(log, name);

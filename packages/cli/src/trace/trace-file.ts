@@ -43,7 +43,10 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
   }
 }
 
-/** Reads a file, or joins the event logs of a directory. In that case, line numbers refer to the joined text. */
+/**
+ * Reads a file, or joins all event logs in a directory. For a directory, reported line numbers refer to the joined
+ * text.
+ */
 function readLogText(path: string): string {
   if (path === STANDARD_INPUT || !statSync(path).isDirectory()) return readTextFile(path);
   const names = readdirSync(path).sort();

@@ -2,8 +2,8 @@ import { connect, createServer, type Server } from 'node:net';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 
 /**
- * The range to pick ports from. It lies below the ephemeral ranges of Linux and macOS, in which an outgoing connection
- * could take a port before the member listens on it.
+ * The range to pick ports from. It lies below the ephemeral port ranges of Linux and macOS. Otherwise an outgoing
+ * connection could take a port before the member listens on it.
  */
 const LOWEST_PORT = 15_000;
 const HIGHEST_PORT = 32_000;

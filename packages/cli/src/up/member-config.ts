@@ -29,9 +29,9 @@ export function configPath(directory: string, name: string): string {
 }
 
 /**
- * Writes the configuration of a member that exists when `polder up` starts. Only per-start settings are overwritten:
- * the initial member list and the `join` flag keep their original values. Returns a function that restores the previous
- * file, if there was one.
+ * Writes a member's configuration when `polder up` starts. If the file exists, only the per-start settings are
+ * overwritten: the initial member list and the `join` flag keep their values. Returns a function that restores the
+ * previous file, if any.
  */
 export function writeStartupConfig(
   directory: string,
@@ -43,8 +43,8 @@ export function writeStartupConfig(
   const dataDirectory = join(directory, member.name);
   const defaultConfig = { name: member.name, cluster, members: members.map(toAddresses), dataDirectory };
   const config = { ...(previous ?? defaultConfig), ...buildPerStartFields(settings, member.name, previous) };
-  // With auto-replace, list all current members. Otherwise a sole initial member that lost its directory after the
-  // cluster had grown would bootstrap a second cluster.
+  // If the cluster began with one member, that member's file lists only itself. With auto-replace, list all current
+  // members instead. Otherwise the member would bootstrap a second cluster after losing its data directory.
   const isListedAlone = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
   writeConfig(
     directory,
@@ -85,8 +85,9 @@ export function writeJoinerConfig(
 }
 
 /**
- * Returns the fields that each start overwrites. The protocol, `autoReplace` and the register buckets (key prefixes
- * with their own consistency rules) persist if not given; the event log setting does not.
+ * Returns the fields that each start overwrites. Three settings keep their previous values if omitted: the protocol,
+ * `autoReplace` and the register buckets (key prefixes with their own consistency rules). The event log is turned off
+ * if omitted.
  */
 function buildPerStartFields(
   { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,
@@ -119,9 +120,9 @@ function buildPerStartFields(
 }
 
 /**
- * Paths in a configuration file are absolute, so they must be updated if the cluster's directory was moved or copied.
- * Otherwise the member would start empty or write to the original. If a member's data is not next to its configuration
- * file, it was placed elsewhere on purpose, and the paths stay unchanged.
+ * Updates the absolute paths in a configuration, in case the cluster's directory was moved or copied. Otherwise the
+ * member would start with no data, or write to the original directory. If a member's data is not next to its
+ * configuration file, it was placed elsewhere on purpose, and the paths stay unchanged.
  */
 function relocatePaths(config: { readonly dataDirectory?: string } | null, directory: string): object | null {
   const dataDirectory = config?.dataDirectory;

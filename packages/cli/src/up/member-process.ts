@@ -116,7 +116,10 @@ export class MemberProcess {
     this.#isPaused = false;
   }
 
-  /** Ends the member's standard input, which works on all systems, and sends SIGKILL if the member takes too long. */
+  /**
+   * Stops the member gracefully by closing its stdin, which works on all platforms. Sends SIGKILL if the member takes
+   * too long to exit.
+   */
   async stop(): Promise<void> {
     const child = this.#child;
     if (child === null) return;

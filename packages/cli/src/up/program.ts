@@ -21,7 +21,7 @@ export function addUpCommand(program: Command, terminal: Terminal, setExitCode: 
     .option('--data <dir>', 'data directory, new or from an earlier start (default: POLDER_DATA, else a temporary one)')
     .option(
       '--base-port <port>',
-      `first port of a new cluster, two for each member; 0: any free ports (default: ${DEFAULT_BASE_PORT} if free, else 0)`,
+      `first port of a new cluster (two ports per member); 0 picks free ports (default: ${DEFAULT_BASE_PORT} if free, else 0)`,
       integer(0, 65_000),
     )
     .option(

@@ -30,7 +30,8 @@ import { type ClusterPlan, HOST, planNewCluster, reserveDefaultPorts } from './p
 import { makeSigningKeys, type SigningKeyFiles } from './signing-keys.ts';
 
 /**
- * The timeout is generous, because members start slowly on a busy machine. A member that dies is noticed immediately.
+ * How long members may take to become ready. The limit is generous, because they start slowly on a busy machine. If a
+ * member dies, that is detected immediately.
  */
 const READY_TIMEOUT_MS = 120_000;
 const SHUTDOWN_TIMEOUT_MS = 15_000;
@@ -44,7 +45,7 @@ export interface UpOptions {
   /** The protocol of a new cluster. Default: Raft. */
   readonly consensus?: string;
   readonly data?: string;
-  /** The first port of a new cluster; 0 for any free ports. Default: 2379 if enough ports are free there. */
+  /** The first port of a new cluster, or 0 for any free ports. Default: 2379, if the range starting there is free. */
   readonly basePort?: number;
   /** Whether a member that loses its data rejoins as a new member. Default: the setting of the previous start. */
   readonly autoReplace?: boolean;
@@ -156,8 +157,8 @@ export class Supervisor {
   }
 
   /**
-   * Probes the members' ports one at a time before loading the HTTP client, so as not to compete with the starting
-   * members for CPU.
+   * Whether all members are ready. Probes their ports first, and loads the HTTP client only once all are listening, so
+   * as not to compete with the starting members for CPU.
    */
   async #isReady(): Promise<boolean> {
     for (const { entry } of this.#members) if (!(await isListening(entry.clientHost, entry.clientPort))) return false;
@@ -306,7 +307,7 @@ function prepareDirectory(data: string | undefined): string {
   return directory;
 }
 
-/** Waits for the members of a killed `polder up`, which hold their ports until they have shut down. */
+/** Waits for members left over from a killed `polder up` to shut down and release their ports. */
 async function waitForShutdown(members: readonly MemberEntry[]): Promise<void> {
   const deadline = performance.now() + SHUTDOWN_TIMEOUT_MS;
   for (const { pid, clientPort, peerPort } of members) {

@@ -28,6 +28,7 @@ export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode
   const previousCluster = findDefaultCluster();
   const supervisor = await Supervisor.start(withEventLogs(options));
   let pageServer: PageServer | null = null;
+  // Resolves with an exit code, or with 'stay' if the cluster should keep running until a signal arrives.
   const work = async (): Promise<ExitCode | 'stay'> => {
     await supervisor.waitUntilReady();
     const readyMs = performance.now() - startedMs;

@@ -3,7 +3,7 @@ import type { Entry } from '../store/types.ts';
 import { ClientError, misuseError, redactAddress, wrongArgument } from '../support/error.ts';
 import { type BackendStatus, type PickedBackend, Picker } from './picker.ts';
 
-/** Addresses, or the entries of registered services as `store.follow` yields them. */
+/** The source of the backends: a list of addresses, or a stream of service registrations from `store.follow`. */
 export type BackendSource = Iterable<string> | AsyncIterable<ReadonlyMap<string, Entry>>;
 
 export interface BackendOptions {
@@ -97,7 +97,7 @@ export class Backends {
    * aborts.
    */
   close(): void {
-    // Not awaited, because an async generator returns only after its next value.
+    // Do not await this: an async generator handles `return()` only after it has produced its next value.
     this.#serviceUpdates?.return?.()?.catch(() => {});
     this.#serviceUpdates = null;
     this.#listeners.clear();
@@ -136,7 +136,7 @@ export class Backends {
   }
 }
 
-/** Parses an address: an http or https URL, or `host:port`, which gets the scheme `protocol`. */
+/** Parses an http or https URL, or a bare `host:port`. The latter is prefixed with `protocol`. */
 export function parseBackendUrl(address: string, protocol = 'http:'): URL {
   if (typeof address !== 'string') throw wrongArgument('The address of a backend', address, 'a string', USAGE);
   const url = URL.parse(address.includes('://') ? address : `${protocol}//${address}`);

@@ -1,7 +1,7 @@
 /**
- * The balancer for clients of `@grpc/grpc-js`: a resolver, which gives the client the current backends, and a load-balancing policy,
- * which chooses among the connected ones. Both use that package's experimental interface, which any version may change. Tested with
- * version 1.14.7.
+ * Integrates the balancer with `@grpc/grpc-js` clients. A resolver supplies the current backends, and a load-balancing
+ * policy chooses among the connected ones. Both use that package's experimental API, which may change in any release.
+ * Tested with version 1.14.7.
  */
 
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
@@ -128,7 +128,7 @@ class AttemptTracker extends experimental.BaseFilter {
   #currentPick: PickedBackend | null = null;
 
   begin(picked: PickedBackend): void {
-    // If the previous pick is still open, it was never used, because its connection was lost just after it was picked.
+    // If the previous pick has not ended, it was never used: its connection dropped right after the pick.
     this.#currentPick?.end('ignored');
     this.#currentPick = picked;
   }
@@ -151,7 +151,10 @@ class AttemptTracker extends experimental.BaseFilter {
   }
 }
 
-/** The attempts of each call, keyed by the object that the channel passes to each of the call's picks. */
+/**
+ * Each call's attempts, keyed by its `pickInformation` object. The channel passes that object to every pick for the
+ * call.
+ */
 const attemptsByCall = new WeakMap<object, AttemptTracker>();
 
 function createCallConfig(path: string, idempotentMethods: readonly string[]): CallConfig {

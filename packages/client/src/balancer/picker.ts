@@ -34,12 +34,16 @@ const DECAY_MS = 5_000;
 /** The assumed latency until the first request has completed. */
 const INITIAL_LATENCY_MS = 10;
 /**
- * A failure counts as this multiple of the usual latency, so that a backend that fails fast does not attract traffic.
+ * A failure is recorded as a latency of at least `FAILURE_LATENCY_FACTOR * average`. Otherwise a backend that fails
+ * fast would attract traffic.
  */
 const FAILURE_LATENCY_FACTOR = 10;
 /** Consecutive failures after which a backend is ejected as an outlier. */
 const FAILURES_TO_EJECT = 5;
-/** Many clients eject a backend at the same moment. The jitter keeps them from all returning to it together. */
+/**
+ * How long a backend stays ejected. Many clients eject it at the same time, so jitter keeps them from all returning to
+ * it together.
+ */
 const EJECTION_BACKOFF: BackoffPolicy = { initialMs: 10_000, maxMs: 300_000, jitter: [1, 1.2] };
 /** At most one backend in three is ejected at a time. */
 const BACKENDS_PER_EJECTION = 3;
@@ -50,8 +54,8 @@ const SLOW_START_MS = 30_000;
 const INITIAL_WEIGHT = 0.1;
 const MAX_SAMPLING_ATTEMPTS = 8;
 /**
- * The second backend wins only if its expected wait is below this fraction of the first one's. Otherwise one of two
- * equal backends would get all requests.
+ * The second sampled backend wins only if `secondWait < PREFERENCE_RATIO * firstWait`. Without this margin, one of two
+ * nearly equal backends would get all requests.
  */
 const PREFERENCE_RATIO = 0.75;
 
@@ -112,9 +116,9 @@ class Backend {
 }
 
 /**
- * Samples two backends and picks the one with the shorter expected wait: its average latency times its requests in
- * flight. (Mitzenmacher, The Power of Two Choices in Randomized Load Balancing, 2001.) Picking the best of all would
- * send every client to the same backend.
+ * Samples two backends and picks the one with the shorter expected wait, `latency * (inFlightCount + 1)`. Always
+ * picking the best backend would send every client to the same one. See Mitzenmacher, The Power of Two Choices in
+ * Randomized Load Balancing, 2001.
  */
 export class Picker {
   readonly #platform: Platform;

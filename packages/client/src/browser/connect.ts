@@ -22,7 +22,7 @@ export type WebStore = BasicStore & Pick<Store, BrowserRecipe> & AsyncDisposable
  */
 const MAX_WATCHES = 5;
 
-/** Ignores `isBackground`, because timers in browsers have no `unref`. */
+/** A clock whose `sleep` ignores the `isBackground` argument, because browser timers have no `unref`. */
 const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(ms, signal) };
 
 /**

@@ -1,7 +1,10 @@
 import { startDecoding } from './early-pairs.ts';
 import { COMPRESSED, HEADER_BYTES, messageLength, rejectCompressed } from './frame.ts';
 
-/** The limit is much higher than for requests, because etcd does not limit the size of a range response. */
+/**
+ * The response size limit. It is much higher than the request limit, because etcd does not limit the size of a range
+ * response.
+ */
 const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 

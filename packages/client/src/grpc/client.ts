@@ -15,7 +15,7 @@ const READ_TICKS = 3;
 const CLOSED_MESSAGE = 'the connection was closed';
 /** The GOAWAY debug data with which servers close a connection that has sent too many pings. */
 const TOO_MANY_PINGS = 'too_many_pings';
-/** The method whose responses may be large. */
+/** Range responses may be large, so they are decoded incrementally. */
 const RANGE_METHOD = '/etcdserverpb.KV/Range';
 /** HTTP/2 flow-control windows, per stream and per connection. */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
@@ -162,8 +162,8 @@ export class GrpcClient {
   }
 
   /**
-   * Sends one message and yields the server's messages as fast as they are read. Throws a GrpcError if the stream ends
-   * with an error.
+   * Sends one message and yields the server's messages, with backpressure. Throws a GrpcError if the stream ends with
+   * an error.
    */
   stream(method: string, message: Uint8Array, options: StreamOptions = {}): AsyncGenerator<Uint8Array, void, void> {
     return streamCall(this.#session, this.#keepAlive, method, message, options);
@@ -254,8 +254,8 @@ export class GrpcClient {
 }
 
 /**
- * Runs `callback` after pending I/O, so that a blocked event loop does not time out a response that has already
- * arrived.
+ * Runs `callback` after pending I/O. Timeouts use this: a response may have arrived while the event loop was blocked,
+ * and must be read first.
  */
 export function runAfterPendingIo(callback: () => void, ticks = READ_TICKS): void {
   if (ticks === 0) callback();

@@ -33,7 +33,7 @@ export function startDecoding(message: Uint8Array): (receivedBytes: number) => v
     try {
       while (!isStopped && reader.pos + MAX_PREFIX_BYTES <= receivedBytes) {
         const tag = reader.uint32();
-        // Before the pairs there is only the header, which is length-delimited too.
+        // Only the response header, which is also length-delimited, may precede the pairs. Stop at any other field.
         isStopped = tag !== PAIR_TAG && (tag % 8 !== LENGTH_DELIMITED || decoded.pairs.length > 0);
         if (isStopped) return;
         const length = reader.uint32();

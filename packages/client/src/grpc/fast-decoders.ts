@@ -15,8 +15,8 @@ import type { Event } from '../generated/mvccpb/kv.ts';
 import { takeDecoded } from './early-pairs.ts';
 import { readPair } from './pair-decoder.ts';
 
-// Protobuf tags, named after their wire type and field number. A tag is the field number times 8, plus the wire type: 0
-// for a varint, 2 for a nested message.
+// Protobuf tags, named after their wire type and field number. A tag is `fieldNumber * 8 + wireType`. The wire type is
+// 0 for a varint, and 2 for a nested message.
 const VARINT_1 = 8;
 const VARINT_2 = 16;
 const VARINT_3 = 24;
@@ -101,7 +101,7 @@ function readRange(reader: BinaryReader, length: number): RangeResponse | null {
   return response;
 }
 
-/** Only ranges take the fast path. */
+/** Reads the result of one operation in a transaction. Only range responses take the fast path. */
 function readOperation(reader: BinaryReader, length: number): ResponseOp {
   const start = reader.pos;
   const value = length > 0 && reader.uint32() === MESSAGE_1 ? readRange(reader, reader.uint32()) : null;

@@ -17,8 +17,8 @@ export const COMPRESSED = 1;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Frames `message` followed by `rest` with gRPC's prefix: the compressed flag (always 0 here) and the big-endian
- * length.
+ * Builds a gRPC frame whose payload is `message` followed by `rest`. The frame header holds the compressed flag (always
+ * 0 here) and the big-endian length.
  */
 export function frameMessage(message: Uint8Array, rest: Uint8Array = NO_BYTES): Uint8Array {
   const length = message.length + rest.length;
@@ -31,7 +31,7 @@ export function frameMessage(message: Uint8Array, rest: Uint8Array = NO_BYTES): 
 }
 
 /**
- * Splits a byte stream into messages. Clients are not trusted, so it never holds more than one message of maximum size.
+ * Splits a byte stream into messages. Clients are not trusted, so the reader buffers at most one maximum-size message.
  */
 export class FrameReader {
   readonly #maxBytes: number;

@@ -1,6 +1,6 @@
 /**
- * Detects that the other end of an HTTP/2 connection is gone. A paused process, a machine without power or a cut cable
- * does not close its connections, and TCP may not notice for many minutes.
+ * Detects that the other end of an HTTP/2 connection is gone. A process pause, a power failure or a cut cable leaves
+ * the connection open, and TCP may not notice for many minutes.
  */
 import { GrpcCode, GrpcError } from './status.ts';
 
@@ -12,8 +12,8 @@ export interface KeepAliveTiming {
 }
 
 /**
- * Stays within etcd's default policy, which disconnects a client that pings more often than every 5 s, or without an
- * open call.
+ * The client's ping timing. It respects etcd's default policy: etcd disconnects clients that ping more often than every
+ * 5 s, or that ping with no call in flight.
  */
 export const CLIENT_TIMING: KeepAliveTiming = { everyMs: 6_000, withinMs: 3_000 };
 const MAX_INTERVAL_MS = 3_600_000;
@@ -30,8 +30,8 @@ export function clientTiming(server: string): KeepAliveTiming {
  * proposal A8). Returns the error for the calls that were in flight.
  */
 export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): GrpcError {
-  // Double this connection's interval, not the stored one, so that several connections closed together double it only
-  // once.
+  // Double this connection's interval, not the stored one. If the server closes several connections together, the
+  // interval then doubles only once.
   const nextMs = Math.max(slowedIntervals.get(server) ?? 0, Math.min(2 * everyMs, MAX_INTERVAL_MS));
   slowedIntervals.set(server, nextMs);
   const text = `the server rejected a ping interval of ${everyMs / 1_000} s and closed the connection: now pinging every ${nextMs / 1_000} s`;

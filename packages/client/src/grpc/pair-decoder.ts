@@ -1,6 +1,6 @@
 /**
- * Decodes key-value pairs twice as fast as the generated decoder, which creates a bigint for each number. Pairs of one
- * transaction have the same revision, so this decoder reuses the last bigint.
+ * Decodes key-value pairs twice as fast as the generated decoder, which creates a bigint for each number. Keys written
+ * by one transaction share a revision, so this decoder caches the last bigint.
  */
 import type { BinaryReader } from '@bufbuild/protobuf/wire';
 import { KeyValue } from '../generated/mvccpb/kv.ts';

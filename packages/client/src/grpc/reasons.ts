@@ -3,7 +3,10 @@ export const CERTIFICATE_REQUIRED_HINT = 'it asks for a certificate: provide a c
 export const TLS_CLOSED_HINT =
   'perhaps it does not trust the certificate of this client, which may be revoked, expired or from another CA: see the member’s log';
 
-/** Actionable explanations of failed TLS handshakes, by Node's error code. "It" is the peer. */
+/**
+ * Actionable explanations of failed TLS handshakes, by Node's error code. In each message, "it" refers to the remote
+ * side.
+ */
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [/^CERT_HAS_EXPIRED$/, 'its certificate has expired: replace it'],
   [/^CERT_NOT_YET_VALID$/, 'its certificate is not valid yet: compare the clocks of both machines'],

@@ -62,8 +62,8 @@ export function encodeGrpcMessage(message: string): string {
 }
 
 /**
- * Decodes `grpc-message`. An invalid encoding is returned unchanged, so that a decoding error does not mask the
- * original one.
+ * Decodes `grpc-message`. Returns the input unchanged if it is malformed, so that a decoding error does not mask the
+ * server's error.
  */
 export function decodeGrpcMessage(encoded: string): string {
   try {
@@ -76,8 +76,8 @@ export function decodeGrpcMessage(encoded: string): string {
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 };
 
 /**
- * Converts the header `grpc-timeout` to milliseconds, between 1 and the longest time that a timer supports. Returns
- * null if it is malformed.
+ * Converts the `grpc-timeout` header to milliseconds, clamped to the range that `setTimeout` supports. Returns null if
+ * the header is malformed.
  */
 export function parseGrpcTimeout(value: string): number | null {
   const match = /^(\d{1,8})([HMSmun])$/.exec(value);

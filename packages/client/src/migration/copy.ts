@@ -1,7 +1,7 @@
 /**
- * Copies a store to another cluster while programs still write to it. The copy compares both stores in key order and
- * writes only the differences, so it resumes after an interruption. It then follows the source's changes, and finishes
- * when a final comparison finds no differences.
+ * Copies a store to another cluster while programs still write to the source. The copy compares both stores in key
+ * order and writes only the differences, so it can resume after an interruption. It then follows the source's changes,
+ * and finishes when a final comparison finds no differences.
  */
 
 import type { BasicStore } from '../store/types.ts';
@@ -16,7 +16,10 @@ import { FENCE_KEY, Target } from './target.ts';
 import { Writer } from './writer.ts';
 
 export interface CopyOptions {
-  /** Follows new writes until this is aborted. Default: ends as soon as both stores are equal. */
+  /**
+   * The copy keeps replicating new writes until this signal is aborted. By default, it ends as soon as both stores are
+   * equal.
+   */
   readonly until?: AbortSignal | undefined;
   /** Interrupts the copy. A later call continues it. */
   readonly signal?: AbortSignal | undefined;
@@ -58,7 +61,7 @@ export interface CopyResult {
   readonly isQuiet: boolean;
 }
 
-/** Maximum comparisons that may still find differences after `until` is aborted. */
+/** Once the copy has stopped following the source, it fails if this many comparisons in a row find differences. */
 const MAX_COMPARISONS = 10;
 
 export async function copy(
@@ -132,7 +135,10 @@ class CopyJob {
     return comparison;
   }
 
-  /** Returns when `until` is aborted, or when changes may have been missed, so that the stores must be compared again. */
+  /**
+   * Replicates the source's changes until the signal `until` is aborted. Returns early if the watch may have missed
+   * changes; the caller must then compare the stores again.
+   */
   async #follow(revision: number, until: AbortSignal): Promise<void> {
     const watchController = new LinkedController(until, this.#context.signal);
     const changes = new PendingChanges();

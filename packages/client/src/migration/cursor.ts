@@ -5,8 +5,8 @@ import { type CallContext, retryTransient } from './retry.ts';
 const PAGE_BYTES = 1_000_000;
 const FIRST_PAGE_ENTRIES = 10;
 /**
- * Limits the entries per page, because large entries may follow small ones. A value can be up to 1.5 MB, and a response
- * up to 512 MB.
+ * A hard cap on the entries per page. The page length is estimated from the previous page, but large entries may follow
+ * small ones. A value can be up to 1.5 MB, and a response must fit in 512 MB.
  */
 const MAX_PAGE_ENTRIES = 250;
 

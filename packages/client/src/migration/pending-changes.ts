@@ -6,7 +6,7 @@ import type { KeyChange } from './comparison.ts';
 /** Maximum keys with buffered changes. Beyond that, backpressure pauses the watch. */
 const MAX_KEYS = 5_000;
 
-/** The newest change of each key, collected while earlier ones are being written. */
+/** Buffers changes while earlier ones are being written to the target. Keeps only the newest change per key. */
 export class PendingChanges {
   readonly #changes = new Map<string, KeyChange>();
   readonly #changeSignal = new WakeUpSignal();

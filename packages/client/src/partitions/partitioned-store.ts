@@ -189,8 +189,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   /**
-   * Fails the store when a repartition starts. Otherwise moved keys would seem to be missing, and writes would go to
-   * the wrong cluster.
+   * Watches the placement, and makes all later calls fail once a repartition starts. Otherwise moved keys would seem to
+   * be missing, and writes would go to the wrong cluster.
    */
   async #watchPlacement(placementRevision: number): Promise<void> {
     const { signal } = this.#endController;

@@ -37,7 +37,7 @@ export interface Placement<Store extends BasicStore> {
   readonly placedCount: number;
   /** During a repartition, the previous number of clusters. Otherwise null. */
   readonly before: number | null;
-  /** The revision of the last change of the placement, on the first cluster. */
+  /** The first cluster's revision when the placement last changed. */
   readonly revision: number;
 }
 
@@ -74,7 +74,10 @@ export async function endRepartition({ stores }: Placement<BasicStore>): Promise
   await writePlacement(await readClusterRecords(stores), {});
 }
 
-/** Writes the placement, updating the first cluster last. If this is interrupted, the next program completes it. */
+/**
+ * Writes the placement to all clusters. The cluster that stores the full list is updated last, so that the next program
+ * can complete an interrupted write.
+ */
 async function writePlacement(
   records: readonly ClusterRecord<BasicStore>[],
   move: Pick<PlacementRecord, 'before'>,

@@ -10,9 +10,9 @@ export function firstSegment(key: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns the index of a key's cluster by rendezvous hashing: the cluster with the highest hash of segment and index
- * wins. A new cluster therefore takes over only its own share of the segments. (Thaler and Ravishankar, Using
- * Name-Based Mappings to Increase Hit Rates, 1998.)
+ * Returns the index of a key's cluster by rendezvous hashing: the cluster with the highest `hash(firstSegment,
+ * clusterIndex)` wins. A new cluster therefore takes over only its own share of the segments. (Thaler and Ravishankar,
+ * Using Name-Based Mappings to Increase Hit Rates, 1998.)
  */
 export function partitionOf(key: Uint8Array, clusterCount: number): number {
   const hash = fnv1a(firstSegment(key));
@@ -27,7 +27,10 @@ export function partitionOf(key: Uint8Array, clusterCount: number): number {
   return partition;
 }
 
-/** Returns null if the keys of the span have more than one first segment, and so may be on several clusters. */
+/**
+ * Returns the index of a span's cluster. Returns null if the span covers several first segments, because it may then
+ * cover several clusters.
+ */
 export function partitionOfSpan({ from, to }: KeySpan, clusterCount: number): number | null {
   if (clusterCount === 1 || to === null || isOneKey(from, to)) return partitionOf(from, clusterCount);
   const slash = from.indexOf(SLASH);

@@ -14,8 +14,8 @@ const MAX_BATCH_KEYS = 100;
 const MAX_BATCH_BYTES = 1_000_000;
 
 /**
- * Rebalances keys onto the clusters that are new in the list. Stop all programs first: any that still run fail with
- * `Reset`. Keys with a lease are not moved, because their owners recreate them. If this is interrupted, call it again.
+ * Rebalances keys onto newly added clusters. Stop all programs that use the store first; otherwise they fail with
+ * `Reset`. Keys with a lease are not moved, because their owners recreate them. If the call is interrupted, repeat it.
  * Resolves with the number of moved keys.
  */
 export async function repartition(
@@ -73,8 +73,8 @@ async function raiseNewClusterRevisions(
 interface FencedCluster {
   readonly store: BasicStore;
   /**
-   * A condition that holds until the next round starts. Without it, a delayed write whose response was lost could
-   * overwrite newer data.
+   * A fencing condition that holds until the next round of moves starts. Without it, a delayed write from an earlier
+   * round could overwrite newer data.
    */
   readonly fence: Condition;
 }

@@ -10,13 +10,16 @@ import { systemClock } from '../support/clock.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 
 const ROOT = 'queues/';
-/** Maximum number of queues and unrelated key prefixes that discovery finds below `queues/`. */
+/** Discovery fails if it finds more than this many queues and unrelated key prefixes under `queues/`. */
 const MAX_DISCOVERED = 50_000;
 /** Maximum requests in flight. More would starve the program's own requests. */
 const CONCURRENCY = 8;
 /** Most gaps (unsearched key ranges) are empty, so they are read in batches. A transaction may have 128 operations. */
 const GAPS_PER_READ = 64;
-/** A gap with this many keys is split. That bounds the keys counted per discovered queue, which keeps discovery linear. */
+/**
+ * A gap with at least this many keys is split. Splitting limits how often the store counts the same keys, so discovery
+ * takes linear time.
+ */
 const GAP_SPLIT_THRESHOLD = 1_000;
 const LAST_ASCII = 0x7e;
 
@@ -78,8 +81,9 @@ export class Catalogue {
   }
 
   /**
-   * Finds all queues by repeatedly reading the first key that belongs to no known queue. A range read counts all keys
-   * in its range regardless of the limit, so the reads cover only the gaps between the key prefixes of known queues.
+   * Finds all queues by repeatedly reading the first key that belongs to no known queue. The reads cover only the gaps
+   * between the key prefixes (folders) of known queues. That matters because the store counts every key in a range,
+   * even with a limit of 1.
    */
   async #discover(): Promise<ReadonlySet<string>> {
     const names = new Set(this.#knownNames);
@@ -138,8 +142,8 @@ function decode(text: string): string {
 }
 
 /**
- * Returns the key prefix that can be skipped after finding a key that belongs to no queue. A prefix directly below
- * `queues/` is never skipped, because it may also hold a queue's keys.
+ * Given a key that belongs to no queue, returns the prefix that discovery can skip. A prefix directly under `queues/`
+ * is never skipped, because it may also hold a queue's keys.
  */
 function findUnrelatedFolders(key: string): readonly string[] {
   const folder = key.slice(0, key.lastIndexOf('/') + 1);
@@ -147,8 +151,8 @@ function findUnrelatedFolders(key: string): readonly string[] {
 }
 
 /**
- * Splits a gap at character position `position`, where the names differ. Without the split, the gap's keys would be counted
- * again for each queue that sorts before them.
+ * Splits a gap by the character at `position`, which is where the queue names start to differ. Without the split, the
+ * store would recount each key once for every queue that sorts before it.
  */
 function splitGap([from, to]: Gap, position: number): Gap[] {
   const starts = [from];

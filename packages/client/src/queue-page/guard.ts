@@ -30,8 +30,8 @@ export class RequestGuard {
   }
 
   /**
-   * An attacker can point a domain name at this server (DNS rebinding), but that works neither with an IP address nor
-   * over TLS.
+   * Guards against DNS rebinding, in which an attacker points a domain name at this server. IP addresses and TLS
+   * connections are immune, so they are always trusted.
    */
   #isTrustedHost({ hostname }: URL, { socket }: IncomingMessage): boolean {
     const isTls = 'encrypted' in socket && socket.encrypted === true;
@@ -40,8 +40,8 @@ export class RequestGuard {
   }
 
   /**
-   * Checks `Sec-Fetch-Site` or `Origin`, which scripts cannot set. Browsers send the former only over HTTPS and to
-   * loopback.
+   * Checks the `Sec-Fetch-Site` header, or else `Origin`. Scripts cannot set either. Browsers send `Sec-Fetch-Site`
+   * only to HTTPS and loopback URLs.
    */
   #isSameOrigin(host: URL, { headers }: IncomingMessage): boolean {
     const site = headers['sec-fetch-site'];

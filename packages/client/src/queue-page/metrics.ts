@@ -29,8 +29,8 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (queue: Counte
 ];
 
 /**
- * Returns a function that counts the jobs of each queue, and resolves with gauges in Prometheus's text format. Reuse
- * that function, because it caches the queues that it has found. It rejects with the store's errors, and each read has
+ * Returns a scrape function, which counts the jobs of each queue and resolves with gauges in Prometheus's text format.
+ * Reuse the function: it caches the queues that it has discovered. It rejects if a read from the store fails or exceeds
  * the store's `timeout`.
  */
 export function queueMetrics(

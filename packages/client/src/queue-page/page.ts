@@ -1,6 +1,7 @@
 /**
- * Handles the page's requests. All parameters are in the query string, and all links are query-only. The page can
- * therefore be mounted at any path, and never reads a body that the host application may already have consumed.
+ * Handles the queue dashboard's requests. All parameters are in the query string, and links consist only of a query. So
+ * the page can be mounted at any path. It also never needs the request body, which the host application may already
+ * have consumed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { QueueControl } from '../queue/control.ts';
@@ -36,8 +37,8 @@ export interface QueuePageOptions<Request extends IncomingMessage = IncomingMess
    */
   readonly allow: (request: Request, access: Access) => boolean | Promise<boolean>;
   /**
-   * Host names under which the page is reached without TLS, or through a proxy. IP addresses and `localhost` need no
-   * entry.
+   * The allowed `Host` names for requests that arrive without TLS or through a proxy. IP addresses and `localhost` are
+   * always allowed.
    */
   readonly hosts?: readonly string[] | undefined;
   /** Receives errors thrown by `allow`, and other errors that visitors must not see. Default: a process warning. */
@@ -48,7 +49,8 @@ export interface QueuePageOptions<Request extends IncomingMessage = IncomingMess
 const PAGE_SIZE = 50;
 
 /**
- * A button's action. Resolves with whether the job was found or, for a bulk action, with the number of affected jobs.
+ * A button's action. A single-job action resolves with whether the job was found. A bulk action resolves with the
+ * number of affected jobs.
  */
 type Action = (queue: QueueControl<unknown>, getParameter: (name: string) => string) => Promise<boolean | number>;
 
@@ -58,7 +60,8 @@ const BUTTON_ACTIONS: Readonly<Record<Button, Action>> = {
   cancel: (queue, getParameter) => queue.cancel(getParameter('id')),
   'retry-all': (queue) => queue.retryAll(),
   'discard-all': (queue) => queue.discardAll(),
-  // A missing age is the empty string, which is rejected. `undefined` would discard all jobs.
+  // A missing `age` parameter is passed as the empty string, which `discardAll` rejects. Passing `undefined` would
+  // discard all failed jobs.
   expire: (queue, getParameter) => queue.discardAll({ olderThan: getParameter('age') as Duration }),
   pause: (queue) => queue.pause().then(() => true),
   resume: (queue) => queue.resume().then(() => true),

@@ -34,7 +34,10 @@ interface QueueState {
   /** The jobs to list, or null to show only the counts. */
   readonly jobs: JobListing | null;
   readonly mayChange: boolean;
-  /** The result of the last action. It comes from the URL, so it only selects one of the page's own messages. */
+  /**
+   * The result of the last action. It comes from the URL and is untrusted, so it is used only to select a predefined
+   * message.
+   */
   readonly outcome: { readonly name: string; readonly count: number };
 }
 
@@ -278,8 +281,8 @@ function renderJobProgress(progress: unknown): Html {
 }
 
 /**
- * The handler reads no request body. The form's `enctype` is plain text because Fastify rejects the default one before
- * any handler runs.
+ * Renders a button as a form with no body; its parameters are in the URL. The `enctype` is plain text, because Fastify
+ * rejects the default encoding before any handler runs.
  */
 function renderButton(route: Route, name: Button, label: string, input: Readonly<Record<string, string>> = {}): Html {
   const action = buildUrl(route, { do: name, ...input });

@@ -1,6 +1,7 @@
 /**
- * Assigns the free concurrency slots of job groups to the first jobs of their backlogs. Any worker may do this, because
- * compare-and-swap resolves races.
+ * Admission gives a job one of its group's concurrency slots. A group is the set of jobs that share a `key`. Its jobs
+ * wait in a backlog, and are admitted in order as slots become free. Any worker may do this, because compare-and-swap
+ * resolves races.
  */
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
@@ -13,10 +14,12 @@ import type { QueueKeys } from './keys.ts';
 import { parseTimestamp, type SortKeyGenerator } from './sort-keys.ts';
 import { chunk, isEmpty, isUnchanged, packOperations, when } from './transactions.ts';
 
-/** Maximum jobs that one transaction admits, per group and in total. The rest are admitted after a further wake-up. */
+/**
+ * The maximum number of jobs that one transaction admits, per group and in total. A later transaction admits the rest.
+ */
 const MAX_ADMITTED_PER_GROUP = 32;
 const MAX_ADMITTED = 128;
-/** Each group needs three of a transaction's 128 reads. */
+/** A transaction may contain 128 reads, and each group needs three. */
 const GROUPS_PER_READ = 42;
 /** How often a group is polled while legacy jobs occupy its slots. */
 const LEGACY_POLL_MS = 500;
@@ -106,7 +109,7 @@ export class Admission {
         isDrained = false;
         break;
       }
-      // The job goes to the back of the index, so that groups are served round-robin (Q9).
+      // The job goes to the back of the index, so that groups are served round-robin (Q9 in SPEC.md).
       const admittedEntry = {
         ...entry,
         sortKey: this.#sortKeys.create(0),
@@ -130,8 +133,8 @@ export class Admission {
       );
     }
     if (slotsInUse === 0) {
-      // Wake up the legacy backlog, because legacy producers may have added jobs to this group that had to wait for the
-      // current layout's jobs.
+      // The group is now idle, so wake up its legacy backlog. Legacy producers may have added jobs there while jobs in
+      // the current storage layout held the slots.
       const legacyBacklog = { prefix: `${keys.legacy.backlog}${group}/` };
       operations.push(
         del(`${keys.slots}${group}`),

@@ -37,8 +37,8 @@ export class Alarm {
   }
 
   /**
-   * Waits for the next ring. The alarm keeps only the earliest requested time, so the loop must request later times
-   * again.
+   * Waits until the alarm rings. The alarm remembers only the earliest requested time, so after waking, the loop must
+   * call `ringIn` again for any later deadlines.
    */
   wait(): Promise<void> {
     return this.#wakeUp.wait();

@@ -65,7 +65,7 @@ export class AttemptRunner<T> {
 
   /**
    * Whether the claim itself may record the job as started. That is unsafe if jobs get only one attempt: after a worker
-   * crash, the job would be dead-lettered even if it never started (Q3).
+   * crash, the job would be dead-lettered even if it never started (Q3 in SPEC.md).
    */
   mayRecordStartWithClaim({ isSuspect }: JobEntry): boolean {
     return this.#maxAttempts > 1 || isSuspect === true;

@@ -1,11 +1,12 @@
 /**
- * A claim list holds the entries that a worker tried to claim in one transaction. It is immutable. Its subkeys:
+ * A claim list is an immutable record of the jobs that a worker tried to claim in one transaction. Later changes go in
+ * subkeys, where POSITION is a job's index in the list:
  *
- * - `POSITION`: the worker does not hold that job. Another worker was faster, or the job has left the list.
- * - `started/POSITION`: the job has started, if the claim itself did not record that.
+ * - `POSITION`: a marker that the worker does not hold the job. It lost the race, or the job has left the list.
+ * - `started/POSITION`: the job has started. Written only if the claim itself did not record the start.
  * - `progress/POSITION`: the job's last progress report.
  *
- * A job without a payload is finished. A finished job needs a marker only if it belongs to a group.
+ * A job whose payload has been deleted is finished. Such a job needs a marker only if it belongs to a group.
  */
 import { type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
@@ -27,7 +28,8 @@ import { when } from './transactions.ts';
 export interface ListedJob {
   readonly entry: JobEntry;
   /**
-   * Whether the claim also records the job as started, so that a worker crash uses up one of the job's attempts (Q3).
+   * Whether the claim also records the job as started. If so, a worker crash uses up one of the job's attempts (Q3 in
+   * SPEC.md).
    */
   readonly recordsStart: boolean;
 }
@@ -38,7 +40,10 @@ interface StoredList {
   readonly jobs: readonly (readonly [sortKey: string, fields: Partial<JobEntry>, isAnnounced: 0 | 1])[];
 }
 
-/** A job in a claim list that has no `POSITION` marker, so the worker still holds it unless its payload is gone. */
+/**
+ * A job in a claim list with no `POSITION` marker. The worker still holds the job, unless the job's payload has been
+ * deleted.
+ */
 export interface OpenClaim {
   readonly list: Entry;
   readonly position: number;

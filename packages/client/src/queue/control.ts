@@ -51,7 +51,8 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async get(id: string): Promise<JobDetails<T> | null> {
     checkName(id, 'A job');
-    // A failed job that is retried between the two reads is missed by both, so make a second pass.
+    // If a failed job is retried between the live-job lookup and the dead-letter lookup, both miss it. A second pass
+    // finds it.
     for (let pass = 0; pass < 2; pass++) {
       const {
         waiting: [waiting],
@@ -159,12 +160,13 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   /**
-   * Returns the jobs with this id, newest first. The result includes at most one legacy job, and only if it is waiting,
-   * because running legacy jobs cannot be changed.
+   * Returns the jobs with this id, newest first. The result includes at most one waiting legacy job. Running legacy
+   * jobs are omitted, because they cannot be changed.
    */
   async find(id: string, includeRunning: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();
-    // Workers convert legacy jobs concurrently, so legacy jobs must be read first or one could be missed.
+    // Read legacy jobs first. Workers convert them to the current layout concurrently, so the opposite order could miss
+    // a job.
     const legacy = mayBeLegacy ? await this.#legacy.findWaiting(id, this.#context.clock.wallMs()) : null;
     const { waiting, running } = await this.#lookup.find(id, includeRunning);
     return { waiting: legacy === null ? waiting : [...waiting, legacy], running };

@@ -1,4 +1,4 @@
-/** Counts the jobs of a queue, across all storage layouts and at one revision (Q11). */
+/** Counts the jobs of a queue, across all storage layouts and at one revision (Q11 in SPEC.md). */
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import { get } from '../store/operations.ts';
@@ -51,8 +51,8 @@ export async function countJobs(
   const firstLayoutKeys = new Set(firstLayoutEntries.map(({ key }) => key));
   const firstLayoutJobs = firstLayoutPrefixes(legacy.firstLayoutJobs, firstLayoutEntries);
   const firstLayoutRunning = firstLayoutJobs.filter((prefix) => firstLayoutKeys.has(`${prefix}claim`)).length;
-  // Backlog jobs count as ready while a wake-up (a request to admit more jobs of a group) is pending, because they
-  // could be admitted.
+  // A pending wake-up (a request to admit more jobs of a group) means that backlog jobs could be admitted, so they
+  // count as ready.
   const admissibleFolders = [
     ...(resultFor(keys.backlog).count > 0 ? [keys.wakeups] : []),
     ...(resultFor(legacy.wakeups).count > 0 ? [legacy.backlog] : []),

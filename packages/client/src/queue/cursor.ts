@@ -24,8 +24,9 @@ export interface PageRequest {
 }
 
 /**
- * Pages through a folder. A store counts all keys of a range, whatever the limit. So in a deep folder each read is
- * bounded to a time window after the previous page, and its cost does not grow with the backlog.
+ * Pages through a folder. The store counts all keys in a range, even if the read has a limit. In a deep folder, the
+ * cursor therefore bounds each read to a time window that follows the previous page. This keeps the cost of a read
+ * independent of the backlog's size.
  */
 export class FolderCursor {
   readonly #folder: string;

@@ -1,6 +1,6 @@
 /**
- * The main loop of a worker while it has one registration. It claims jobs for the free slots and acks finished jobs, in
- * transactions called rounds (see `rounds.ts`).
+ * A worker's main loop, which lasts as long as one registration. It claims jobs for the free slots and acks finished
+ * jobs. Each of its transactions is called a round (see `rounds.ts`).
  */
 import { ClientError } from '../support/error.ts';
 import { Alarm } from './alarm.ts';
@@ -20,18 +20,18 @@ import { takeBatch } from './transactions.ts';
  * transaction.
  */
 const ACK_DELAY_MS = 50;
-/** The index polling interval of a worker that has free slots but finds nothing to claim. */
+/** How often a worker polls the ready index if it has free slots but finds nothing to claim. */
 const POLL_MS = 250;
 /** The byte budget for the acks of one round. The rest of a request is for claims and admissions. */
 const ROUND_ACK_BUDGET_BYTES = 400_000;
 /** The budgeted size of an ack, excluding its error and its record. This limits a round to 125 acks. */
 const ACK_BYTES = 3_200;
 /**
- * The budgeted size of a dead letter. This limits a round to 25 of them, because each adds a condition that counts
- * toward the transaction's operation limit.
+ * The budgeted size of a dead letter. This limits a round to 25 dead letters. Each one adds a condition, and conditions
+ * count toward the transaction's operation limit.
  */
 const DEAD_LETTER_BYTES = 16_000;
-/** Index entries to read per wanted job and per worker. */
+/** A worker reads `wantedCount * workerCount * INDEX_OVERREAD_FACTOR` entries from the ready index. */
 const INDEX_OVERREAD_FACTOR = 1.25;
 const MIN_CLAIM_MS = 10;
 
@@ -71,8 +71,8 @@ export class Dispatcher<T> {
   }
 
   /**
-   * Must be called when the queue may have been resumed, because the index view dropped the entries that could not be
-   * claimed during the pause.
+   * Must be called whenever the queue may have been resumed. It resets the local view of the ready index, which dropped
+   * the entries that could not be claimed during the pause.
    */
   onResumed(): void {
     this.#index.reset();
@@ -180,8 +180,8 @@ export class Dispatcher<T> {
     const isRoundFull =
       this.#pendingAcks.length > 0 ||
       acks.some((ack) => estimateAckBytes(ack) > ROUND_ACK_BUDGET_BYTES * this.#batchScale);
-    // Skip jobs that this round acks: a stale index view can list a job that the round requeues, and a transaction must
-    // not both put and delete a key.
+    // Do not claim jobs that this round also acks. A stale view of the index may list a job that the round requeues,
+    // and a transaction must not both put and delete the same key.
     const candidates = isRoundFull ? [] : chosen.filter(({ entry }) => !ackedJobs.has(entry.job));
     const unrecordedStarts = this.#slots
       .takeUnrecordedStarts()
@@ -191,8 +191,8 @@ export class Dispatcher<T> {
       const claims = await this.#rounds.commit({ acks, unrecordedStarts, candidates, isStopping: signal.aborted });
       this.#averageRoundMs += (context.clock.monotonicMs() - startedMs - this.#averageRoundMs) / 4;
       this.#index.remove(candidates);
-      // Jobs that finish within one round trip leave no time to read the next index page afterwards, so prefetch the
-      // page.
+      // Prefetch the next index page if the jobs are expected to finish within one round trip. Reading it afterwards
+      // would leave the slots idle.
       const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#averageRoundMs);
       const [jobs] = await Promise.all([
         this.#rounds.loadPayloads(claims),

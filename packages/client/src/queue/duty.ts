@@ -10,7 +10,7 @@ import type { QueueKeys } from './keys.ts';
 import type { Registration } from './registry.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 
-/** The state that a worker's components share while it has one registration. */
+/** The state that a worker's components share for the lifetime of one registration. */
 export interface WorkerScope {
   readonly context: RecipeContext;
   readonly keys: QueueKeys;

@@ -6,13 +6,13 @@ import type { Entry, Priority } from '../store/types.ts';
 import type { QueueKeys } from './keys.ts';
 import { extractSortKey, parseDueMs, parseTimestamp } from './sort-keys.ts';
 
-/** Longer ids and keys are hashed, so that their size cannot make a worker's transaction too large (Q10). */
+/** Longer ids and keys are hashed, so that they cannot make a worker's transaction too large (Q10 in SPEC.md). */
 const MAX_NAME_LENGTH = 512;
 /** An entry records its payload's size only if the payload has at least this length. */
 export const SMALL_PAYLOAD_BYTES = 10_000;
 /**
- * Payloads of at least this length are padded, so that `add` rejects a job that would be too large to dead-letter with
- * its error.
+ * Payloads of at least this length are padded to reserve space for an error. `add` thus rejects up front any job that
+ * would later be too large to dead-letter.
  */
 const LARGE_PAYLOAD_BYTES = 200_000;
 const PADDING_BYTES = 14 * MAX_ERROR_LENGTH;
@@ -30,7 +30,7 @@ export interface StoredJobOptions {
 export interface Payload extends StoredJobOptions {
   /** The job's id. It is stored in the payload only if it was too long for the payload's key. */
   readonly id: string;
-  /** The span that added the job, in the format of W3C Trace Context. */
+  /** The tracing span in which the job was added, in W3C Trace Context format. */
   readonly trace?: string | undefined;
   readonly value: unknown;
 }
@@ -40,8 +40,8 @@ export interface NewJob extends Omit<Payload, 'value'> {
   /** The value as JSON. */
   readonly json: string;
   /**
-   * The name of a converted legacy job's group slot. The legacy rescuer searches payloads for this name. `turn` is the
-   * stored field name.
+   * For a job converted from a legacy layout, the name of the group slot that it holds. The legacy rescuer searches
+   * payloads for this name. `turn` is the stored field name.
    */
   readonly turn?: string | undefined;
 }
@@ -49,7 +49,7 @@ export interface NewJob extends Omit<Payload, 'value'> {
 /** Everything that workers need to schedule a job without reading its payload. */
 export interface JobEntry {
   readonly sortKey: string;
-  /** JOB in `keys.ts`: the encoded id and the original sort key, which together are unique. */
+  /** The job's unique path (JOB in `keys.ts`), made of its encoded id and its original sort key. */
   readonly job: string;
   readonly priority?: StoredJobOptions['priority'];
   /** GROUP in `keys.ts`: the job's `key` option, encoded. */
@@ -58,7 +58,7 @@ export interface JobEntry {
   readonly limit?: number | undefined;
   /** Whether the job holds one of its group's concurrency slots. */
   readonly isAdmitted?: true | undefined;
-  /** When the job joined its group's backlog. It is cleared when the job gets a new sort key after its admission. */
+  /** When the job joined its group's backlog. Set on admission, and cleared if the job later gets another sort key. */
   readonly joinedMs?: number | undefined;
   /**
    * The name of the job's group slot, if it was admitted in the second legacy layout. `turn` is the stored field name.
@@ -153,7 +153,7 @@ export function withSortKey(entry: JobEntry, sortKey: string): JobEntry {
   return { ...entry, sortKey, joinedMs: undefined };
 }
 
-/** Returns the time at which a job became due, so that its wait includes the time in its group's backlog. */
+/** Returns the time at which a job started waiting. Time spent in its group's backlog counts as waiting. */
 export function waitingSinceMs({ sortKey, joinedMs }: Pick<JobEntry, 'sortKey' | 'joinedMs'>): number {
   return joinedMs ?? parseTimestamp(sortKey);
 }
@@ -183,7 +183,10 @@ export function putEntry(folder: string, entry: JobEntry): Operation {
   return put(`${folder}${entry.sortKey}`, text === '{}' ? '' : text);
 }
 
-/** Stores an entry among the delayed jobs or in the ready index. A job with a group must be delayed or admitted. */
+/**
+ * Stores an entry among the delayed jobs or in the ready index. If the job belongs to a group, it must either be
+ * delayed or already hold a slot.
+ */
 export function putWaiting(keys: QueueKeys, entry: JobEntry): Operation {
   return putEntry(parseDueMs(entry.sortKey) > 0 ? keys.delayed : keys.lane(entry.priority), entry);
 }

@@ -1,9 +1,9 @@
 /**
  * How jobs join a group (the jobs that share a `key`) and release its concurrency slots. `admission.ts` assigns free
- * slots to the group's backlog.
+ * slots to the group's backlog. A wake-up is a stored request to run that admission.
  *
- * Invariant: whenever a group has both a backlog and a free slot, a wake-up key (a stored request to admit more jobs)
- * exists or an admitted job is unfinished. Some worker will therefore run the admission (Q8).
+ * Invariant: if a group has both a backlog and a free slot, then either a wake-up exists or an admitted job is still
+ * unfinished. In both cases, some worker will run the admission (Q8).
  */
 import { type Comparison, key, type Operation, put } from '../store/operations.ts';
 import { type JobEntry, putEntry } from './entries.ts';
@@ -14,8 +14,8 @@ import { when } from './transactions.ts';
 /** The maximum value of `add`'s `concurrency` option. */
 export const MAX_GROUP_LIMIT = 100;
 /**
- * The prefix of a stored slot count. It sorts after the digits, so a comparison can distinguish this format from that
- * of the second legacy layout.
+ * The prefix of a stored slot count. It sorts after the digits, so a value comparison can tell this format from the
+ * legacy one.
  */
 const SLOTS_PREFIX = 'n';
 
@@ -29,7 +29,7 @@ export interface WakeUp {
 
 /**
  * Legacy workers read the same key as a comma-separated list of slots. The commas make that list look full, so that
- * legacy workers admit no jobs concurrently (Q6).
+ * legacy workers admit no jobs concurrently (Q6 in SPEC.md).
  */
 export function putSlotsInUse(keys: QueueKeys, group: string, count: number): Operation {
   return put(`${keys.slots}${group}`, `${SLOTS_PREFIX}${count}${','.repeat(MAX_GROUP_LIMIT - 1)}`);
@@ -58,7 +58,8 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   const markBacklogged = put(`${keys.backlogMarkers}${group}`, '');
   const wakeUp = putWakeUp(keys, sortKeys.create(0), { group, released: 0 });
   const isLegacy: Comparison = { ...(slotsKey.is(SLOTS_PREFIX) as Comparison), result: 'less' };
-  // If other jobs are waiting, either no slot is free or an admission is already pending.
+  // A wake-up is needed only if the backlog is empty. Otherwise either no slot is free or an admission is already
+  // pending.
   const mayHaveFreeSlot = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
   const admitOperations = [
     putSlotsInUse(keys, group, 1),

@@ -7,9 +7,9 @@
  * - `later/delayed/SORT_KEY`: the entry of a job that waits for its due time.
  * - `later/wakeups/SORT_KEY`: asks the scheduler to admit more jobs of a group.
  * - `backlog/GROUP/SORT_KEY`: the entry of a job that waits for a slot of its group.
- * - `backlogged/GROUP`: exists while that backlog may have entries. Each add rewrites it, so transactions compare this key, not the range.
+ * - `backlogged/GROUP`: exists while that backlog may have entries. Every append rewrites it, so it acts as the backlog's version.
  * - `moved/JOB`: the job's sort key, if it is no longer the one in JOB. `errors/JOB`: its last error.
- * - `claims/WORKER/LIST/`: entries that a worker has claimed (`claims.ts`). They must outlive its lease.
+ * - `claims/WORKER/LIST/`: entries that a worker has claimed (`claims.ts`). They outlive the worker's lease.
  * - `rounds/WORKER`: the sequence number of the worker's last transaction, attached to its lease.
  * - `permits/PER/LEASE`: the permits of the rate limit whose period is PER.
  *

@@ -22,7 +22,10 @@ import { enqueue } from './new-jobs.ts';
 import { isDueNoLater, type SortKeyGenerator } from './sort-keys.ts';
 import { getWithLimits, isUnchanged, takeBatch, when } from './transactions.ts';
 
-/** Minimum size charged per job in a batch, so that two reads per job stay within a transaction's 128 operations. */
+/**
+ * Each job counts as at least this many bytes in a batch. That caps the batch's length, so that two reads per job fit
+ * within a transaction's 128 operations.
+ */
 const MIN_READ_BYTES = 2 * SMALL_PAYLOAD_BYTES;
 
 /** Maximum jobs per removal. Each needs up to five of a transaction's 128 operations. */
@@ -163,8 +166,8 @@ export class JobLookup {
   }
 
   /**
-   * Reads the payloads. Finished jobs are missing from the result. With `keysOnly`, only a job's presence in the result
-   * is meaningful.
+   * Reads the payloads of the jobs. Finished jobs are omitted. With `keysOnly`, the result shows only which jobs still
+   * exist, and its values must not be used.
    */
   async loadViews(entries: readonly JobEntry[], keysOnly = false): Promise<ReadonlyMap<JobEntry, JobView>> {
     const { payloads, errors } = this.#keys;
@@ -197,13 +200,15 @@ export class JobLookup {
     const [keys, sortKeys] = [this.#keys, this.#sortKeys];
     const entry = parseEntry(stored);
     const conditions = [isUnchanged(stored.key, stored)];
-    // Wake the group even if this job has no slot, because it may have blocked a later job with a higher limit.
+    // Trigger an admission for the group even if this job holds no slot. It may have blocked a later job with a higher
+    // concurrency limit.
     const leaveOperations = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
     const view = toJobView(entry);
     const reschedule = (afterMs: number): Removal => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
       const movedEntry = withSortKey(entry, sortKeys.create(afterMs));
-      // A job whose backoff is cut short keeps its slot, or the later jobs of its group would overtake it (Q5).
+      // A job keeps its group slot if it is rescheduled to an earlier time, for example to skip a backoff. Otherwise
+      // later jobs of its group would overtake it (Q5 in SPEC.md).
       if ((entry.isAdmitted || entry.turn !== undefined) && isDueNoLater(movedEntry.sortKey, entry.sortKey)) {
         return {
           conditions,

@@ -32,8 +32,9 @@ export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
 }
 
 /**
- * Legacy workers see only the second layout. However, queueing behind the group's existing backlog takes precedence,
- * whichever layout holds it (Q5).
+ * Whether the job must be stored in the legacy layout. If its group already has a backlog, the job uses that backlog's
+ * layout, to preserve the group's order (Q5 in SPEC.md). Otherwise it uses the legacy layout if legacy workers are
+ * running, because they can read no other.
  */
 function needsLegacyLayout(job: QueuedJob, probeHits: ProbeHits): boolean {
   if (probeHits.size === 0) return false;
@@ -92,7 +93,7 @@ export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[]
   return operations;
 }
 
-/** Stores the entries of jobs that have no slot. A delayed job joins its group when it is due. */
+/** Stores the entries of jobs that hold no concurrency slot. A delayed job joins its group only once it is due. */
 export function enqueue(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: readonly JobEntry[]): Operation[] {
   const groups = Map.groupBy(entries, ({ group, sortKey }) => (parseDueMs(sortKey) > 0 ? undefined : group));
   return [...groups].flatMap(([group, groupEntries]) =>

@@ -1,7 +1,7 @@
 /**
- * Avoids head-of-line blocking when many delayed jobs become due together (Q8). The scheduler promotes jobs in due-time
- * order, one small batch per transaction. Reading is much faster than promoting, so a scan picks out the jobs to
- * promote ahead of the rest.
+ * Avoids head-of-line blocking when many delayed jobs become due together (Q8 in SPEC.md). The scheduler promotes due
+ * jobs to ready in due-time order, one small batch per transaction. Reading is much faster than promoting, so this
+ * module scans ahead and picks the jobs to promote first.
  */
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import type { Entry } from '../store/types.ts';
@@ -14,8 +14,8 @@ const PAGE_SIZE = 2_000;
 const MAX_PAGES = 25;
 const MAX_EXPEDITED = 512;
 /**
- * Per priority, the maximum number of expedited jobs that need no group slot. Retries and ungrouped jobs count
- * separately.
+ * The maximum number of expedited jobs per priority, among those that need not join a group. The limit applies
+ * separately to retries and to ungrouped jobs.
  */
 const MAX_PER_LANE = 128;
 

@@ -106,8 +106,8 @@ export class JobPermits {
   }
 
   /**
-   * Revokes the slice's lease once its permits no longer count. If the store closes first, the lease expires a little
-   * later.
+   * Revokes the slice's lease once its permits no longer count against the limit. If the store closes first, the lease
+   * expires on its own a little later.
    */
   async #expire(slice: Slice): Promise<void> {
     const { context } = this.#scope;

@@ -130,8 +130,8 @@ export class Producer {
   }
 
   /**
-   * Builds one step for all jobs, because a transaction may write a group's keys only once. The new step replaces the
-   * step built by the previous add.
+   * Builds a single step that stores all jobs added to the transaction so far, because a transaction may write a
+   * group's keys only once. Each call to `add` replaces the previous step.
    */
   #buildStep({ jobs, probeHits }: TransactionAdds): Step {
     const { keys, sortKey } = jobs[0] as QueuedJob;
@@ -152,13 +152,14 @@ export class Producer {
   }
 
   /**
-   * Gives a grouped job a new sort key at commit time, so that it sorts after the jobs of any transaction whose writes
-   * the current transaction has read (Q5).
+   * Gives a grouped job a new sort key at commit time. This preserves causal order: if this transaction has read
+   * another transaction's writes, its jobs sort after that transaction's jobs (Q5 in SPEC.md).
    */
   #assignCommitSortKey(job: QueuedJob): QueuedJob {
     const dueMs = parseDueMs(job.sortKey);
     if (job.key === undefined || dueMs > this.#context.clock.wallMs()) return job;
-    // A job whose delay has passed stays delayed, because the workers' clocks decide when it is due (Q7).
+    // Keep the job delayed even if its delay has passed by the local clock. The workers' clocks decide when it is due
+    // (Q7).
     return { ...job, sortKey: this.#sortKeys.create(dueMs > 0 ? 1 : 0) };
   }
 
@@ -285,7 +286,8 @@ export class Producer {
       }
       if (soleIdKey === null)
         operations.push(put(markerKey, first.sortKey, { lease: await this.#markerLease.get(signal) }));
-      // etcd checks its quota only if a transaction has a top-level put, so the last operation, a put, is not nested.
+      // Keep the last operation, which is a put, at the top level. etcd checks its quota only if a transaction has a
+      // top-level put.
       const success = [...packOperations(operations.slice(0, -1)), ...operations.slice(-1)];
       const allConditions = [...conditions, ...layoutConditions(batch, probeHits)];
       try {

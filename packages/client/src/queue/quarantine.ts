@@ -1,12 +1,15 @@
 /**
- * Quarantines poison jobs. A job whose worker died may have caused the crash. If it crashes another worker on its last
- * attempt, that worker's other jobs each lose an attempt too. The last attempt therefore never shares a worker with
- * another crashed job, and runs alone if that delays other jobs only briefly (Q8 in SPEC.md).
+ * Quarantines poison jobs. If a worker dies, any of its jobs may have caused the crash. Should such a suspect crash
+ * another worker, that worker's other jobs each lose an attempt too. So a suspect's last attempt never shares a worker
+ * with another suspect. It also runs alone, as long as other jobs are delayed only briefly (Q8 in SPEC.md).
  */
 import type { JobEntry } from './entries.ts';
 import type { Candidate } from './ready-index.ts';
 
-/** How long a worker drains its jobs before a quarantined attempt, and how long it then claims nothing else. */
+/**
+ * Before a quarantined attempt, a worker drains its other jobs for up to this long. Once the attempt starts, the worker
+ * claims nothing else for the same time.
+ */
 export const QUARANTINE_MS = 700;
 
 export type Lanes = readonly (readonly Candidate[])[];
@@ -39,8 +42,8 @@ export function applyQuarantine(
   const quarantinedJob = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
   if (quarantinedJob === undefined || heldJobs.some(hasCrashed))
     return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
-  // The worker of rank 0 drains its jobs to make room. The other workers wait longer, and take over if rank 0 cannot
-  // claim the job.
+  // The first worker in the registry (rank 0) drains its jobs to make room. The others wait longer, and take over if it
+  // cannot claim the job.
   const waitMs = heldJobs.length === 0 ? 0 : quarantinedJob.firstSeenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
   if (waitMs > 0) return { lanes: rank === 0 ? [] : allowedLanes, retryInMs: waitMs };
   return { ...(hasFreeSlot ? { exclusiveJob: quarantinedJob } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };

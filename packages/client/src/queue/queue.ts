@@ -16,12 +16,12 @@ import type { Replacements } from './replacements.ts';
 import { SortKeyGenerator } from './sort-keys.ts';
 
 const ADD_TIMEOUT_MS = 5_000;
-/** Maximum adds of one `addAll` in flight, which is enough to fill several transactions. */
+/** The maximum number of concurrent adds per `addAll` call. It is enough to fill several transactions. */
 const MAX_ADDS_IN_FLIGHT = 500;
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;
 /**
- * Maximum total length of the values in flight. This is backpressure: each job's timeout runs while it waits behind the
- * others.
+ * The maximum total JSON length of the values in flight. Without this backpressure, a job could time out while it waits
+ * behind the others.
  */
 const MAX_LENGTH_IN_FLIGHT = 2_000_000;
 

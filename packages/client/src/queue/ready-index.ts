@@ -17,10 +17,10 @@ const MAX_LIVE_ENTRIES = 600;
 /** How long a page stays cached if this worker claims nothing from it. */
 const PAGE_TTL_MS = 50;
 /**
- * Stores are slow to skip tombstones, so a read of a lane (the ready jobs of one priority) starts at a floor: the
- * lane's first entry at the last read, or this many milliseconds ago if that is earlier. Requeued jobs and jobs from
- * producers with slow clocks can sort below the floor, so the whole index is also read periodically, and always before
- * the worker goes idle (Q8).
+ * Stores are slow to skip tombstones, so reads of a lane (the ready jobs of one priority) do not start at its
+ * beginning. They start at a floor, `min(oldest entry of the last read, now - FLOOR_MARGIN_MS)`. Requeued jobs and jobs
+ * from producers with slow clocks can sort below the floor. So the whole index is also read periodically, and always
+ * before the worker goes idle (Q8 in SPEC.md).
  */
 const FLOOR_MARGIN_MS = 1_000;
 const MIN_FULL_READ_INTERVAL_MS = 500;
@@ -38,7 +38,7 @@ export interface Candidate {
 interface Lane {
   readonly cursor: FolderCursor;
   floorMs: number;
-  /** Whether the last page ended before the lane did. */
+  /** Whether the lane has entries beyond the last page that was read. */
   hasMore: boolean;
 }
 
@@ -67,8 +67,7 @@ export class ReadyIndex {
   }
 
   /**
-   * Returns the known entries of each lane in order, from the highest priority down to the first lane that was not read
-   * completely.
+   * Returns the known entries of each lane, highest priority first. Stops after the first lane that has unread entries.
    */
   lanes(): readonly (readonly Candidate[])[] {
     const sortedCandidates = [...this.#candidates.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -99,7 +98,7 @@ export class ReadyIndex {
   }
 
   /**
-   * Adds an entry that this worker has probably just written. If the write did not apply, claiming the entry fails
+   * Adds an entry that this worker has just tried to write. If the write did not apply, claiming the entry fails
    * harmlessly.
    */
   insert(key: string, revision: number, entry: JobEntry): void {

@@ -15,8 +15,8 @@ import { folderEnd, type QueueKeys } from './keys.ts';
  */
 export const STOPPING = 'stopping';
 /**
- * Delay before a worker takes over a maintenance task (see `duty.ts`) from the worker of rank 0, so that workers rarely
- * collide.
+ * Maintenance tasks (see `duty.ts`) normally fall to the first worker in the registry (rank 0). The others wait at
+ * least this long before taking over, so that workers rarely collide.
  */
 const STANDBY_MS = 150;
 const STANDBY_PER_RANK_MS = 25;
@@ -102,7 +102,7 @@ export class Registration {
     return this.#state.has(name);
   }
 
-  /** Keeps the fields up to date until `leave`. */
+  /** Watches the registry, and keeps `rank`, `workerCount` and `isPaused` up to date until `leave()` is called. */
   watch(listener: RegistryListener): void {
     const keys = this.#keys;
     const { workers, legacy, paused } = keys;

@@ -27,9 +27,9 @@ export class Replacements {
   }
 
   /**
-   * Resolves with true if no job with the id was waiting. Calls for one id or group run in order, and a burst of calls
-   * for one id stores only the last job. Coalesced calls share one signal, so a call with its own signal or timeout
-   * must not be coalesced.
+   * Adds the job, replacing any waiting jobs with its id. Resolves with true if there were none. Calls for the same id
+   * or group run in order. A burst of calls for one id is coalesced, so only its last job is stored. Coalesced calls
+   * share one signal, so a call with its own signal or timeout must not be coalesced.
    */
   async run(job: AddRequest, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
     const orderingKeys = [job.idKey, groupKey(job)].filter((name) => name !== null);
@@ -69,7 +69,8 @@ export class Replacements {
         unlessAborted(control.find(job.id, false), signal),
       );
       if (waiting.length > MAX_REMOVALS_PER_TXN) {
-        // The newest jobs stay until the replacement is stored.
+        // One transaction cannot remove them all. Remove the older jobs first, and keep the newest until the
+        // replacement is stored.
         const { conditions, operations } = mergeRemovals(waiting.slice(MAX_REMOVALS_PER_TXN));
         await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
         continue;

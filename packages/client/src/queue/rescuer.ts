@@ -21,7 +21,7 @@ interface ClaimLayout {
   readonly requeueAll: (listRange: RangeResult) => Promise<readonly Operation[]>;
 }
 
-/** Returns the alarm to ring when a worker has left. */
+/** Starts the rescuer. Ring the returned alarm whenever a worker leaves the registry. */
 export function startRescuer(scope: WorkerScope): Alarm {
   const { claims, workers, legacy } = scope.keys;
   const layouts: readonly ClaimLayout[] = [

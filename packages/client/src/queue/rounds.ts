@@ -1,7 +1,7 @@
 /**
- * Performs all writes of a worker during one registration. A *round* is one transaction that acknowledges finished jobs
- * and claims new jobs. Rounds are sequential and numbered, so each round commits at most once, no matter how often it
- * is retried, and no round commits after the registration is gone.
+ * Performs all of a worker's writes during one registration. A *round* is one transaction that acks finished jobs and
+ * claims new ones. Rounds are sequential and numbered, so each commits at most once, however often it is retried. No
+ * round can commit after the registration is gone.
  */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
@@ -155,7 +155,10 @@ export class RoundWriter {
     return when([isNotPaused], packOperations([...listOperations, ...claims]));
   }
 
-  /** Builds the writes that dead-letter jobs. An earlier dead letter with the same id is not overwritten (Q1). */
+  /**
+   * Builds the writes that move jobs to the dead-letter list. An earlier dead letter with the same id is not
+   * overwritten (Q1 in SPEC.md).
+   */
   async #buildDeadLetters(acks: readonly Ack[]): Promise<{ conditions: Condition[]; operations: Operation[] }> {
     const { context, keys, sortKeys, registration } = this.#scope;
     const deadLetters = acks.flatMap(({ claim, outcome }) =>

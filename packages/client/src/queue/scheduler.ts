@@ -1,5 +1,6 @@
 /**
- * Promotes delayed jobs when they are due, and handles wake-ups: keys that ask for more jobs of a group to be admitted.
+ * Moves delayed jobs to the ready index when they are due. Also handles wake-ups, which are stored requests to admit
+ * more jobs from a group's backlog.
  */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
@@ -15,16 +16,16 @@ import { extractSortKey, parseDueMs } from './sort-keys.ts';
 import { chunk, isUnchanged, packOperations } from './transactions.ts';
 
 /**
- * Maximum delayed jobs per transaction. Each job adds a condition, and nested transactions need the rest of the 128
- * operations.
+ * The maximum number of delayed jobs promoted per transaction. Each job adds a condition. The rest of the 128-operation
+ * limit is reserved for nested transactions.
  */
 const MAX_PROMOTIONS = 64;
 const MAX_WAKE_UPS = 40;
-/** How far ahead a read looks, which is also an idle scheduler's polling interval. */
+/** Each read also covers jobs that become due within this time. It is also an idle scheduler's polling interval. */
 const LOOKAHEAD_MS = 60_000;
 /**
- * Minimum pause between two scans for overdue jobs. The pause is also at least twice the scan's duration, so that the
- * cost of a burst stays linear.
+ * The minimum pause between two scans for overdue jobs. The pause is also at least twice as long as the last scan, so
+ * that promoting a burst of due jobs still takes linear time.
  */
 const MIN_SCAN_PAUSE_MS = 500;
 
@@ -70,7 +71,7 @@ class Scheduler {
       delayed.length > 0 && this.#commitOnce(delayed, this.#buildPromotions(delayed)),
       wakeUps.length > 0 && this.#handleWakeUps(wakeUps),
     ]);
-    // Another worker committed first, so this worker yields again for its standby delay (see `duty.ts`).
+    // Another worker committed first. Returning 0 makes this worker wait out its standby delay again (see `duty.ts`).
     if (!commitResults.includes(true)) return 0;
     if (delayed.length === MAX_PROMOTIONS) await this.#expedite();
     return 'again';

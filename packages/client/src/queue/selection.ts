@@ -54,8 +54,8 @@ export function selectJobs(
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
     const liveDelayMs = Math.min(MAX_STEAL_DELAY_MS, claimLatencyMs * Math.log2(1 + distance));
-    // This delay is uncapped, because a cap would make all workers compete for the same jobs whenever the store is
-    // slow. The delay does not apply to free slots, which steal immediately.
+    // The delay without a live view is uncapped: a cap would make all workers compete for the same jobs whenever the
+    // store is slow. A worker with free slots skips this delay, and steals immediately.
     const pagedDelayMs = STEAL_AFTER_MS + 2 * claimLatencyMs * distance;
     return candidate.firstSeenMs + (hasLiveView ? liveDelayMs : pagedDelayMs) - nowMs;
   };

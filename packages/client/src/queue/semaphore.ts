@@ -26,7 +26,7 @@ export class Semaphore {
     try {
       await unlessAborted(promise, signal);
     } catch (error) {
-      // A permit that was handed over at the same moment goes to the next waiter.
+      // If this waiter was given a permit just as it was aborted, pass the permit on.
       if (!this.#waiters.delete(resolve)) this.#release();
       throw error;
     }

@@ -3,7 +3,10 @@ import { grantLease } from '../recipes/shared/leases.ts';
 import type { Lease } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
 
-/** Maximum uses of one lease, because its expiry deletes all its keys in one step. */
+/**
+ * The maximum number of times that one lease is handed out. When a lease expires, the store deletes all its keys in one
+ * step, so their number must be bounded.
+ */
 const MAX_USES = 1_000;
 
 /** Shares one lease between many keys that should expire at about the same time. */

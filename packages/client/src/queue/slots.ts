@@ -13,8 +13,8 @@ import type { Demand } from './selection.ts';
 /** A worker prefetches about this much work, so that short jobs share a transaction. */
 const PREFETCH_MS = 100;
 /**
- * With a slow store, a worker prefetches enough work for this many round trips. It prefetches again when half of the
- * jobs are left, and that half must last through the three requests needed to claim more.
+ * If the store is slow, a worker prefetches enough work for this many round trips. It refills when half of the jobs are
+ * left. That half must last for three round trips, which is what claiming more jobs takes.
  */
 const PREFETCH_ROUNDS = 6;
 const MAX_PREFETCH_MS = 250;
@@ -48,8 +48,8 @@ export class Slots<T> {
   #exclusiveUntilMs = 0;
   #averageJobMs = 0;
   /**
-   * Jobs finished since prefetched jobs were last released. The prefetch limit grows with this count, because a single
-   * short job is a poor estimate.
+   * The number of jobs that have finished since prefetched jobs were last released. The prefetch limit grows with this
+   * count, because one short job says little about the typical duration.
    */
   #sampleCount = 0;
 
@@ -125,7 +125,7 @@ export class Slots<T> {
 
   add(jobs: readonly ClaimedJob[]): void {
     const sinceMs = this.#clock.monotonicMs();
-    // A job that the claim already recorded as started must start first (Q3).
+    // A job that the claim already recorded as started must start first (Q3 in SPEC.md).
     const rank = ({ job }: HeldJob): number =>
       job.recordsStart ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
     this.#prefetched.push(...jobs.map((job) => ({ job, sinceMs })));

@@ -9,7 +9,7 @@ import type { Clock } from '../support/clock.ts';
 const TIME_DIGITS = 15;
 const COUNTER_DIGITS = 5;
 const PROCESS_DIGITS = 8;
-/** How far a clock can be set back without changing the order of its jobs. */
+/** How far the producer's clock can jump backwards without reordering its jobs. */
 const MAX_CLOCK_REWIND_MS = 60_000;
 const GOLDEN_RATIO_32 = 0x9e3779b9;
 

@@ -26,9 +26,9 @@ export function when(
 }
 
 /**
- * Nests n operations in √n unconditional transactions. etcd limits the total length of the operation lists along any
- * nesting path to 128 (--max-txn-ops). Packing uses little of that budget, and leaves the rest for operations that are
- * themselves nested.
+ * Packs n operations into √n unconditional nested transactions. etcd adds up the lengths of the operation lists along
+ * each nesting path, and limits the sum to 128 (--max-txn-ops). Packing uses only 2√n of that budget, which leaves room
+ * for operations that nest further.
  */
 export function packOperations(operations: readonly Operation[]): readonly Operation[] {
   if (operations.length <= MAX_FLAT_OPERATIONS) return operations;

@@ -21,9 +21,9 @@ import { Slots } from './slots.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 
 /**
- * Maximum workers of one store that register concurrently. Starting a worker takes about ten requests. Without a limit,
- * starting a thousand workers causes timeouts and delays keep-alives, so workers lose their leases and have to start
- * over.
+ * The maximum number of workers per store that may register concurrently. Starting a worker takes about ten requests.
+ * Without a limit, a thousand starting workers would cause timeouts and late keep-alives. They would then lose their
+ * leases and have to start over.
  */
 const MAX_REGISTERING = 16;
 const semaphoresByStore = new WeakMap<RecipeContext['store'], Semaphore>();
@@ -57,7 +57,7 @@ export class Worker<T> {
     );
   }
 
-  /** Resolves when the program's signal is aborted or the store closes, and the running jobs have ended. */
+  /** Runs until the caller's signal aborts or the store closes. Resolves once the running jobs have ended. */
   async run(): Promise<void> {
     try {
       await trackPendingWork(this.#queue.context, this.#work());

@@ -9,7 +9,10 @@ import { listAndWatch, type RangeState } from './shared/list-and-watch.ts';
 
 /** The key prefix of all registered services. */
 export const SERVICES_PREFIX = 'services/';
-/** How often the list is re-evaluated while it still includes services whose keys are gone. */
+/**
+ * After an outage, services stay listed for a while even if their keys are gone. This is how often such a list is
+ * rechecked.
+ */
 const RECHECK_MS = 1_000;
 
 /** Yields all entries of the span immediately, and again after each change. A slow reader skips states. */
@@ -51,7 +54,10 @@ class Services extends Map<string, Entry> {
   readonly #probe: HealthProbe;
   readonly #registeredServices: RangeState;
 
-  /** `previous` holds services that stay listed even if missing, until they have had time to register again. */
+  /**
+   * `previous` holds the services from before an outage. They stay listed even if their keys are gone, until they have
+   * had time to register again.
+   */
   constructor(probe: HealthProbe, previous: Iterable<readonly [string, Entry]>, registered: RangeState) {
     super([...previous, ...registered]);
     this.#probe = probe;

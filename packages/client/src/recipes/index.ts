@@ -29,7 +29,7 @@ type CrossPartitionRecipe = 'transact' | 'follow';
 export type RoutedRecipe = Exclude<keyof Store, keyof BasicStore | CrossPartitionRecipe | symbol>;
 
 interface Route {
-  /** The key whose cluster runs the recipe: its first argument (`name`), or a fixed prefix. */
+  /** The key that selects the recipe's cluster: either the recipe's first argument (`'name'`), or a fixed prefix. */
   readonly routingKey: 'name' | `${string}/`;
   /** Whether the recipe returns a promise, so that routing errors must become rejections. */
   readonly isAsync: boolean;

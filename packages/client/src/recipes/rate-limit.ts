@@ -13,8 +13,8 @@ import { waitForChange } from './shared/list-and-watch.ts';
 import { isDirectChild } from './shared/waiter.ts';
 
 /**
- * How long a permit counts against the limit beyond the window `per`, to cover the time between its reservation and its
- * use.
+ * A permit counts against the limit for `per + MARGIN_MS`. The margin covers the time between reserving the permit and
+ * using it.
  */
 const MARGIN_MS = 1_000;
 
@@ -44,7 +44,10 @@ export interface Reservation {
 
 export class SharedRateLimit implements RateLimit {
   readonly #context: RecipeContext;
-  /** The limit's key prefix. The permits are its direct children. Deeper keys belong to limits with nested names. */
+  /**
+   * The rate limit's key prefix. Its direct children are the permits. Deeper keys belong to other rate limits, as with
+   * the names `a` and `a/b`.
+   */
   readonly #name: string;
   readonly #prefix: string;
   readonly #limit: number;
@@ -132,9 +135,9 @@ export class SharedRateLimit implements RateLimit {
   }
 
   /**
-   * Writes the permits and counts all permits in the same transaction. A compare-and-swap on the range would conflict
-   * with writes by any limit whose name is nested under this one. Resolves with null if another process won the race,
-   * or the response came too late.
+   * Writes the permits optimistically, and counts all permits in the same transaction. A compare-and-swap on the range
+   * would not do: it would also conflict with rate limits whose names are nested under this one. Resolves with null if
+   * another process won the race, or if the response came too late.
    */
   async #tryReserve(permits: number, signal: AbortSignal): Promise<Reservation | null> {
     const requestedAt = new Moment(this.#context.clock);

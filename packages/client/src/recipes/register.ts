@@ -18,7 +18,7 @@ import { closeLease, DEFAULT_TTL_MS, grantLease } from './shared/leases.ts';
 import { listAndWatch, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
 import { WakeUpSignal } from './shared/wake-up-signal.ts';
 
-/** How long beyond the TTL a process waits for a previous incarnation's registration to expire. */
+/** A restarted process waits for its old registration to expire. By default, it waits up to `ttl + EXPIRY_GRACE_MS`. */
 const EXPIRY_GRACE_MS = 5_000;
 const UPDATE_TIMEOUT_MS = 5_000;
 

@@ -161,7 +161,10 @@ class WatchedValue<T> implements Value<T> {
     for (const reader of this.#readers) reader.set(this.#value);
   }
 
-  /** Throws if `parse` rejects the value, because a newer version of the program may have written it. */
+  /**
+   * Throws `Conflict` if `parse` rejects the stored value. It must not be overwritten, because a newer version of the
+   * program may have written it.
+   */
   #parseOrThrow(entry: Entry | null): T {
     if (entry === null) return this.#options.initial;
     try {

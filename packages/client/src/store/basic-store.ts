@@ -31,7 +31,7 @@ import type {
   TxnResult,
 } from './types.ts';
 
-/** Converting this many entries blocks the event loop for a few milliseconds. */
+/** The number of entries converted per event-loop iteration. This many take a few milliseconds. */
 const ENTRIES_PER_TICK = 5_000;
 
 /** A comparison as transports receive it: the entry field named by `target` is compared with `value`. */

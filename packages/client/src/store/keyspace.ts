@@ -1,7 +1,7 @@
 /** Prepends a store's prefix to keys, and encodes key ranges as etcd does. */
 import { bytes, type KeySpan, prefixRangeEnd } from './operations.ts';
 
-/** etcd reads a single zero byte as "unbounded" at the end of a range. It is also the smallest key. */
+/** A single zero byte is the smallest key. As the end of a range, however, etcd takes it to mean "unbounded". */
 const ZERO_BYTE = new Uint8Array([0]);
 const NO_BYTES = new Uint8Array(0);
 const EMPTY_RANGE: KeyRange = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };

@@ -25,7 +25,7 @@ type Target =
  */
 export type Comparison = Condition & { readonly span: KeySpan; readonly result: 'equal' | 'greater' | 'less' } & Target;
 
-/** Several comparisons that a program passes on as one condition. */
+/** Several comparisons that appear to the caller as a single condition. */
 interface Conjunction extends Condition {
   readonly all: readonly Comparison[];
 }

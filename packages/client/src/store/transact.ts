@@ -57,7 +57,8 @@ export async function transact<T>(
     }
     slowestAttemptMs = Math.max(slowestAttemptMs, remainingAtStartMs - remainingMs());
     const waitMs = backoff.nextDelayMs();
-    // Give up early, because an attempt that times out during its commit has an unknown outcome.
+    // Give up if there is not enough time for another attempt. A timeout during the commit would leave the outcome
+    // unknown.
     if (waitMs + slowestAttemptMs >= remainingMs()) throw conflictError(timeoutMs);
     await clock.sleep(waitMs, signal);
   }
@@ -69,8 +70,8 @@ function conflictError(timeoutMs: number): ClientError {
 }
 
 /**
- * Creates an error that names the transaction's total timeout, whereas `cause` names only the time left for one
- * request.
+ * Creates an error that reports the transaction's total timeout. The message of `cause` reports only the time that was
+ * left for one request.
  */
 function timeoutError(timeoutMs: number, cause: ClientError): ClientError {
   const effect =
@@ -87,7 +88,7 @@ class Attempt implements Transaction {
   readonly #requestOptions: () => RequestOptions;
   /** Revision that all reads see. The first read determines it. */
   #snapshotRevision: Promise<number> | null = null;
-  /** Whether a compaction removed that revision before the last read. */
+  /** Whether a read failed because the snapshot revision had been compacted. */
   #isCompacted = false;
   /**
    * One condition for each key or range that was read. They are deduplicated, because the number of conditions per

@@ -1,4 +1,7 @@
-/** The public types of a store, which is a Polder or etcd cluster, and of the recipes built on it. */
+/**
+ * The public types of a store (a Polder or etcd cluster) and of its recipes: locks, elections, queues and other
+ * higher-level features.
+ */
 import type { Condition, Operation } from './operations.ts';
 
 export type Bytes = string | Uint8Array;
@@ -69,7 +72,7 @@ export type Change =
 
 export interface Lease extends AsyncDisposable {
   readonly id: bigint;
-  /** Aborted before the lease can expire. */
+  /** Aborted when the lease is lost, or shortly before it could expire on the server. */
   readonly lost: AbortSignal;
   close(): Promise<void>;
 }
@@ -78,7 +81,7 @@ export interface Lease extends AsyncDisposable {
 export interface LockHandle extends AsyncDisposable {
   /** A fencing token: higher than that of every earlier holder. */
   readonly token: number;
-  /** Aborted before the lease can expire. */
+  /** Aborted when ownership is lost, or shortly before its lease could expire on the server. */
   readonly signal: AbortSignal;
   /** The fencing condition. A transaction that includes this condition fails once ownership is lost. */
   readonly held: Condition;
@@ -88,7 +91,7 @@ export interface LockHandle extends AsyncDisposable {
 export interface Value<T> extends AsyncIterable<T>, AsyncDisposable {
   readonly value: T;
   readonly revision: number;
-  /** False if the value may be stale: 10 s have passed without a response from a member that has a leader. */
+  /** False if the value may be stale, because no member with a leader has responded for 10 s. */
   readonly isCurrent: boolean;
   update(change: (value: T) => T): Promise<T>;
   close(): Promise<void>;
@@ -112,7 +115,9 @@ export interface Job<T> {
   readonly held: Condition;
   /** An operation that acks the job atomically with the other writes of a transaction. */
   readonly done: Operation;
-  /** Stores the job's progress, which `running` and `get` return. It may be any JSON-serializable value. */
+  /**
+   * Stores the job's progress, which may be any JSON-serializable value. `queue.running()` and `queue.get()` return it.
+   */
   report(progress: unknown): Promise<void>;
   /** Requeues the job with this delay once the handler returns. The attempt is not counted. */
   postpone(duration: Duration): void;
@@ -153,8 +158,8 @@ export interface WorkOptions<T = unknown> extends ConcurrencyAlias {
   /** Time limit of each attempt. When it expires, `job.signal` is aborted and the attempt fails. Default: no limit. */
   readonly timeout?: Duration | undefined;
   /**
-   * Returns the delay before a failed job is retried, or null to dead-letter it immediately. With undefined, the
-   * default applies: exponential backoff with jitter, from 1 s up to an hour.
+   * Returns the delay before a failed job is retried, or null to dead-letter the job immediately. Return undefined for
+   * the default: exponential backoff with jitter, from 1 s up to an hour.
    */
   readonly retry?: ((error: unknown, attempt: number) => Duration | null | undefined) | undefined;
   /** Called after each attempt, for logs and alerts. */
@@ -288,7 +293,7 @@ export interface Queue<T> {
    * if there is no such job.
    */
   cancel(id: string, options?: { readonly running?: boolean | undefined }): Promise<boolean>;
-  /** Sets a waiting job's due time to `after` from now. Resolves with false if no such job is waiting. */
+  /** Makes a waiting job due once the delay `after` has passed. Resolves with false if no such job is waiting. */
   reschedule(id: string, options: { readonly after: Duration }): Promise<boolean>;
   /** Stops all workers from claiming jobs until `resume`. Jobs can still be added, and running jobs finish. */
   pause(): Promise<void>;
@@ -419,8 +424,8 @@ export interface BasicStore {
 export interface Store extends BasicStore, AsyncDisposable {
   /**
    * Runs an optimistic transaction: `work` reads from one snapshot, and its writes commit only if nothing that it read
-   * has changed. On a conflict, `work` runs again. With `once`, the client finds out after a lost response whether the
-   * transaction committed, so that it commits at most once.
+   * has changed. On a conflict, `work` runs again. The `once` option handles lost responses: the client finds out
+   * whether the transaction committed, and retries only if it did not.
    */
   transact<T>(
     work: (t: Transaction) => Promise<T>,
@@ -445,8 +450,8 @@ export interface Store extends BasicStore, AsyncDisposable {
     options?: RequestOptions & { readonly ttl?: Duration | undefined; readonly holders?: number | undefined },
   ): Promise<LockHandle>;
   /**
-   * Campaigns in an election, and runs `work` each time this process becomes leader. Resolves when `work` returns while
-   * the process still leads, or when `signal` is aborted. `value` is what `leader` reports to others.
+   * Campaigns in an election, and runs `work` each time this process becomes leader. Resolves once `work` returns
+   * without having lost leadership, or once `signal` is aborted. Other processes can read `value` with `leader()`.
    */
   lead(
     name: string,

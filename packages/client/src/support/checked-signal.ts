@@ -1,6 +1,6 @@
 /**
- * Returns the controller's signal, patched to call `check` whenever its state is read. After a process pause, user code
- * may run before overdue timers fire, and `check` can then abort the signal in time.
+ * Returns the controller's signal, patched to call `check` whenever the signal's state is read. After a process pause,
+ * user code may run before overdue timers fire. `check` can then abort the signal before that code sees a stale state.
  */
 export function checkedSignal(controller: AbortController, check: () => void): AbortSignal {
   const { signal } = controller;

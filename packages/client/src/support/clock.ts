@@ -49,8 +49,8 @@ export function yieldToEventLoop(): Promise<void> {
 }
 
 /**
- * A point in time. Elapsed time is the maximum of both clocks, because the monotonic clock may stand still while the
- * machine is suspended, and the wall clock may be set back.
+ * A stopwatch that starts when it is created. It reads both the monotonic and the wall clock, and reports the larger
+ * elapsed time. The monotonic clock may stand still while the machine is suspended, and the wall clock may be set back.
  */
 export class Moment {
   readonly #clock: Clock;

@@ -29,7 +29,7 @@ export interface ErrorDetails {
   readonly isContended?: true;
 }
 
-/** Every error that this package throws. */
+/** The class of all errors that this package throws. */
 export class ClientError extends Error {
   override readonly name = 'ClientError';
   readonly code: ErrorCode;
@@ -73,7 +73,7 @@ export function wrongArgument(name: string, value: unknown, expected: string, us
   return misuseError(`${name} must be ${expected}, but is ${describeType(value)}. Usage: ${usage}`);
 }
 
-/** Describes the type of a value, with its article. */
+/** Describes the type of a value for an error message, such as "a string" or "an array". */
 export function describeType(value: unknown): string {
   if (value === undefined || value === null) return value === null ? 'null' : 'missing';
   if (typeof value !== 'object') return value === '' ? 'empty' : `a ${typeof value}`;

@@ -1,12 +1,12 @@
 /**
- * The controllers that are linked to each signal. They share one listener, because `addEventListener` compares a new
- * listener with all existing ones: thousands of watches would block the event loop for seconds.
+ * The controllers linked to each signal. They share one listener, because `addEventListener` takes time linear in the
+ * number of listeners. With one listener each, thousands of watches would block the event loop for seconds.
  */
 const linksBySignal = new WeakMap<AbortSignal, SignalLink>();
 
 /**
- * An `AbortController` that also aborts when one of the given signals does, until it is released. `AbortSignal.any`
- * cannot be released, so it would leak memory on signals that live as long as the process.
+ * An `AbortController` that also aborts when any of the given signals does. `release()` unlinks it from them.
+ * `AbortSignal.any` has no way to unlink, so it would leak memory on long-lived signals.
  */
 export class LinkedController extends AbortController {
   readonly #links: readonly SignalLink[];

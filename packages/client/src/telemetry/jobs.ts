@@ -1,6 +1,6 @@
 /**
- * Reports job adds and attempts to OpenTelemetry, if the program has an SDK. Names follow the semantic conventions for
- * messaging.
+ * OpenTelemetry spans and metrics for adding and running jobs. They are recorded only if the program has registered an
+ * SDK. Names follow the semantic conventions for messaging.
  */
 import type { Histogram, MeterProvider, Span, SpanKind, SpanStatusCode } from '@opentelemetry/api';
 import type { AttemptResult } from '../store/types.ts';
@@ -25,8 +25,8 @@ const histograms = new WeakMap<
 >();
 
 /**
- * Runs `add` or `addAll` in a producer span. The span is active meanwhile, so `activeTraceparent` returns it as the creation context that is
- * stored with each job. `run` gets no span if the program has no SDK.
+ * Runs `add` or `addAll` in a producer span. The span is active during the call, so each job stores it as its creation
+ * context (see `activeTraceparent`). If the program has no SDK, `run` receives undefined.
  */
 export function inSendSpan<T>(queue: string, run: (span: SendSpan | undefined) => Promise<T>): Promise<T> {
   const tracer = openTelemetry().trace?.getTracer('@polder/client');

@@ -55,10 +55,15 @@ export interface CallTrace {
   onAttempt(member: { readonly host: string; readonly port: number } | undefined): void;
 }
 
-/** This name belongs to the same version of the semantic conventions as `rpc.system`. */
+/**
+ * The span attribute for the gRPC status. Its name comes from the same version of the semantic conventions as
+ * `rpc.system`.
+ */
 const STATUS_CODE = 'rpc.grpc.status_code';
 
-/** Runs a call such as `/etcdserverpb.KV/Put`. Without an SDK there is no span and no metadata. */
+/**
+ * Runs a gRPC call, such as `/etcdserverpb.KV/Put`, in a client span. Without an SDK there is no span and no metadata.
+ */
 export function withSpan<T>(method: string, run: (trace: CallTrace | undefined) => Promise<T>): Promise<T> {
   const { trace } = openTelemetry();
   return trace === undefined ? run(undefined) : runInSpan(trace, method, run);

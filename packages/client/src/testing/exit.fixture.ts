@@ -1,4 +1,7 @@
-/** A program that connects and never closes its store. argv: an address, and whether it also waits for a change. */
+/**
+ * A program that connects and never closes its store. Usage: `ADDRESS [waits]`. With `waits`, it also waits for a watch
+ * event.
+ */
 import { connect } from '../transport/grpc/connect.ts';
 
 const [address = '', mode = ''] = process.argv.slice(2);

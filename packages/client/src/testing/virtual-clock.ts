@@ -66,7 +66,7 @@ export class VirtualClock implements TimerClock {
     return this.#wallMs;
   }
 
-  /** Uniform in [0, 1), by mixing a counter (Steele et al., SplitMix, 2014, at 32 bits). */
+  /** Returns a uniform value in [0, 1). Uses a 32-bit variant of SplitMix (Steele et al., 2014). */
   random(): number {
     this.#seed = (this.#seed + 0x9e3779b9) >>> 0;
     let mixed = this.#seed;
@@ -117,8 +117,8 @@ export class VirtualClock implements TimerClock {
       }
       this.#scheduleTick();
     };
-    // A `nextTick` from a microtask runs after all microtasks, and is faster than an event-loop iteration. The
-    // occasional iteration lets the test runner stop a test that never ends.
+    // A `nextTick` scheduled from a microtask runs after all microtasks, and is faster than `setImmediate`. An
+    // occasional `setImmediate` yields to the event loop, so that the test runner can time out a test that never ends.
     if (++this.#firedCount % TIMERS_PER_ITERATION === 0) setImmediate(fire);
     else queueMicrotask(() => process.nextTick(fire));
   }

@@ -1,6 +1,6 @@
 /**
  * A single-member server in virtual time, with the real state machine, watches and leases. Each client has its own
- * simulated process and connection, which tests can pause, partition and inject faults into.
+ * simulated process and connection. Tests can pause the process, partition it, or inject faults into its requests.
  */
 import {
   encodeKvRequest,
@@ -103,8 +103,12 @@ export class VirtualServer {
 }
 
 /**
- * The fault injected into one request. `lateEffect`: the caller gets `Unknown`, and the request is applied later.
- * `silence`: the request is dropped.
+ * The fault injected into one request:
+ *
+ * - `refused`: the request is rejected with `NoLeader`.
+ * - `lostAnswer`: the request is applied, but the caller gets `Unknown`.
+ * - `lateEffect`: the caller gets `Unknown`, and the request is applied later.
+ * - `silence`: the request is dropped.
  */
 export type Fault = 'none' | 'refused' | 'lostAnswer' | 'lateEffect' | 'silence';
 
@@ -236,7 +240,7 @@ export class VirtualProcess implements EmbeddedMember {
   }
 
   async #call<T>(request: MemberRequest, { signal, timeoutMs = 5_000 }: Limits, execute: () => T): Promise<T> {
-    // Code that has killed its own process keeps running until it blocks here.
+    // A simulated process that has killed itself keeps running until its next request, which blocks here forever.
     if (this.#isKilled) await this.#pause;
     if (signal?.aborted === true) throw injectedError('Aborted', 'notApplied');
     const { promise: interruption, reject } = Promise.withResolvers<never>();

@@ -1,4 +1,7 @@
-/** Distributes seeds to threads. Each idle thread claims the next chunk of seeds. */
+/**
+ * Runs a campaign: one scenario over many seeds, spread across threads. Each idle thread claims the next chunk of
+ * seeds.
+ */
 import { addReports, type CampaignReport, type FoundViolation, reproducibleViolations } from '@polder/core/simulation';
 import type { ScenarioSource } from '../scenarios.ts';
 import { Interrupted, type WorkerThread } from '../threads/worker-thread.ts';
@@ -45,7 +48,9 @@ export class Campaign {
     return this.#wasInterrupted;
   }
 
-  /** Why the search ended early, for example because a seed could not run. Earlier results are still in `progress`. */
+  /**
+   * Why the campaign ended early, for example because a seed could not run. Earlier results are still in `progress`.
+   */
   get failure(): Error | null {
     return this.#failure;
   }

@@ -1,6 +1,6 @@
 /**
- * Formats the evidence of a search over many seeds: what it checked and covered, and any defects of the scenario
- * itself.
+ * Formats the evidence that a hunt gathered: which properties it checked, how much it covered, and any defects in the
+ * scenario itself.
  */
 import { type CampaignReport, measureCoverageGrowth, vacuityWarnings } from '@polder/core/simulation';
 import { formatCount } from '../duration.ts';

@@ -23,7 +23,7 @@ import { buildReportPage } from './report-page.ts';
 export interface WrittenFinding extends Omit<Finding, 'report' | 'size'> {
   readonly violation: FoundViolation;
   readonly file: string;
-  /** The report of a run of the trace, or null if that run was interrupted or failed. */
+  /** The report from replaying the trace, or null if the replay was interrupted or failed. */
   readonly report: RunReport | null;
   readonly size: Finding['size'] | 'interrupted';
 }
@@ -31,7 +31,10 @@ export interface WrittenFinding extends Omit<Finding, 'report' | 'size'> {
 export interface FindingsOptions {
   readonly source: ScenarioSource;
   readonly directory: string;
-  /** Whether to save a trace for each violated rule. Otherwise only the lowest failing seed gets one. */
+  /**
+   * Whether to save a trace for each violated invariant (rule). Otherwise only the trace of the lowest failing seed is
+   * saved.
+   */
   readonly savesTracePerRule: boolean;
   /** The wall-clock time limit for shrinking one trace. */
   readonly shrinkLimitMs: number;
@@ -110,7 +113,8 @@ export class Findings {
     let [trace, runs, progress] = [original, 0, ''];
     const progressLine = new ProgressLine(terminal, () => progress);
     try {
-      // A smaller trace may make the scenario crash or hang. The second pass then explains the best trace so far.
+      // A shrink candidate may make the scenario crash or hang. In that case, a second pass skips shrinking and only
+      // explains the best trace so far.
       for (const forMs of [shrinkLimitMs, 0]) {
         try {
           const finding = await this.#withThread(thread, (liveThread) =>

@@ -16,7 +16,7 @@ export interface HuntResult {
   readonly report: CampaignReport;
   /** The wall-clock duration. */
   readonly realSeconds: number;
-  /** The number of threads, or null for merged parts that ran elsewhere. */
+  /** The number of threads, or null if the result was merged from shards that ran elsewhere. */
   readonly threads: number | null;
   readonly interrupted: boolean;
   readonly findings: readonly WrittenFinding[];
@@ -24,7 +24,10 @@ export interface HuntResult {
   readonly failure?: string;
 }
 
-/** Campaigns with fewer seeds do not fail if an expected event never occurred. */
+/**
+ * A campaign fails if an expected event (a `sometimes` coverage point) never occurred, but only if it ran at least this
+ * many seeds.
+ */
 export const MIN_SEEDS_FOR_COVERAGE = 100;
 
 /** Returns the expected events that never occurred, if the campaign had enough seeds. */
@@ -101,7 +104,10 @@ export function formatFinding(
   ].join('\n');
 }
 
-/** Formats a shrunk run: the violated invariant, the events that led to it, and the history with its faults. */
+/**
+ * Formats a shrunk run: the violated invariant, the events that led to the violation (`story`), and the history with
+ * its faults.
+ */
 export function formatShrunkRun(
   { trace, report, story, runs, size }: Pick<WrittenFinding, 'trace' | 'report' | 'story' | 'runs' | 'size'>,
   violation: Pick<FoundViolation, 'rule' | 'sentence'>,

@@ -55,7 +55,7 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
   );
   terminal.data(flags.json === true ? formatHuntJson(result) : formatHuntSummary(result));
   if (part !== undefined) terminal.progress(formatMergeAdvice(part, flags));
-  // A single part may miss expected events that other parts reach.
+  // Coverage is not checked per shard (part): an expected event may occur only in other shards.
   const missedEvents = part === undefined ? findMissedExpectations(result.report) : [];
   return result.report.violations.length > 0 || missedEvents.length > 0 ? ExitCode.failure : ExitCode.ok;
 }
@@ -163,8 +163,8 @@ class Hunt {
    */
   #selectViolations(report: CampaignReport, earlierFailingSeeds: ReadonlySet<number>): readonly FoundViolation[] {
     const violations = reproducibleViolations(report);
-    // An earlier session may have ended before it had shrunk a trace. The HTML report is written last, so it marks
-    // completion.
+    // An earlier session may have ended before it had shrunk a trace. The HTML report is written last, so its existence
+    // shows that shrinking has finished.
     const isUnexplained = (violation: FoundViolation): boolean => {
       const file = this.#findings.tracePath(violation);
       return !earlierFailingSeeds.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));

@@ -75,7 +75,7 @@ function selectParts(files: readonly PartFile[]): { selected: PartFile[]; proble
     files.filter((other) => campaignKey(other) === campaignKey(file));
   const campaignFiles = files.map(filesOfSameCampaign).reduce((max, each) => (each.length > max.length ? each : max));
   const first = campaignFiles[0] as PartFile;
-  // A part that ran twice counts once, with the file that has more seeds.
+  // If a part ran twice, keep only the file that covers more seeds.
   const selected = [...new Set(campaignFiles.map(({ part }) => part.index))].map((index) =>
     campaignFiles
       .filter(({ part }) => part.index === index)
@@ -130,7 +130,8 @@ function formatProblems(
 }
 
 /**
- * Returns a command that reproduces the first violation, because the traces may be on machines that no longer exist.
+ * Returns a command that reproduces the first violation from its seed. The traces may be on machines that no longer
+ * exist.
  */
 function formatRerunHint({ violations }: CampaignReport, { scenario }: PartFile): string[] {
   const [first] = violations;

@@ -41,7 +41,7 @@ export function parsePartFlag(text: string): PartSelector {
   );
 }
 
-/** Throws a `CommandError` if the campaign cannot be split like this. */
+/** Computes the seed range of one part. Throws a `CommandError` if the campaign cannot be split into `count` parts. */
 export function resolvePart(
   { index, count }: PartSelector,
   { from, seeds }: Partial<SeedSpan> & Pick<SeedSpan, 'from'>,

@@ -1,4 +1,4 @@
-/** Embeds a run in the HTML report template of `polder lab`, which opens without a server. */
+/** Builds a standalone HTML report by embedding a run in the report template of `polder lab`. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deflateSync } from 'node:zlib';
@@ -22,9 +22,11 @@ export function buildReportPage({ trace, report, steps, hints }: ReportedRun): s
   if (template === null) return null;
   const { members, history, violation } = report;
   const name = `${trace.scenario}, seed ${trace.seed}`;
+  // The template defines these keys. `told` is a run given as a list of steps, `broken` is the violation that the trace
+  // recorded, and `unplayed` lists steps that could not be replayed.
   const replayedRun = { name, members, steps, history, violation, unplayed: [], broken: trace.violation };
   const content = JSON.stringify({ shown: { told: replayedRun }, hints, link: '' });
-  // Base64 cannot close the script element that contains it.
+  // Base64 is safe to embed, because it cannot contain a closing script tag.
   return template.replace(PLACEHOLDER, () => `${deflateSync(content).toString('base64')}</script>`);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Instrumentation that is preloaded into the simulated service during `--init`. It reports the registered routes, and
- * the environment variables and body fields that the service reads. Reports are lines on stdout.
+ * Instrumentation that is preloaded into the simulated service during `--init`. It reports which routes the service
+ * registers, and which environment variables and request body fields it reads. Each report is one line on stdout.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { type AgentReport, type DeclaredRoute, REPORT_PREFIX } from './report.ts';
@@ -101,8 +101,8 @@ function watchEnvironment(): void {
 }
 
 /**
- * Reports reads of missing body fields. The request bodies that `--init` generates end with a tab, which distinguishes
- * them from other JSON.
+ * Reports whenever the service reads a field that the request body lacks. The bodies that `--init` generates end with a
+ * tab, which distinguishes them from other JSON.
  */
 function watchBodies(): void {
   const trackReads = (value: unknown, path: readonly string[]): unknown => {
@@ -142,8 +142,8 @@ function toJsonSchema(schema: unknown): unknown {
 }
 
 function watchExpress({ application, Router }: Express): void {
-  // Record mounts as they happen, because an Express layer keeps its mount path only as a matcher, and a mounted
-  // application only in a closure.
+  // Record mounts as they happen, because they cannot be recovered later. An Express layer compiles its mount path to a
+  // matcher, and hides a mounted application in a closure.
   const mountPaths = new WeakMap<object, string>();
   const mountedApps = new WeakMap<object, object>();
   const getRouter = (app: object): ExpressRouter =>

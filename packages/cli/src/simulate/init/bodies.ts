@@ -23,8 +23,8 @@ const MISSING_FIELD =
   /required property '(\w+)'|"(\w+) (?:must|should) |"(?:\\")?(\w+)(?:\\")? is (?:a )?required|\\?"path\\?":[\s\\n]*\[[\s\\n]*\\?"(\w+)\\?"[\s\\n]*\]/g;
 
 /**
- * Sends an empty body, and adds the fields that the service reads or reports as missing, until there are no more. A new
- * field starts as an object, so that reads of nested fields are detected.
+ * Infers a request body, starting from an empty one. Each round sends the body, then adds the fields that the service
+ * tried to read or reported as missing. A new field starts as an object, so that reads of nested fields are detected.
  */
 export async function inferBody(send: Send): Promise<Fields> {
   const body: Fields = {};
@@ -83,7 +83,7 @@ export function isCredential(name: string): boolean {
 function addField(body: Fields, path: readonly string[]): (readonly [Fields, string])[] {
   const name = path.at(-1) ?? '';
   const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);
-  // The read may be a method lookup on the string or array that the service expects here.
+  // The service may expect a string or an array here, and merely be looking up a method such as `trim`.
   const isMethod = path.length > 1 && [String, Array, Number].some(({ prototype }) => name in prototype);
   if (typeof owner !== 'object' || owner === null || name in owner || isMethod || NOT_A_FIELD.test(name)) return [];
   Reflect.set(owner, name, {});

@@ -16,11 +16,11 @@ export interface Databases extends Servers {
   /** The PostgreSQL extensions that JavaScript migrations create. */
   readonly extensions: readonly string[];
   readonly sqlFiles: SqlFiles | null;
-  /** A human-readable description of what applies the migrations, or null if there are none. */
+  /** A human-readable description of the migration tool or SQL files, or null if there are no migrations. */
   readonly migratorDescription: string | null;
   /**
-   * Returns the source of a module that migrates before the service starts. `toSpecifier` turns a project path into an
-   * import specifier.
+   * Returns the source of a module that runs the migrations before the service starts. `toSpecifier` turns a project
+   * path into an import specifier.
    */
   readonly generateSetupCode: ((toSpecifier: (path: string) => string) => string) | null;
   /** Returns the manual steps that are left for the user. `setupFile` is the module that runs before the service. */
@@ -92,7 +92,7 @@ export function findDatabases(project: Project): Databases {
   };
 }
 
-/** Returns the statements of the files, as the generated scenario computes them. */
+/** Reads the SQL files without their down migrations, just as the generated scenario does. */
 export function readSchema(project: Project, { files }: SqlFiles): string[] {
   return files.map((file) => project.read(file).split(DOWN_SECTION)[0] ?? '');
 }

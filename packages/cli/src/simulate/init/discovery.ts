@@ -28,7 +28,10 @@ const MAX_DETAIL_LENGTH = 120;
 /** The simulator's ports for `listen(undefined)` begin here. */
 const FIRST_EPHEMERAL_PORT = 49_152;
 
-/** Returns the first start command that serves HTTP, or else the failure of the most likely one. */
+/**
+ * Returns the result of the first start command that brings up an HTTP server. If all fail, returns the result of the
+ * likeliest command.
+ */
 export async function discover(options: DiscoveryOptions): Promise<Discovery> {
   const [likeliestCommand, ...otherCommands] = options.startCommands;
   const first = await discoverWith(likeliestCommand, options);
@@ -39,7 +42,10 @@ export async function discover(options: DiscoveryOptions): Promise<Discovery> {
   return first;
 }
 
-/** Probes repeatedly, setting variables that the service is missing, as long as the result does not get worse. */
+/**
+ * Probes the service repeatedly, each time setting more of its missing environment variables. Stops if the result gets
+ * worse.
+ */
 async function discoverWith(startCommand: StartCommand, options: DiscoveryOptions): Promise<Discovery> {
   const { project, databases } = options;
   let discovery = await probeWith(startCommand, findEnvironment(project, databases, startCommand.env), options);
@@ -112,7 +118,10 @@ function summarize(text: string): string {
     .slice(0, MAX_DETAIL_LENGTH);
 }
 
-/** YAML is read with the service's own parser, if it has one. */
+/**
+ * Returns the routes in the project's OpenAPI file. A YAML file is read only if the service has a YAML parser
+ * installed.
+ */
 function readOpenApiFile(project: Project): Route[] {
   const file = project.files.find((each) => /(?:^|\/)(?:openapi|swagger)[\w.-]*\.(?:json|ya?ml)$/i.test(each));
   if (file === undefined) return [];

@@ -13,7 +13,7 @@ export interface Servers {
 }
 
 export interface Environment {
-  /** The files that the scenario reads each time it is loaded. A later one takes precedence. */
+  /** The env files that the scenario reads each time it is loaded. Later files take precedence. */
   readonly files: readonly string[];
   /** The variables read from `files`. */
   readonly inherited: Variables;
@@ -28,12 +28,16 @@ const REDIS_URL = 'redis://redis:6379';
 const POSTGRES_VARIABLE = /^(?:\w+_)?(?:DB|DATABASE|PG|POSTGRES(?:QL)?|TYPEORM)_?([A-Z_]+)$/;
 const REDIS_VARIABLE = /^(?:\w+_)?REDIS_?([A-Z_]+)$/;
 const URL_SUFFIX = /(?:URL|URI|DSN|CONNECTION_STRING)$/;
-/** Shorter values, such as `true` or a port, are not redacted, because they also occur by chance. */
+/**
+ * The minimum length of a value to redact. Shorter values, such as `true` or a port, also appear in output by chance.
+ */
 const MIN_SECRET_LENGTH = 6;
 /** This value is long enough for libraries that require a secret of 32 characters. */
 const PLACEHOLDER_SECRET = 'a-secret-that-is-only-for-the-simulator';
 
-/** Returns the variables of the project's example file, with addresses of databases replaced by the simulated ones. */
+/**
+ * Returns the variables of the project's example env file, with database addresses pointing at the simulated servers.
+ */
 export function findEnvironment(project: Project, servers: Servers, scriptVariables: Variables): Environment {
   const example = findExampleEnvFile(project);
   const isLoadedByNode = Object.values(project.scripts).some((script) => /--env-file\S*[= ]\.env(?:\s|$)/.test(script));
@@ -56,7 +60,10 @@ export function findEnvironment(project: Project, servers: Servers, scriptVariab
   return { files, inherited, overrides };
 }
 
-/** Removes the private values of `.env` from the service's output, because scenarios are committed. */
+/**
+ * Removes the private values of `.env` from the service's output. The output may be quoted in the scenario, which goes
+ * into version control.
+ */
 export function redact(project: Project, text: string): string {
   const example = findExampleEnvFile(project);
   const exampleValues = Object.values(example === undefined ? {} : readVariables(project, example));

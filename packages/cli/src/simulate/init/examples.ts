@@ -33,7 +33,10 @@ const EXAMPLES_BY_FORMAT: Readonly<Record<string, string>> = {
   uri: 'https://example.com/',
   url: 'https://example.com/',
 };
-/** Accounts must differ between requests, so their fields never use a document's examples. */
+/**
+ * Values for the fields of a user account. They override the schema's examples, because each request needs a different
+ * account.
+ */
 const ACCOUNT_FIELDS: readonly (readonly [RegExp, unknown])[] = [
   [/e_?mail$/i, EXAMPLES_BY_FORMAT['email']],
   [/password/i, 'Password-123'],

@@ -16,7 +16,7 @@ export interface LoginFlow {
 export interface TriedRoute extends Route {
   /** The HTTP status, or null if there was no response. */
   readonly status: number | null;
-  /** The body of an error, or why there was no response. */
+  /** The body of an error response, or the reason why there was no response. */
   readonly detail: string;
 }
 
@@ -53,11 +53,13 @@ const REQUEST_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 100;
 const MAX_ROUTES = 100;
 /**
- * The number in the explorer's account name. It has as many digits as the numbers that a generated scenario derives
- * from the clock.
+ * The numeric suffix of the explorer's account name. Generated scenarios derive their suffixes from the clock, and this
+ * one has the same length.
  */
 const ACCOUNT_NUMBER = '67200000';
-/** The statuses with which a service rejects an invalid body, with or without validation. */
+/**
+ * The statuses that an invalid body may cause: 400 or 422 if the service validates its input, and 500 if it does not.
+ */
 const REJECTION_STATUSES = [400, 422, 500];
 const UNKNOWN_PATH = '/no-such-route';
 const DOCUMENTATION_PATHS = [
@@ -83,7 +85,8 @@ const LOGIN_PATH = /\/(?:log-?in|sign-?in|auth|authenticat(?:e|ion)|sessions?|to
 const SESSION_ENDING_REQUEST =
   /log-?out|sign-?out|^DELETE .*\/(?:me|user|account|sessions?|authentication(?:\/:\w+)?)$/i;
 /**
- * Probes the routes of a service. It is reused across runs, so that it can skip a route that has crashed the service.
+ * Probes the routes of a service. One explorer serves several runs, so that a later run can skip any route that crashed
+ * the service.
  */
 export class Explorer {
   /** Why a route crashed the service, by `routeKey`. */
@@ -165,7 +168,10 @@ export class Explorer {
     return eligible.slice(0, MAX_ROUTES).sort((a, b) => rank(a) - rank(b));
   }
 
-  /** `isViewerPath` recognizes the routes that Swagger UI adds next to the document. */
+  /**
+   * Fetches the OpenAPI document that the service serves, if any. `isViewerPath` recognizes the routes that Swagger UI
+   * adds next to it.
+   */
   async #fetchOpenApi(): Promise<{ routes: Route[]; isViewerPath: (path: string) => boolean } | null> {
     const declared = [...this.#declaredRoutes.values()].filter(
       ({ method, path }) => method === 'GET' && DOCUMENTATION_PATTERN.test(path),
@@ -184,7 +190,10 @@ export class Explorer {
     return null;
   }
 
-  /** Finds the routes of a server without a router: the paths whose response differs from that of an unknown path. */
+  /**
+   * Finds routes when no framework declares any. A path literal counts as a route if the server treats it differently
+   * from an unknown path.
+   */
   async #probePathLiterals(): Promise<Route[]> {
     const fetchFingerprint = async (method: string, path: string): Promise<string> => {
       const { status, text } = await this.#send({ method, path, ...(method.startsWith('P') && { body: {} }) });
@@ -207,7 +216,7 @@ export class Explorer {
 
   async #logIn(routes: readonly Route[]): Promise<LoginFlow | null> {
     const posts = routes.filter(({ method, path }) => method === 'POST' && !path.includes(':'));
-    // `/register` is more likely to be open to everyone than `/users`.
+    // Try plural paths last: `/register` is more likely to be open to everyone than `/users`.
     const signUpRoutes = posts
       .filter(({ path }) => SIGN_UP_PATH.test(path))
       .sort((a, b) => Number(a.path.endsWith('s')) - Number(b.path.endsWith('s')));
@@ -321,7 +330,7 @@ function affectsAccount(route: Route, { signUpRoute, loginRoute }: LoginFlow): b
   );
 }
 
-/** Returns the request for the one account that the explorer uses. */
+/** Returns the route with the explorer's own account filled into its body. */
 function withAccount({ method, path, body = {} }: Route): Route {
   return { method, path, body: JSON.parse(JSON.stringify(body).replaceAll('{n}', ACCOUNT_NUMBER)) };
 }

@@ -49,7 +49,7 @@ export async function init(
   const toUrlLiteral = (file: string): string =>
     toLiteral(relativeUrl(dirname(path), resolve(folder, file), file === ''));
   const setupName = `${scenario.replace(/(?:\.scenario)?\.\w+$/, '')}.setup.mjs`;
-  // The user may have written or extended this module before a second attempt.
+  // Keep an existing setup file: the user may have written or edited it before rerunning --init.
   const hasSetup = project.has(setupName);
   const setupFile = hasSetup || databases.generateSetupCode !== null ? setupName : null;
   const createdFiles: string[] = [];
@@ -139,7 +139,7 @@ function listTodo({ exploration, failure, output, environment }: Discovery): str
       ...(emptyNames.length === 0
         ? []
         : [`These variables are empty: ${emptyNames.join(', ')}. Set the required ones in .env.`]),
-      'Correct the scenario. Or remove the cause, delete the scenario, and run --init again to learn the routes.',
+      'Edit the scenario by hand, or fix the startup error, delete the scenario and rerun --init to discover routes.',
     ];
   }
   const { routes, login } = exploration;
@@ -147,7 +147,7 @@ function listTodo({ exploration, failure, output, environment }: Discovery): str
   const groups = [
     [
       routes.filter(isBroken),
-      'These routes failed without faults, because of a bug or a missing table, variable or host (see the scenario)',
+      'These routes failed with no faults injected: a bug, or a missing table, variable or host (see the scenario)',
     ],
     [routes.filter(isDenied), login === null ? 'Add credentials in `send` for' : 'The account has no access to'],
     [

@@ -1,6 +1,6 @@
 /**
- * Runs a service in the simulator to discover its routes. It runs in a worker thread, so that a busy loop can be
- * terminated.
+ * Runs a service in the simulator to discover its routes. The simulation runs in a worker thread, which can be
+ * terminated if the service is stuck in a busy loop.
  */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

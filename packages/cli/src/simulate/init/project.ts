@@ -7,7 +7,10 @@ import { readTextFile } from '../../files/text-file.ts';
 
 const EXTENSIONS = ['', '.js', '.mjs', '.cjs', '.ts', '.mts', '.cts'];
 const OUTPUT_FOLDERS = ['dist', 'build', 'out', 'lib'];
-/** Folders whose migrations and API descriptions are copies, or belong to something else. */
+/**
+ * Folders that are not searched. Any migrations or API descriptions in them are copies, or do not belong to the
+ * service.
+ */
 const SKIPPED_FOLDERS = /^(?:\..*|node_modules|dist|build|out|coverage|tests?|__tests__|fixtures)$/;
 const MAX_DEPTH = 6;
 
@@ -49,8 +52,8 @@ export class Project {
   }
 
   /**
-   * Resolves a package to its absolute entry file, as `require` would from one of the `dependents` packages or from the
-   * service itself.
+   * Returns the absolute path of a package's entry file. Resolves it like `require`: first from each package in
+   * `dependents`, then from the service itself.
    */
   resolvePackage(name: string, dependents: readonly string[] = []): string | null {
     const importers = [
@@ -75,8 +78,9 @@ export class Project {
   }
 
   /**
-   * Returns the source and the compiled file of a module, if they exist. The source comes first, because a build may be
-   * stale. The exception is a project with decorators, whose metadata only its own compiler emits correctly.
+   * Returns the source and the compiled file of a module, if they exist. The source normally comes first, because a
+   * build may be stale. If the project uses decorator metadata, the compiled file comes first, because only the
+   * project's own compiler emits that metadata correctly.
    */
   findSourceAndCompiled(path: string): string[] {
     const normalizedPath = path.replace(/^\.\//, '').replace(/\/$/, '/index');

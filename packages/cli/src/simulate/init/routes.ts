@@ -6,7 +6,7 @@ export interface Route {
   readonly method: string;
   /** The path, with parameters such as `:id` and any required query. */
   readonly path: string;
-  /** Absent for methods without a body, and until the fields are known. */
+  /** An example body. Absent if the method takes none, or if its fields are not known yet. */
   readonly body?: unknown;
 }
 
@@ -31,7 +31,7 @@ export function toRoute({ method, path: declaredPath, body, query }: DeclaredRou
   };
 }
 
-/** Returns a key that is equal for routes that differ only in their query or parameter names. */
+/** Returns a key that identifies the route, ignoring its query string and parameter names. */
 export function routeKey({ method, path }: Route): string {
   return `${method} ${path.replace(/\?.*/, '').replace(/:\w+/g, ':')}`;
 }

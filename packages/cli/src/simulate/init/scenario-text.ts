@@ -16,14 +16,14 @@ export interface ScenarioPlan {
 }
 
 /**
- * Whether the route fails even without injected faults. The scenario comments such routes out, because otherwise every
- * search would stop at its first seed.
+ * Whether the route fails even without injected faults. The generated scenario comments out such routes. Otherwise
+ * `polder hunt` would always stop at the first seed.
  */
 export function isBroken({ status }: TriedRoute): boolean {
   return status === null || status >= 500;
 }
 
-/** `toUrlLiteral` turns a project path into a string literal with its URL relative to the scenario. */
+/** `toUrlLiteral` converts a project path to a quoted URL, relative to the scenario file. */
 export function generateScenario(plan: ScenarioPlan, toUrlLiteral: (path: string) => string): string {
   const { databases, environment, exploration } = plan;
   const names = ['check', 'crash', 'directWorkload', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];

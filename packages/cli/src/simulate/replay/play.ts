@@ -34,6 +34,7 @@ export async function replayTrace(
   const effectiveTrace = varied ? (report.trace ?? trace) : trace;
   const shrunk =
     shouldShrink && report.violation !== null ? await investigate(scenario, effectiveTrace, { onProgress }) : null;
+  // The events that led to the violation, for the report.
   const story =
     shrunk?.story ??
     (report.violation === null ? [] : (await narrateRun(scenario, effectiveTrace.seed, effectiveTrace)).story);

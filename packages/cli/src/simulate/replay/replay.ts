@@ -17,8 +17,9 @@ export interface ReplayFlags extends Omit<ScenarioFlags, 'protocol'> {
 }
 
 /**
- * Returns 1 for a violation, 0 for none, and 2 if there was no violation but steps of the trace did not occur. Throws a
- * `CommandError` if the trace is invalid or belongs to another scenario.
+ * Returns the exit code: 1 for a violation and 0 for none. Returns 2 (inconclusive) if there was no violation, but some
+ * steps of the trace could not be replayed. Throws a `CommandError` if the trace is invalid or belongs to another
+ * scenario.
  */
 export async function replay(
   path: string,

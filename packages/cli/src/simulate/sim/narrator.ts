@@ -23,8 +23,8 @@ export interface NarrateOptions {
 }
 
 /**
- * Runs the seed, then emits its events in time order. They cannot be streamed, because a run reports its faults only
- * when it ends.
+ * Runs the seed, then emits its events in time order. The events cannot be streamed, because the faults are known only
+ * once the run has ended.
  */
 export function narrate(
   { members, faultPhaseUs, seed, protocol = 'raft' }: NarrateOptions,
@@ -85,8 +85,8 @@ class EventCollector {
   }
 
   onEvent(atUs: number): void {
-    // Emit any overdue status reports. No event has occurred since they were due, so the current status is still
-    // accurate for them.
+    // Emit any overdue status reports. No event has occurred since they were due, so the current status is also the
+    // status at those times.
     while (atUs >= this.#nextStatusUs) {
       this.events.push({ type: 'status', atUs: this.#nextStatusUs, members: this.#collectStatus() });
       this.#nextStatusUs += STATUS_EVERY_US;

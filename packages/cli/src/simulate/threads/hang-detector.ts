@@ -5,7 +5,7 @@ import { sampleThread, type ThreadSample } from './inspect-thread.ts';
 
 /** Delay before a busy thread is first sampled. It doubles after each sample, because sampling slows the thread. */
 const FIRST_SAMPLE_MS = 3_000;
-/** The timeout for one sample. A thread that is running JavaScript pauses immediately. */
+/** The timeout for one sample. It rarely expires, because the debugger can pause running JavaScript immediately. */
 const SAMPLE_TIMEOUT_MS = 5_000;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Samples a busy worker thread with Node's inspector. This identifies a function that never returns, even though its
- * thread is unresponsive, and has no overhead until a sample is taken.
+ * Samples the stack of a busy worker thread with Node's inspector, to identify a function that never returns. The
+ * inspector works even if the thread is unresponsive, and has no overhead until a sample is taken.
  */
 import { once } from 'node:events';
 import type { Session } from 'node:inspector';
@@ -16,7 +16,7 @@ export interface ThreadSample {
   readonly step: number;
   /** The member whose callback was running, or 0 if none was. */
   readonly member: number;
-  /** The callback as a call with its arguments, or an empty string. */
+  /** The running callback, formatted as a call with its arguments, or an empty string. */
   readonly callback: string;
   /** File and line of the user's code that was running, or an empty string. */
   readonly location: string;
@@ -34,8 +34,9 @@ const CHECKER_FILES = /\/core\/(?:dist|src)\/verification\/checkers\//;
 const GLOBAL_SIMULATION = callExpression(findGlobalSimulation);
 
 /**
- * Pauses a thread briefly. Returns null if it is running no user code, is inside one of Polder's checkers, or does not
- * respond within the limit. Do not terminate the thread before this returns: a paused thread never exits.
+ * Pauses a thread briefly and reports what it is doing. Returns null if the thread is not running user code, is inside
+ * one of Polder's checkers, or does not respond in time. Do not terminate the thread before this returns: a paused
+ * thread never exits.
  */
 export function sampleThread(worker: Worker, timeoutMs: number): Promise<ThreadSample | null> {
   const sample = previousSample.then(() => sampleNow(worker, timeoutMs));
@@ -86,7 +87,7 @@ async function pauseAndDescribe(thread: ThreadDebugger): Promise<ThreadSample | 
 function attach(session: Session, threadId: number): Promise<string> {
   return new Promise((resolve) => {
     session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      // Matches by title, because `workerId` numbers only the threads that currently exist.
+      // Match by title. `workerId` is not the thread ID: it counts only the threads that currently exist.
       if (workerInfo.title.startsWith(`[worker ${threadId}]`)) resolve(sessionId);
     });
     session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
@@ -103,10 +104,11 @@ async function describeStack(thread: ThreadDebugger, frames: readonly Frame[]): 
     const position = await thread.evaluate(frame, callExpression(readFramePosition, { source: 'this' }));
     if (typeof position?.step === 'number') return { ...position, location };
   }
-  // Asynchronous code may be between two steps, with none of its functions on the stack.
+  // Fall back to the global simulation: asynchronous code may run between two steps, with no simulator function on the
+  // stack.
   const position = await thread.evaluate(null, callExpression(readSimulationPosition, GLOBAL_SIMULATION));
   if (typeof position?.step === 'number') return { ...position, location };
-  // Checks also run after a run has ended, for example to explain it.
+  // User code can also run outside any simulation, for example when a check is rerun to explain a finished run.
   return userFrame === undefined ? null : { seed: null, step: 0, member: 0, callback: '', location };
 }
 

@@ -13,7 +13,7 @@ import type { SimEvent } from '../sim/events.ts';
 
 /** For each type of job: the request, the progress reports and the result. */
 interface Jobs {
-  /** Returns an empty report, and the hash of one seed's run, which shows whether the code has changed. */
+  /** Returns an empty report and the hash of one seed's run. A different hash shows that the code has changed. */
   readonly describe: {
     readonly request: { readonly source: ScenarioSource; readonly seedToHash: number | null };
     readonly updates: never;
@@ -59,7 +59,9 @@ interface Jobs {
     readonly updates: { readonly seedsTried: number };
     readonly result: DetectionResult;
   };
-  /** Explains a seed that catches this bug. A run found by random search is first shrunk, for at most `forMs`. */
+  /**
+   * Explains how a seed catches this bug. If the run came from random search, it is first shrunk for at most `forMs`.
+   */
   readonly explain: {
     readonly request: { readonly bug: string; readonly seed: number; readonly forMs: number };
     readonly updates: ShrinkProgress;
@@ -85,7 +87,7 @@ export type Result<Type extends JobType> = Jobs[Type]['result'];
 
 export interface ReplayOutcome {
   readonly report: RunReport;
-  /** The events on which the violation depends. Empty if there is no violation. */
+  /** The events that led to the violation. Empty if there is no violation. */
   readonly story: readonly StoryStep[];
   /** Whether the violation only occurs when the timing of the trace's steps is perturbed. */
   readonly varied: boolean;
@@ -98,7 +100,10 @@ export interface ReplayOutcome {
 export interface Divergence {
   readonly afterEvent: number;
   readonly beforeEvent: number;
-  /** The times of these events in the new run. null if it ends before them. */
+  /**
+   * The simulated times of `afterEvent` and `beforeEvent` in the new run. Each is null if the run ended before that
+   * event.
+   */
   readonly afterUs: number | null;
   readonly beforeUs: number | null;
 }

@@ -7,7 +7,7 @@ import type { DrivenSimulation } from '@polder/testing';
 
 type AnySimulation = Simulation<ProtocolTypes>;
 
-/** The seed, step and callback that a simulation is executing. */
+/** The seed, step and callback that a simulation is currently executing (its `present` property). */
 export type Position = AnySimulation['present'];
 
 /**
@@ -30,8 +30,8 @@ export function readSimulationPosition(simulation: DrivenSimulation | undefined)
 }
 
 /**
- * Maps `file:line:column` to the original source. The source maps are reachable only through the simulated Node
- * program's error formatter, so this passes it a fake error.
+ * Maps `file:line:column` to the original source. Only the error formatter (`whereOf`) has access to the simulated
+ * program's source maps, so this function passes it a fake error.
  */
 export function mapSourceLocation(simulation: DrivenSimulation | undefined, location: string): string | null {
   const error = { name: 'Error', message: '', stack: `Error\n    at ${location}` };

@@ -8,11 +8,12 @@ import { performJob } from './perform.ts';
 const port = parentPort;
 if (port === null) throw new Error('this module is a worker thread: it is started by worker-thread.ts');
 
-// Events, messages and effects have more than the four object shapes that V8's polymorphic inline caches hold by
-// default. Raising the limit speeds up searches by 5 to 10 %.
+// By default, V8's polymorphic inline caches hold four object shapes. Events, messages and effects have more. Raising
+// the limit speeds up simulations by 5 to 10%.
 setFlagsFromString('--max-valid-polymorphic-map-count=16');
 
-// Simulations write their current step to this global, which `hang-detector.ts` watches.
+// Publish the shared step counter as a global. Simulations write their current step to it, and `hang-detector.ts`
+// watches it.
 Object.assign(globalThis, { [Symbol.for('polder.pulse')]: workerData });
 
 port.on('message', ({ id, job }: ToWorker) => {

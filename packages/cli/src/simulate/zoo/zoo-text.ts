@@ -118,10 +118,15 @@ function formatDetails({ bug, violation }: Tally): string[] {
 /** The `score` object of the `--json` output. */
 interface Score {
   readonly bugs: number;
-  /** Number of bugs in the port of the original tutorial code, which the general random search does not test. */
+  /**
+   * The number of bugs in the port of the tutorial code that Polder grew from ("seed" here is not a random seed). The
+   * default fault scenarios do not test that code.
+   */
   readonly ofSeed: number;
   readonly caught: number;
-  /** Number of bugs that the general random search caught. */
+  /**
+   * The number of bugs caught by the default fault scenarios (`general`), as opposed to a scenario aimed at the bug.
+   */
   readonly byGeneral: number;
   /** Number of bugs with incomplete trials. */
   readonly notTried: number;

@@ -28,7 +28,7 @@ export interface ZooFlags {
   readonly json?: boolean;
 }
 
-/** The distance between the first seeds of two trials, so that they share no seeds. */
+/** The gap between the first seeds of consecutive trials. It keeps their seed ranges disjoint. */
 const SEEDS_BETWEEN_TRIALS = 1_000_000;
 
 interface TrialTask {

@@ -1,7 +1,7 @@
 /**
- * Converts legacy jobs (see `format.ts` and `first-layout.ts`) to the current layout. It converts only as many as the
- * worker is about to claim, so that legacy workers still find the rest. A job keeps its sort key, and thus its order
- * relative to newer jobs.
+ * Converts jobs from the two legacy storage layouts to the current one. The first layout is described in
+ * `first-layout.ts`, and the second in `format.ts`. A worker converts only as many jobs as it is about to claim, so
+ * that legacy workers still find the rest. A job keeps its sort key, and thus its order relative to newer jobs.
  */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
@@ -21,7 +21,7 @@ import { type LegacyJob, parseLegacyJob } from './format.ts';
 import { startLegacyAdmission } from './groups.ts';
 
 const MAX_PAGE_SIZE = 256;
-/** How far ahead a read looks, which is also an idle worker's polling interval. */
+/** Each read also covers jobs that become due within this time. It is also an idle worker's polling interval. */
 const LOOKAHEAD_MS = 60_000;
 /** The priority rank (0 is the highest) of each folder in `LegacyKeys.lanes`. */
 const LANE_RANKS = [0, 1, 1, 2];
@@ -42,13 +42,13 @@ export class LegacyConverter {
   readonly #alarm: Alarm;
   readonly #cursors: readonly FolderCursor[];
   readonly #firstLayout: FirstLayout;
-  /** When the second layout may have a ready job, by the wall clock. */
+  /** The earliest wall-clock time at which the second layout may have a ready job. */
   #nextReadyAtMs = 0;
   /** Timestamp of the second layout's oldest ready job of normal priority. */
   #oldestReadyMs = Number.POSITIVE_INFINITY;
   /**
-   * For each legacy layout that has more ready jobs, the position of its last converted job. Index entries beyond that
-   * position must wait until the layout's remaining jobs are converted.
+   * One barrier for each legacy layout that still has ready jobs: the order key of its last converted job. Jobs that
+   * sort after a barrier cannot be claimed until the rest of that layout's jobs are converted.
    */
   #barriers: string[] = [];
   /** The size of the largest job of the last batch. */

@@ -1,5 +1,5 @@
 /**
- * The first layout, whose keys are `queues/NAME/jobs/ID/PART`:
+ * The queue's first (oldest) storage layout. Its keys are `queues/NAME/jobs/ID/PART`:
  *
  * - `value`: the job's payload.
  * - `progress`: attempts so far, and how long the job must still wait.
@@ -90,7 +90,10 @@ export class FirstLayout {
     return this.#state.size > 0;
   }
 
-  /** Returns the oldest unclaimed jobs. Their sort keys precede all others with a timestamp of `queueHeadMs` or later. */
+  /**
+   * Returns the oldest unclaimed jobs. Ready jobs get sort keys that place them ahead of every job with a timestamp of
+   * `queueHeadMs` or later.
+   */
   take(count: number, queueHeadMs: number): ConvertibleJob[] {
     const { context, keys, sortKeys } = this.#scope;
     const batch: ConvertibleJob[] = [];

@@ -1,12 +1,12 @@
 /**
- * The second layout, in which each job is one key that moves between prefixes. Its producers and workers may run alongside those of the current release during a
+ * The queue's second legacy storage layout: each job is one key that moves between prefixes. Old and new releases may run side by side during a
  * deployment. Below `queues/NAME/`:
  *
  * - `due/SORT_KEY`: a job that is ready or delayed. `next/SORT_KEY`: the same, for a job that has a slot of its group.
  * - `high/SORT_KEY` and `low/SORT_KEY`: a job of either kind that has high or low priority.
  * - `lines/GROUP/SORT_KEY`: a job in the backlog of its group.
  * - `turns/GROUP`: the slots in use, separated by commas. A slot is named after the sort key that its job had in the backlog.
- * - `calls/GROUP/SORT_KEY`: a wake-up, because the job with this sort key has joined the backlog or is finished. `calls/GROUP/more`: a wake-up for any other reason.
+ * - `calls/GROUP/SORT_KEY`: a wake-up (a request to admit more jobs), written when this job joins the backlog or finishes. `calls/GROUP/more`: a wake-up for any other reason.
  * - `workers/WORKER`: a registration. WORKER is hexadecimal.
  * - `taken/WORKER/NUMBER/`: a list of claimed jobs. Below it, `POSITION` marks a job as ended, and `progress/POSITION` holds its progress.
  */

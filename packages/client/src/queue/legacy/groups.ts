@@ -1,4 +1,7 @@
-/** Admits grouped jobs in the second legacy layout (see `format.ts`). A wake-up stays stored until it is handled. */
+/**
+ * Assigns the concurrency slots of job groups in the second legacy layout (see `format.ts`). A wake-up is a key that
+ * requests this for one group. It remains until a worker has handled it.
+ */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Condition, del, key, type Operation, put, unchangedSince } from '../../store/operations.ts';
@@ -51,7 +54,8 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     read(scope, { prefix: backlog }, 1),
   ]);
   const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
-  // The current layout owns the group. Its workers write a new wake-up once the group's current-layout jobs are done.
+  // If jobs in the current layout hold the group's slots, drop the wake-ups. A new one is written once those jobs are
+  // done.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
     return commit(scope, conditions, [del({ prefix: wakeups })]);
   const previousSlots = slots?.text.split(',') ?? [];
@@ -64,7 +68,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const isBacklogUnchanged = unchangedSince({ prefix: backlog }, backlogPage.revision);
   let hasFreeSlot = false;
   if (nextEntry === undefined) conditions.push(isBacklogUnchanged);
-  // Admit a job only if the current layout has no backlog for this group, because backlogged jobs were added earlier.
+  // If the group also has a backlog in the current layout, those jobs were added earlier and must be admitted first.
   else if (marker === null) {
     const sortKey = extractSortKey(nextEntry.key);
     const job = { ...parseLegacyJob(nextEntry), turn: sortKey };

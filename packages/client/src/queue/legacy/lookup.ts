@@ -98,7 +98,8 @@ export class LegacyLookup {
     const { legacy } = this.#keys;
     const reschedule = (afterMs: number): Removal => {
       const sortKey = this.#sortKeys.create(afterMs);
-      // As in the current layout, a job whose backoff is cut short keeps its slot.
+      // As in the current layout, a job keeps its group slot if it is rescheduled to an earlier time, for example to
+      // skip a backoff.
       const operations =
         job.turn !== undefined && isDueNoLater(sortKey, view.sortKey)
           ? [del(legacy.waitingKey(job, view.sortKey)), put(legacy.waitingKey(job, sortKey), JSON.stringify(job))]

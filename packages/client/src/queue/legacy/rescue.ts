@@ -33,9 +33,9 @@ export async function requeueLegacyClaims(
 }
 
 /**
- * Whether the handler completed the job, but its worker died before releasing the group slot. A job that was requeued
- * for a retry has the same marker but keeps its slot (Q5), so the only way to tell the two apart is to search for the
- * job.
+ * Whether the job's group slot (`turn`) has leaked: the handler completed the job, but the worker died before releasing
+ * the slot. The marker in the claim list cannot show this. A job that was requeued for a retry has the same marker, but
+ * rightly keeps its slot (Q5 in ../SPEC.md). So this function searches for the job.
  */
 async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: number): Promise<boolean> {
   const { context, keys, signal } = scope;

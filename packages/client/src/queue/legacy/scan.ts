@@ -3,8 +3,8 @@ import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import { folderEnd } from '../keys.ts';
 
 /**
- * The size of the first page. Later pages grow as far as the job sizes allow, because the store counts all keys of the
- * prefix on every read.
+ * The size of the first page. Later pages are as large as the job sizes allow. Fewer reads are cheaper, because on
+ * every read the store counts all keys under the prefix.
  */
 const FIRST_PAGE_SIZE = 100;
 const PAGE_BYTES = 2_000_000;

@@ -12,7 +12,7 @@ const MAX_CLOCK_SKEW_MS = 3_600_000;
 
 export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
   const [zone, cron] = [parseZone(timeZone), parsePattern(pattern)];
-  // Croner's own time zone support handles daylight saving time only for patterns with one run a day.
+  // Convert time zones here. Croner handles daylight saving time correctly only for patterns with one run a day.
   const nextRunAfter = (ms: number): number => {
     const localMs = nextLocalOccurrence(cron, zone.latestLocalTime(ms));
     return Number.isFinite(localMs) ? zone.firstInstant(localMs) : localMs;
@@ -23,7 +23,8 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
     msUntilNextRun: (nowMs) => nextRunAfter(nowMs) - nowMs,
     waitUntilDue: async (lastRunMs, clock, signal) => {
       const dueMs = nextRunAfter(lastRunMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastRunMs);
-      // Keep sleeping until the due time has passed, because a run that started slightly early would be due again.
+      // Keep sleeping until the due time has really passed. If a run started slightly early, the same occurrence would
+      // become due again.
       while (!signal.aborted && clock.wallMs() < dueMs) {
         await clock.sleep(Math.min(CLOCK_CHECK_MS, dueMs - clock.wallMs()), signal);
       }

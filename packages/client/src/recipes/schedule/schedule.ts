@@ -22,7 +22,10 @@ const FIRST_RETRY_MS = 1_000;
  */
 const UNFINISHED = 0;
 
-/** Stored in a second key, because older versions expect only the time of the last run in the schedule's key. */
+/**
+ * Extra state of a schedule. It has its own key, because older releases expect the schedule's main key to hold only the
+ * time of the last run.
+ */
 interface ScheduleDetails {
   readonly definition: string;
   /** The due time of the run that is unfinished. */
@@ -123,7 +126,7 @@ class ScheduleRunner {
     while (!signal.aborted) {
       const { lastRunMs, details } = await this.#readState(signal);
       if (lastRunMs === null ? !startsImmediately : details?.definition !== definition) {
-        // A new or changed pattern starts now, so its earlier times do not count as missed.
+        // A new or changed cron pattern takes effect now, so its past occurrences do not count as missed runs.
         const isChanged = details !== null && lastRunMs !== UNFINISHED && !startsImmediately;
         const fromMs = lastRunMs === null || isChanged ? clock.wallMs() : lastRunMs;
         if (!(await this.#writeState(term, fromMs, details?.dueMs))) await this.#waitAfterLostTerm(signal);
@@ -163,7 +166,8 @@ class ScheduleRunner {
   }
 
   /**
-   * A fenced write has failed, so the term is lost. Waits until the term's signal is aborted, or for one retry delay.
+   * Called when a fenced write fails, which means that leadership is lost. Waits until the term's signal aborts, but at
+   * most for one retry delay.
    */
   async #waitAfterLostTerm(signal: AbortSignal): Promise<void> {
     await this.#context.clock.sleep(FIRST_RETRY_MS, signal);

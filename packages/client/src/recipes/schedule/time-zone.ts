@@ -4,8 +4,8 @@
  */
 
 /**
- * The search window for offset transitions. No UTC offset is larger than this window, and no zone has two transitions
- * within two windows.
+ * How far to search for an offset transition: 24 hours. No UTC offset exceeds that, and no zone has two transitions
+ * within 48 hours.
  */
 const WINDOW_MS = 24 * 3_600_000;
 const OFFSET_PATTERN = /GMT([+-])(\d+):(\d+)(?::(\d+))?/;
@@ -26,8 +26,8 @@ export class TimeZone {
   }
 
   /**
-   * Returns the latest local time that has been reached at the instant. The result stays constant while clocks repeat
-   * an hour.
+   * Returns the highest local time that clocks have shown up to this instant. When clocks go back, the result stays
+   * constant during the repeated hour.
    */
   latestLocalTime(instantMs: number): number {
     const { atMs, oldOffsetMs, newOffsetMs } = this.#findTransition(instantMs - WINDOW_MS, instantMs);
@@ -35,8 +35,8 @@ export class TimeZone {
   }
 
   /**
-   * Returns the first instant at which the local time has been reached. For a skipped local time, returns the instant
-   * of the transition.
+   * Returns the first instant at which clocks show this local time. If clocks skip the time, returns the instant at
+   * which they jump forward.
    */
   firstInstant(localMs: number): number {
     const { atMs, oldOffsetMs, newOffsetMs } = this.#findTransition(localMs - WINDOW_MS, localMs + WINDOW_MS);

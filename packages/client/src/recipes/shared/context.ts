@@ -72,8 +72,8 @@ export function isRetryable(
 
 /**
  * Retries a request with backoff until a member responds. The request must be idempotent, even if an earlier attempt is
- * applied late. When `signal` is aborted, throws its reason as a `ClientError`. Writes should pass `limits` on; reads
- * need only the signal.
+ * applied late. When `signal` is aborted, throws its reason as a `ClientError`. A write should use `limits` as its
+ * request options. A read needs only the signal.
  */
 export async function retryUntilAnswered<T>(
   context: RecipeContext,

@@ -12,8 +12,8 @@ const OUTAGE_THRESHOLD_MS = 4_000;
 const RECOVERY_MS = 10_000;
 
 /**
- * Tracks whether the store is reachable, that is, whether any member that has a leader responds. The probe polls only
- * one key, no matter how many values the program watches.
+ * Tracks whether the store is reachable, meaning that some member responds and has a leader. The probe polls only one
+ * key, however many the program watches.
  */
 export class HealthProbe {
   readonly #context: RecipeContext;

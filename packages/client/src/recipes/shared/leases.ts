@@ -4,7 +4,10 @@ import { isRetryable, type RecipeContext, retryUntilAnswered, trackPendingWork, 
 
 export const DEFAULT_TTL_MS = 10_000;
 
-/** Attempts to revoke a lease in the background before it is left to expire. An unanswered attempt takes 2 s. */
+/**
+ * The maximum number of background attempts to revoke a lease. After that, the lease is left to expire. An attempt
+ * times out after 2 s.
+ */
 const MAX_REVOKE_ATTEMPTS = 5;
 
 interface LeaseOptions {
@@ -27,8 +30,8 @@ export function grantLease(context: RecipeContext, { signal, ttlMs, keepAlive = 
 }
 
 /**
- * Like `lease.close()`, but keeps trying in the background after a failure. Otherwise others would have to wait for the
- * lease to expire.
+ * Like `lease.close()`, but keeps retrying in the background after a failure. Otherwise other processes would have to
+ * wait for the lease to expire.
  */
 export async function closeLease(context: RecipeContext, lease: Lease): Promise<void> {
   try {

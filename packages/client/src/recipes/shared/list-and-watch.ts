@@ -24,7 +24,7 @@ interface KnownState {
 interface ListAndWatchOptions {
   readonly signal: AbortSignal;
   readonly isBackground?: boolean;
-  /** A state that the caller has just read, which saves the first listing. */
+  /** A state that the caller has just read. If it is given, the first listing is skipped. */
   readonly initialState?: KnownState;
 }
 

@@ -1,7 +1,7 @@
 /**
- * The FIFO queue of waiters that implements locks and elections. The first waiter holds the lock or is the leader. The
- * keys are compatible with `etcdctl lock`, `etcdctl elect` and Go's `concurrency` package: `NAME/LEASE-IN-HEX`, ordered
- * by creation revision.
+ * A FIFO queue of waiters, on which locks and elections are built. The first waiter holds the lock or is the leader.
+ * Each waiter has a key `NAME/LEASE-IN-HEX`, and waiters are ordered by creation revision. This layout is compatible
+ * with `etcdctl lock`, `etcdctl elect` and Go's `concurrency` package.
  */
 
 import { get, key, put } from '../../store/operations.ts';

@@ -1,6 +1,7 @@
 /**
- * Injected bugs, each of which has occurred in a real client or its callers. Tests enable them one at a time; production code
- * has no such switches. The README of the zoo (the catalogue of injected bugs) lists them.
+ * Injected bugs (mutants), each modelled on a bug in a real client or its callers. Tests enable them one at a time;
+ * production code has no such switches. They are also listed in the README of the zoo, Polder's catalogue of injected
+ * bugs.
  */
 
 import { key, put } from '../../store/operations.ts';

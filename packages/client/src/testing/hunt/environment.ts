@@ -48,8 +48,8 @@ export function describeError(error: unknown): string {
 }
 
 /**
- * Mutes the warning that workers emit when a callback throws, because the workloads' callbacks throw on purpose.
- * Returns a function that unmutes the warning.
+ * Mutes process warnings, and returns a function that unmutes them. Workers emit a warning whenever a callback throws,
+ * and the workloads' callbacks throw on purpose.
  */
 function muteWarnings(): () => void {
   const original = Object.getOwnPropertyDescriptors(process).emitWarning;
@@ -101,7 +101,10 @@ export class HostClock implements TimerClock {
     };
   }
 
-  /** Skips this much time. Timers that fall due meanwhile fire afterwards, so periodic tasks run only once. */
+  /**
+   * Jumps forward in time. Overdue timers fire after the jump, so a periodic task runs only once for the skipped
+   * interval.
+   */
   jump(ms: number): void {
     this.#skippedMs += ms;
     for (const timer of this.#timers) {

@@ -44,7 +44,8 @@ export class World {
   readonly clock: HostClock;
   readonly clients: readonly Client[];
   /**
-   * Creation revisions of keys whose lease an operator has revoked. The owners notice the revocation a moment later.
+   * The fencing tokens (creation revisions) of keys whose lease an operator has revoked. Their owners notice this only
+   * after a delay.
    */
   readonly revokedTokens = new Set<number>();
   readonly #environment: Environment;

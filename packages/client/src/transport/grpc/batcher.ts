@@ -10,7 +10,10 @@ import { ClientError, type ErrorCode, type Outcome } from '../../support/error.t
 import { abortError, type RequestSender, TIMEOUT_MS } from '../remote/calls.ts';
 import { revisionOf } from '../remote/wire.ts';
 
-/** etcd's default limit on operations, and a size safely below its limit for requests. */
+/**
+ * The limits of one batch: etcd's default maximum of operations per transaction, and a size safely below its request
+ * size limit.
+ */
 const MAX_OPERATIONS = 128;
 const MAX_BYTES = 1_000_000;
 const EMPTY_BYTES = new Uint8Array(0);

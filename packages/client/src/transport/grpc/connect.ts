@@ -11,9 +11,9 @@ import { GrpcTransport } from './grpc-transport.ts';
 import { fetchMemberStatuses, listMembers } from './members.ts';
 
 /**
- * Connects to a Polder or etcd (3.4 or newer) cluster. Resolves when a member that has a leader has responded.
- * `endpoints` are addresses such as `10.0.0.1:2379`. One is enough, but with several the client can connect while a member
- * is down.
+ * Connects to a Polder or etcd (3.4 or newer) cluster. Resolves once a member responds and reports a leader.
+ * `endpoints` are addresses such as `10.0.0.1:2379`. One is enough, but listing several lets the client connect while a
+ * member is down.
  */
 export async function connect(endpoints: readonly string[], options: ConnectOptions = {}): Promise<RemoteStore> {
   const basicStore = await connectBasicStore(endpoints, options, systemClock);

@@ -10,8 +10,8 @@ export interface Endpoint {
   readonly port: number;
   readonly isSecure: boolean;
   /**
-   * The id of the cluster that advertised the address, or null for a configured address. From this client's host, an
-   * advertised address such as localhost may reach a different server.
+   * The id of the cluster that advertised the address, or null for a configured address. The client verifies this id,
+   * because an advertised address such as localhost may lead to a different server from the client's host.
    */
   readonly clusterId: bigint | null;
 }
@@ -94,7 +94,8 @@ function parseEndpoint(text: string, clusterId: bigint | null, isSecureByDefault
     const advice = 'Use an address such as "10.0.0.1:2379", and pass credentials in the option user.';
     throw misuseError(`The address "${redactAddress(text)}" is not of the form HOST:PORT. ${advice}`);
   }
-  // A list that comes from a member must not make the client send a password without TLS.
+  // If the client uses TLS, ignore `http://` in discovered addresses. A member list must not be able to make the client
+  // send its password in plaintext.
   const isSecure = scheme === 'https' || (isSecureByDefault && !(clusterId === null && scheme === 'http'));
   return { address: `${name}:${port}`, host: name.replace(/^\[|\]$/g, ''), port, isSecure, clusterId };
 }

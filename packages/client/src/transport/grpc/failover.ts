@@ -94,8 +94,8 @@ export class Failover {
   }
 
   /**
-   * Waits for a connection until `signal` is aborted, and then rejects with its reason. Rejects earlier if the
-   * credentials are wrong or TLS fails with every member, because waiting cannot help then.
+   * Waits for a connection. If `signal` is aborted first, rejects with its reason. Also rejects if the credentials are
+   * wrong or TLS fails with every member, because waiting cannot fix that.
    */
   async getConnection(signal: AbortSignal): Promise<MemberConnection> {
     for (;;) {
@@ -209,8 +209,9 @@ export class Failover {
   }
 
   /**
-   * Redials the members that had no leader while other dials are pending. An unresponsive member takes seconds to time
-   * out, which a short lease cannot afford, and the others may elect a leader meanwhile.
+   * While any dial is still pending, keeps redialing the members that reported no leader, because they may elect one at
+   * any time. Waiting for an unresponsive member to time out would take seconds, and a short lease could expire
+   * meanwhile.
    */
   async #redialLeaderless({ members, attempts, pendingAddresses, dial, connectedSignal }: DialRound): Promise<void> {
     const isLeaderless = ({ address }: Endpoint): boolean =>
@@ -273,8 +274,8 @@ export class Failover {
 
   /**
    * Refreshes the member list periodically, because members may be replaced while the connection lasts. The request
-   * also keeps NAT routers from dropping an idle connection, and detects a dropped connection before a write is sent on
-   * it. Such a write would have an unknown outcome.
+   * doubles as a heartbeat. It keeps NAT routers from dropping an idle connection. It also detects a dead connection
+   * early; a write sent on that connection would have an unknown outcome.
    */
   async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;

@@ -12,7 +12,10 @@ import { classifyOrRethrow } from '../remote/failure.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
 
-/** Deliberately long: an unanswered keep-alive is superseded by a retry well before it times out. */
+/**
+ * The timeout of one keep-alive. It is deliberately long: if there is no response, a new keep-alive is sent long before
+ * this one times out.
+ */
 const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
 interface LeaseContext {
@@ -23,7 +26,7 @@ interface LeaseContext {
 
 export async function grantLease({ calls, streams }: LeaseContext, ttlSeconds: number): Promise<Grant> {
   const request = LeaseGrantRequest.encode({ TTL: BigInt(ttlSeconds), ID: 0n }).finish();
-  // A grant is safe to retry like a read, because an orphaned lease expires.
+  // Send the grant as a 'read', so that it is retried. That is safe, because an orphaned lease simply expires.
   const response = LeaseGrantResponse.decode(await calls.call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}));
   const { ID: id } = response;
   const keepAlive = new KeepAliveCalls(id, streams);
@@ -67,7 +70,8 @@ class KeepAliveCalls {
       this.#awaitedConnection = null;
       return Number(LeaseKeepAliveResponse.decode(response).TTL) * 1_000;
     } catch (error) {
-      // The next keep-alive logs in again at the same member, instead of failing over.
+      // After an authentication error, the next keep-alive should log in to the same member again instead of failing
+      // over.
       if (classifyOrRethrow(error).remedy === 'newLogin') this.#awaitedConnection = null;
       throw error;
     }

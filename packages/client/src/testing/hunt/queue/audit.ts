@@ -33,7 +33,10 @@ export class Auditor {
     this.#safety = safety;
   }
 
-  /** Lists all jobs, checks the lists, and records in the model the outcomes that were previously unknown. */
+  /**
+   * Lists all jobs and checks the lists against the model. Where the model did not know an outcome, it adopts what the
+   * lists show.
+   */
   async takeSnapshot(): Promise<Snapshot> {
     const simulation = this.#simulation;
     const { queue } = simulation.observer;

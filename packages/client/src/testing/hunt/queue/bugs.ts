@@ -212,7 +212,8 @@ function isClaimList(key: string): boolean {
 }
 
 /**
- * Relies on the order of an admission's writes: delete the backlog entry, put the index entry, record the new sort key.
+ * Gives each admitted job the timestamp at which it was added. This relies on the order of an admission's writes:
+ * delete the backlog entry, put the index entry, then record the new sort key.
  */
 function backdateAdmissions(): BugInjection {
   let addTimestamp: string | null = null;

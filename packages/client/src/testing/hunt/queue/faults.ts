@@ -9,7 +9,10 @@ const MAX_FAULT_INTERVAL_MS = 2_500;
 const MAX_FAULT_MS = 6_000;
 const MAX_LATENCY_MS = 1_000;
 const MAX_ELECTION_MS = 1_000;
-/** Covers the delay of a late request (3 s), and the client's longest backoff (2 s). */
+/**
+ * The time allowed for the effects of faults to end. It covers both a delayed request (3 s) and the client's longest
+ * backoff (2 s).
+ */
 const RECOVERY_MS = 3_000;
 const POLL_MS = 500;
 

@@ -30,8 +30,8 @@ export interface Attempt {
   readonly sequence: number;
   readonly startedMs: number;
   /**
-   * Whether the lease was revoked or the claimed job was cancelled. The worker cannot have noticed yet, so this start
-   * is exempt from the invariants.
+   * Whether the worker had already lost the job when the attempt started, because its lease was revoked or the job was
+   * cancelled. The worker could not have known, so this start is exempt from the invariants.
    */
   readonly isZombie: boolean;
   /** When the handler ended, the attempt timed out or the process was killed. */
@@ -92,7 +92,7 @@ export class ModelJob {
   idUser: 'operator' | 'replace' | null = null;
   /** Whether another job with the same id may exist. */
   sharesId = false;
-  /** `discard` frees an id, so a job is either discarded or gets duplicates, but not both. */
+  /** A job may be discarded or be added again as a duplicate, but never both, because `discard` frees its id. */
   mayBeDiscarded = false;
   hasDuplicate = false;
   /** Whether `retry` or `reschedule` may have given the job a new position. */
@@ -107,7 +107,10 @@ export class ModelJob {
    */
   minDueMs: number;
   maxDueMs: number;
-  /** The model's best guess, which each snapshot corrects. Only the progress checks use it. */
+  /**
+   * Whether the job is probably still waiting or running. Each snapshot corrects this guess. Only the progress checks
+   * rely on it.
+   */
   isPending = true;
   /** Whether a snapshot has listed the job as failed. */
   isDeadLettered = false;
@@ -203,7 +206,9 @@ export class Model {
     return job;
   }
 
-  /** Returns one entry for each incarnation of a worker that faults may have ended. */
+  /**
+   * Lists the worker registrations that faults may have ended. A worker appears once for each lease that it has lost.
+   */
   findLostIncarnations(): ModelWorker[] {
     const { server } = this.#simulation;
     return this.workers

@@ -217,7 +217,8 @@ export class Operator {
   async #pause(stop: AbortSignal): Promise<void> {
     const model = this.#model;
     const { clock } = this.#process;
-    // The snapshot immediately follows the observer's pause, so it also exposes claims that were in flight.
+    // If the observer makes the call, no virtual time passes before the snapshot. The check then also catches claims
+    // that were in flight.
     await this.#setPaused(this.#simulation.random.pick([this.#process, this.#simulation.observer]), true);
     if (model.isPaused === 'yes') {
       for (const [job, { state }] of await this.#auditor.takeSnapshot()) job.isBlockedByPause = state === 'waiting';

@@ -12,18 +12,21 @@ const SAMPLE_INTERVAL_MS = 200;
 /** The longest time that Q8 lets a ready job wait while a worker is idle. */
 const MAX_READY_MS = 2_000;
 /**
- * A worker's or group's slot counts as free only once this time has passed since its last attempt. This allows eight
- * round trips for refilling the slot.
+ * A slot of a worker or group counts as free only this long after its last attempt ended. That allows eight round trips
+ * to refill it.
  */
 const TURNAROUND_MS = 400;
 /** Once a job has waited this long, the checker takes a snapshot to see whether it is claimed. */
 const SUSPICIOUS_WAIT_MS = 600;
 /**
- * A prefetched job is claimed and thus not ready. It must still start or be released within this time, or Q8 would be
- * vacuous.
+ * A prefetched job must start or be released within this time. Q8 covers only unclaimed jobs, so without this bound a
+ * worker could satisfy it by hoarding jobs.
  */
 const MAX_PREFETCHED_MS = 3_000;
-/** How long a worker may stop claiming while it runs the last attempt of a job whose previous worker died. */
+/**
+ * How long a worker may stop claiming jobs because of a quarantine. A job is quarantined on its last attempt if an
+ * earlier attempt lost its worker.
+ */
 const MAX_QUARANTINE_MS = 1_400;
 
 /** A job that could start, or the next job of a group that has a free slot. */
@@ -120,7 +123,10 @@ export class ProgressChecker {
     simulation.violate('Q8', `The ${job.name} has been ${state}, while ${names} had a free slot.`, job);
   }
 
-  /** Returns the groups that have started more jobs than this fraction of the bound that Q9 sets. */
+  /**
+   * Q9 bounds how many jobs of one group may overtake a waiting job. Returns the groups that have started more than
+   * `fraction * bound` jobs.
+   */
   #findBusyGroups(fraction: number): BusyGroup[] {
     const workers = this.#model.workers.filter(({ state }) => state === 'working' || state === 'stopping').length;
     return this.#simulation.settings.groups.flatMap((group) => {
@@ -139,7 +145,8 @@ export class ProgressChecker {
     if (ownGroup?.priority === null || busyGroups.length === 0) return undefined;
     const ownStarts =
       ownGroup === null ? [] : this.#model.jobsInGroup(ownGroup).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
-    // A job from a producer whose clock is ahead sorts after the jobs that other producers add within the clock skew.
+    // Allow for clock skew. If a producer's clock is ahead, its job sorts after jobs that other producers add slightly
+    // later.
     const fromMs = Math.max(sinceMs, lastClaimedMs, ...ownStarts) + 2 * this.#simulation.settings.maxSkewMs;
     return busyGroups.find(
       (busy) => busy.group !== ownGroup && busy.group.priority === plan.priority && busy.sinceMs > fromMs,
@@ -147,8 +154,9 @@ export class ProgressChecker {
   }
 
   /**
-   * Returns the jobs that are exempt from Q8, and records how many workers they may keep idle. The model does not know
-   * who claimed a job, so any worker that was lost in the job's lifetime counts.
+   * Returns the jobs that may be quarantined, and are therefore exempt from Q8. Also records how many workers they may
+   * keep idle. The model does not know who claimed a job, so a job is a suspect if any worker was lost after it was
+   * created.
    */
   #findQuarantined(snapshot: Snapshot): ReadonlySet<ModelJob> {
     const { settings, nowMs } = this.#simulation;

@@ -20,9 +20,7 @@ const MAX_REPLACE_INTERVAL_MS = 4_000;
 const POLL_MS = 400;
 /** The time that workers get to clean up after cancelled jobs and dead workers (Q12). */
 const CLEANUP_MS = 1_500;
-/**
- * If the next job is due later than this, the workers are stopped and time is skipped, because idle workers cost CPU.
- */
+/** If a pending job is due further ahead than this, the run stops the idle workers and skips that time, to save CPU. */
 const MAX_IDLE_MS = 30_000;
 /** A backstop for stalls that the Q8 checks tolerate. */
 const MAX_STALL_MS = 90_000;

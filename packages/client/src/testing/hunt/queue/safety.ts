@@ -9,8 +9,8 @@ export class SafetyChecker {
   readonly #simulation: Simulation;
   readonly #model: Model;
   /**
-   * For each job, the number of attempts that were counted against its limit ("charged") although they never started or
-   * should have been free.
+   * The number of overcharged attempts per job. An attempt is overcharged if it counts against the job's limit although
+   * it never started or was merely interrupted.
    */
   readonly #overcharges = new Map<ModelJob, number>();
 
@@ -62,8 +62,9 @@ export class SafetyChecker {
   }
 
   /**
-   * Checks Q5 on the whole history, because only a later start proves that a job had not finished. When a job first
-   * starts, every unfinished job that was added or started before it holds a slot.
+   * Checks the order within each group (Q5). This needs the whole history, because only a later attempt proves that a
+   * job was still unfinished. When a job first starts, all earlier unfinished jobs of its group must hold a slot, so
+   * there must be fewer of them than the limit.
    */
   checkOrder(): void {
     for (const group of this.#simulation.settings.groups) {
@@ -139,8 +140,8 @@ export class SafetyChecker {
   }
 
   /**
-   * A process pause or a slow response may delay a start well past its rate-limit permit, so only attempts of
-   * fault-free workers count.
+   * Checks the rate limit. Only attempts of fault-free workers count, because a process pause or a slow response may
+   * delay a start until long after its permit was granted.
    */
   #checkRate(attempt: Attempt): void {
     const { rateLimit } = this.#simulation.settings;

@@ -154,8 +154,8 @@ export function randomSettings(random: Random): Settings {
 }
 
 /**
- * Fairness, high limits and full batches are exercised only with many jobs. The other phases are short, to keep the run
- * cheap.
+ * Returns settings with a long backlog, which is needed to exercise fairness, high limits and full batches. The other
+ * phases are shortened to keep the run cheap.
  */
 function withLongBacklog(random: Random, settings: Settings): Settings {
   const shortRunSettings = {

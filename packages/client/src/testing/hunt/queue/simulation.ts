@@ -1,4 +1,4 @@
-/** The server, the client processes and the trace of one seed. */
+/** The state of one simulated run of the job queue: the server, the client processes and the trace. */
 
 import type { BasicStore, Lease, Queue, Store } from '../../../store/types.ts';
 import type { Clock } from '../../../support/clock.ts';

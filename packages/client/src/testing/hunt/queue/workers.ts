@@ -1,4 +1,7 @@
-/** Starts, stops and kills the workers of a run, and implements their job handler. */
+/**
+ * Starts, stops and kills the queue workers of a simulated run, and implements their job handler. Q2, Q8 and so on are
+ * the invariants of `queue/SPEC.md`.
+ */
 import { put } from '../../../store/operations.ts';
 import type { AttemptResult, Job } from '../../../store/types.ts';
 import { describeError } from '../environment.ts';
@@ -10,7 +13,8 @@ import type { Simulation } from './simulation.ts';
 const COMMITS_PREFIX = 'commits/';
 const MAX_SLOW_JOB_MS = 8_000;
 /**
- * A dead worker's lease may outlast its `ttl` by the latency of its last keep-alive plus the server's check interval.
+ * How long a dead worker's lease may outlast its `ttl`. This covers the latency of the last keep-alive and the interval
+ * of the server's expiry check.
  */
 const EXPIRY_MARGIN_MS = 600;
 /** Without faults, `work` must resolve within this time after its signal is aborted and its last job has ended. */
@@ -277,7 +281,7 @@ export class WorkerPool {
     const unreportedAttempts = worker.attempts.filter(
       (each) => each.outcome === null && each.job === job && each.handle.attempt === attemptNumber,
     );
-    // A job whose workers died is dead-lettered without a further attempt.
+    // There may be no matching attempt: if a job's workers keep dying, it is dead-lettered without running again.
     const attempt = unreportedAttempts.find(({ endedMs }) => endedMs !== null) ?? unreportedAttempts[0];
     if (attempt !== undefined && worker.state !== 'killed') {
       this.#endAttempt(attempt, 'timedOut');
