@@ -1,6 +1,6 @@
 /**
- * Validators for the arguments of public functions. The compiler checks neither JavaScript programs nor objects that are
- * spread into others, so unknown fields and wrong types are rejected at run time.
+ * Validators for the arguments of public functions. They reject unknown fields and wrong types at run time, because the
+ * compiler cannot check JavaScript callers or the extra fields of a spread object.
  */
 import { PolderError } from './error.ts';
 
@@ -103,7 +103,7 @@ export function fields<Given>(
   };
 }
 
-/** Like `fields`, for options that callers share among several functions: it ignores fields that it does not know. */
+/** Like `fields`, but ignores unknown fields. Use it for an options object that callers pass to several functions. */
 export function looseFields(
   validators: Readonly<Record<string, Validator>>,
   ...required: readonly string[]

@@ -3,7 +3,10 @@ export class AssertionError extends Error {
   override readonly name = 'AssertionError';
 }
 
-/** Also runs in production. Pass a literal as `message`, so that no string is built when the condition holds. */
+/**
+ * Throws unless `condition` holds, in production too. Pass a literal `message`, so that a passing check builds no
+ * string.
+ */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }

@@ -68,7 +68,9 @@ function equalWords(a: Uint8Array, b: Uint8Array): boolean {
 /** Maximum length of strings on the ASCII fast path. Their length prefix fits in one byte. */
 const MAX_SHORT_STRING_LENGTH = 40;
 
-/** Space for the fields that follow a large value, which would otherwise double the buffer. */
+/**
+ * Extra capacity added when the buffer grows. Without it, the first field after a large value would double the buffer.
+ */
 const HEADROOM_BYTES = 64;
 
 /** Writes values to a buffer that grows as needed. Numbers are little-endian and at most 2^53. */
@@ -149,8 +151,8 @@ export class ByteWriter {
   }
 
   /**
-   * Writes ASCII text several times faster than the encoder; most names are ASCII. Returns false, and writes nothing,
-   * for other text.
+   * Fast path for ASCII strings, such as most names: it is several times faster than `TextEncoder`. If the string is
+   * not ASCII, writes nothing and returns false.
    */
   #tryWriteAscii(value: string): boolean {
     this.#reserve(1 + value.length);
@@ -201,7 +203,9 @@ export class ByteWriter {
 const MAX_POOLED_BYTES = 64 * 1_024;
 let pooledWriter: ByteWriter | null = null;
 
-/** Returns the bytes that `write` writes. Reuses a writer, which is faster than creating one for each call. */
+/**
+ * Runs the `write` callback and returns its output. The writer is pooled, which is faster than creating one per call.
+ */
 export function encodeToBytes(write: (writer: ByteWriter) => void): Uint8Array {
   const writer = pooledWriter ?? new ByteWriter(1_024);
   // If `write` calls `encodeToBytes` itself, the inner call gets another writer.
@@ -212,7 +216,7 @@ export function encodeToBytes(write: (writer: ByteWriter) => void): Uint8Array {
   return writer.finish();
 }
 
-/** Size of the memory that results of `encodeShortLived` share. */
+/** Size of the buffer shared by the results of `encodeShortLived`. */
 const SLAB_BYTES = 16 * 1_024;
 let slabWriter: ByteWriter | null = null;
 
@@ -355,7 +359,7 @@ export class ByteReader {
     return value;
   }
 
-  /** Throws if bytes are left, because then writer and reader disagree about the format. */
+  /** Throws if any bytes are unread, which means that the writer and the reader disagree about the format. */
   end(): void {
     if (this.remaining !== 0) throw malformedError('has bytes left over');
   }

@@ -14,7 +14,7 @@ const tables = new Int32Array(POLYNOMIALS.flatMap((polynomial) => [...makeTables
 /** Minimum length at which `fold` is faster than table lookups alone. */
 const MIN_FOLD_BYTES = 8 * 1024;
 const WORD_BYTES = 8;
-/** The degree of the divisor polynomial in `fold`. `LAGS` holds the distance from that degree to each other term. */
+/** The degree of the divisor polynomial in `fold`. `LAGS` holds `DEGREE - exponent` for each of its lower terms. */
 const DEGREE = 209;
 const LAGS = [65, 155, 170, 195, DEGREE];
 const REMAINDER_BYTES = DEGREE * WORD_BYTES;

@@ -18,8 +18,8 @@ const UNSUPPORTED_FORMATS: readonly (readonly [string, string])[] = [
 ];
 
 /**
- * Returns the text of a file without a byte-order mark and with \n as line ends. Reads UTF-8 and UTF-16, or text that
- * is already decoded. Throws `UnreadableText` for anything else, because a guessed encoding could corrupt characters.
+ * Decodes a file, strips its byte-order mark and normalizes line endings to \n. Accepts UTF-8, UTF-16 or a string.
+ * Throws `UnreadableText` for any other encoding, because a wrong guess could corrupt characters.
  */
 export function decodeText(source: Uint8Array | string): string {
   const text = typeof source === 'string' ? source : decodeBytes(source);

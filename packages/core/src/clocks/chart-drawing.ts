@@ -1,6 +1,7 @@
 /**
- * Draws a chart as text or as SVG. Time runs downwards and `x` is a row number, so each labelled mark needs its own
- * integer `x`. Anything that began before the first row has `x` = -1.
+ * Draws a space-time chart as text or as SVG. A lane is the timeline of one process, and a mark is an event on a lane.
+ * Time runs downwards and `x` is a row number, so each labelled mark needs its own integer `x`. Anything that began
+ * before the first row has `x` = -1.
  */
 import { assert } from '../base/assert.ts';
 import type { Chart, ChartArrow, ChartBar, ChartMark, ChartSpan } from './chart.ts';
@@ -70,7 +71,7 @@ export interface ChartSvgOptions {
   readonly times?: readonly string[];
   /** Lines below the picture. */
   readonly notes?: readonly string[];
-  /** Prefix of element IDs: with `operation`, the link `#operation-4` targets the mark with ID 4. */
+  /** Prefix for element IDs. For example, if it is `operation`, the link `#operation-4` targets the mark with ID 4. */
   readonly idPrefix?: string;
 }
 

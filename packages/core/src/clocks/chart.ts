@@ -15,7 +15,9 @@ export interface ChartLane {
 
 /** An event on a lane. A chart's marks are sorted by `x`. */
 export interface ChartMark {
-  /** The event's ID in the source file, regardless of which part of the file is drawn, or -1 if the mark has no ID. */
+  /**
+   * The event's ID in the source file, or -1 if it has none. The ID is the same whichever part of the file is drawn.
+   */
   readonly id: number;
   readonly lane: number;
   readonly x: number;

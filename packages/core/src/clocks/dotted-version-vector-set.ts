@@ -1,10 +1,10 @@
 /**
  * Dotted version vector sets (Almeida, Baquero, Gonçalves, Preguiça, Fonte: "Scalable and Accurate Causality Tracking
- * for Eventually Consistent Stores", 2014, §6): the concurrent values of a key together with what their writers had
- * seen. For each id the set has the count n and the newest values, whose dots are n, n − 1, … without gaps.
+ * for Eventually Consistent Stores", 2014, §6). A set holds the concurrent values of a key and their causal history.
+ * For each id it stores a counter n and the newest values. Their dots are n, n − 1, … without gaps.
  *
- * An id stands for one incarnation of a member. A member that lost its state needs a new id. Otherwise it would reuse its
- * dots, and one of two values with the same dot would disappear (zoo rule G6).
+ * An id stands for one incarnation of a member. A member that lost its state needs a new id. Otherwise it would reuse
+ * its dots, and one of two values with the same dot would disappear (zoo rule G6).
  */
 import { checkArgument, createValidator, invalidArgument } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';

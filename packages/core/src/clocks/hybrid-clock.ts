@@ -1,9 +1,10 @@
 /**
- * The hybrid logical clock of Kulkarni, Demirbas, Madappa, Avva and Leone ("Logical Physical Clocks", 2014, figure 5):
- * it is close to physical time, and later than every time it has received. The caller passes in the physical time.
+ * The hybrid logical clock of Kulkarni, Demirbas, Madappa, Avva and Leone ("Logical Physical Clocks", 2014, figure 5).
+ * It stays close to physical time, yet ahead of all timestamps that it has received. The caller supplies the physical
+ * time.
  *
- * One wrong clock must not move the whole cluster into the future (zoo rule G10). So the clock rejects, and counts,
- * every received or new time that would put it too far ahead of its own physical time.
+ * One wrong clock must not move the whole cluster into the future (zoo rule G10). So the clock rejects any timestamp,
+ * received or generated, that is too far ahead of physical time. It counts these rejections.
  */
 import { COUNT, checkArgument, createValidator, looseFields } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
@@ -38,8 +39,7 @@ export interface HybridClockOptions {
 }
 
 /**
- * The result when the clock rejects a time and stays unchanged. `aheadMs` is how far ahead of physical time it would
- * have been.
+ * Reports a rejected timestamp; the clock is unchanged. `aheadMs` is how far that timestamp was ahead of physical time.
  */
 export interface DriftRejection {
   readonly type: 'drift';
@@ -70,7 +70,7 @@ export class HybridClock {
     return this.#rejectedSends;
   }
 
-  /** Number of rejected received times, which were too far ahead of this member's physical time. */
+  /** Number of received timestamps that were rejected for being too far ahead of this member's physical time. */
   get refusedReceives(): number {
     return this.#rejectedReceives;
   }
@@ -85,7 +85,7 @@ export class HybridClock {
     return reading;
   }
 
-  /** Returns the time of a receive event: later than `remote` and than all earlier times of this clock. */
+  /** Returns the timestamp of a receive event. It is later than both `remote` and this clock's previous timestamp. */
   receive(remote: HybridTime, physicalMs: number): HybridReading {
     checkArgument(TIME_VALIDATOR, remote, 'remote', 'clock.receive(reading.time, Date.now())');
     const latest = compareHybridTimes(remote, this.#last) > 0 ? remote : this.#last;
@@ -131,7 +131,9 @@ export class HybridClock {
   }
 }
 
-/** Returns the next time. A full counter carries into the milliseconds. Throws `ClockOverflow` after the last time. */
+/**
+ * Returns the next timestamp. Counter overflow carries into the milliseconds. Throws `ClockOverflow` at the maximum.
+ */
 export function successorOf(time: HybridTime): HybridTime {
   checkArgument(TIME_VALIDATOR, time, 'time', 'successorOf(reading.time)');
   if (time.logical < MAX_LOGICAL) return { physicalMs: time.physicalMs, logical: time.logical + 1 };

@@ -5,7 +5,7 @@ import { PolderError } from '../base/error.ts';
 /** Maximum length of a member id in UTF-8 bytes. Ids are limited because every message with a clock contains them. */
 export const MAX_MEMBER_ID_BYTES = 255;
 
-/** A lone surrogate has no UTF-8 form, so distinct ids that contain one could become equal when they are encoded. */
+/** Lone surrogates are invalid in ids. They have no UTF-8 form, so two distinct ids could encode to the same bytes. */
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** Whether the id is valid in a clock: any well-formed string of 1 to 255 bytes, including `__proto__`. */

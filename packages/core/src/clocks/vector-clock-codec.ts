@@ -55,8 +55,8 @@ export function readVectorClock(reader: ByteReader): VectorClock {
 }
 
 /**
- * Recently read memberships, by their size. Clocks that are read one after another mostly have the same members and can
- * share a membership.
+ * A cache of recently decoded memberships, indexed by size. Consecutive clocks usually have the same members, so they
+ * can share one `Membership`.
  */
 const recentMemberships: (Membership | undefined)[] = Array.from({ length: 16 });
 const EMPTY_MEMBERSHIP = new Membership([]);
@@ -80,9 +80,9 @@ export function encodeVectorClock(clock: VectorClock): Uint8Array {
 }
 
 /**
- * Throws like `readVectorClock`, and also on trailing bytes. `known` is a hint: a clock that probably has the same
- * members, such as the receiver's own clock. If the members match, no id is decoded and both clocks share their
- * membership.
+ * Decodes a clock. Throws the same errors as `readVectorClock`, and also rejects trailing bytes. `known` is a hint: a
+ * clock that probably has the same members, such as the receiver's own clock. If the members match, no id is decoded
+ * and both clocks share their membership.
  */
 export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): VectorClock {
   checkArgument(BYTES, bytes, 'bytes', 'decodeVectorClock(encodeVectorClock(clock))');
@@ -95,7 +95,9 @@ export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): Vecto
   return clock;
 }
 
-/** Returns null if the bytes are not a clock with exactly these members. The general reader then checks them. */
+/**
+ * Fast path for a clock with exactly these members. Returns null otherwise; the caller falls back to `readVectorClock`.
+ */
 function decodeWithMembership(bytes: Uint8Array, membership: Membership): VectorClock | null {
   const ids = membership.encodedIds;
   const cursor = { offset: 0 };

@@ -1,7 +1,7 @@
 /**
- * Immutable vector clocks (Fidge 1988, Mattern 1989). A clock has a membership, which related clocks share, and an
- * array of counts in the same order. Counts of zero are not stored, so equal clocks have equal arrays. No object has
- * ids as keys, so ids such as `__proto__` cause no problems.
+ * Immutable vector clocks (Fidge 1988, Mattern 1989). A clock consists of a sorted list of ids (its membership) and a
+ * parallel array of counts. Related clocks share one membership. Counts of zero are not stored, so equal clocks have
+ * equal arrays. Ids are not stored as object keys, so an id such as `__proto__` is safe.
  */
 import {
   checkArgument,
@@ -15,7 +15,7 @@ import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
 import { Membership } from './membership.ts';
 
-/** The relation of one clock or event to another. `equal` and `concurrent` are different (zoo rule C1). */
+/** The causal relation between two clocks or events. `equal` is distinct from `concurrent` (zoo rule C1). */
 export type Causality = 'before' | 'after' | 'equal' | 'concurrent';
 
 export const MAX_CLOCK_MEMBERS = 1024;
@@ -26,7 +26,9 @@ const FROM_USAGE = "VectorClock.from([['alice', 2]]), or VectorClock.fromJson({ 
 const NO_MEMBERS = new Membership([]);
 
 export class VectorClock {
-  /** May be swapped for another clock's equal membership, so that the next comparison takes the fast path. */
+  /**
+   * Not readonly: clocks with equal memberships switch to one shared instance, which speeds up their next comparison.
+   */
   #membership: Membership;
   /** The members in ascending order. `ids` and `slotCounts` are own properties, so that deep equality tells clocks apart. */
   readonly ids: readonly string[];

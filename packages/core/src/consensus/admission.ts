@@ -28,11 +28,11 @@ export interface AdmissionOptions<Message extends { readonly type: string }> {
   /** The message types that only leaders send. */
   readonly leaderTypes: readonly Message['type'][];
   /**
-   * The message types that only voters send. If the sender's ID still looks unclaimed here, the entry that claims the
-   * ID is in flight, perhaps in this very message.
+   * The message types that only voters send. They are admitted even if the sender's ID still looks unclaimed here. In
+   * that case the log entry that claims the ID is in flight, perhaps in this very message.
    */
   readonly voterTypes: readonly Message['type'][];
-  /** The message type with which a leader transfers leadership. */
+  /** The type of the leadership transfer message. */
   readonly transferType: Message['type'];
 }
 

@@ -12,8 +12,8 @@ import type {
 } from './replica.ts';
 
 /**
- * The default timing of both protocols. Random values in the bench are always 0, so an election starts after exactly
- * one timeout.
+ * The default timing of Raft and Multi-Paxos. The harness's random source always returns 0, so an election starts after
+ * exactly one timeout.
  */
 export const ELECTION_US = 1_000_000;
 export const HEARTBEAT_US = 100_000;

@@ -9,7 +9,10 @@ import type { ReplicaContext } from './replica-context.ts';
 /** Tells the receiver that it is not a member of the sender's cluster. */
 export interface NotAMemberMessage {
   readonly type: 'stranger';
-  /** The receiver's directory id, so that a late reply to an earlier directory is ignored. */
+  /**
+   * The receiver's data directory id. It lets the receiver ignore a late reply addressed to its previous data
+   * directory.
+   */
   readonly directory: number;
   /** The member ID under which the receiver can be added. */
   readonly number: number;
@@ -18,8 +21,8 @@ export interface NotAMemberMessage {
 /** Cluster ids are below this value. Its multiples serve as flags. */
 const ID_RANGE = 2 ** 48;
 /**
- * The upper 16 bits of a cluster id are a checksum of the initial member list. The lower 32 come from the founder's
- * directory id.
+ * The upper 16 bits of a cluster id are a checksum of the initial member list. The lower 32 come from the first
+ * leader's data directory id.
  */
 const DIRECTORY_RANGE = 2 ** 32;
 /** The id of every cluster that was bootstrapped by a release without cluster ids. */
@@ -52,14 +55,16 @@ export interface ClusterIdentityOptions {
 
 /**
  * Tracks this member's cluster id, and rejects messages from other clusters. Two clusters can have the same name, the
- * same member numbers, and even logs that agree in index and term. So the id includes the founder's random directory id:
+ * same member numbers, and even logs that agree in index and term. So the cluster id includes the random id of the
+ * first leader's data directory.
  *
- *   the first leader generates the id ──► members adopt it with its first entries ──► final once an entry is committed
+ * The first leader generates the id. The other members adopt it along with that leader's first entries. The id becomes
+ * final once an entry is committed. Every frame carries it.
  *
- * A directory can bootstrap only once, because bootstrapping needs a log without a configuration. Every frame carries the id.
+ * A data directory can be bootstrapped only once, because bootstrapping needs a log without a configuration.
  *
- * Several members may start to bootstrap concurrently. The consensus protocol lets one of them win, but only among
- * members that were started with the same list. So a member that has an entry ignores founders with another list.
+ * Several members may start to bootstrap concurrently. Consensus picks one winner, but only among members that share
+ * the same initial member list. So once a member has an entry, it ignores peers that bootstrap from a different list.
  */
 export class ClusterIdentity extends Archivable {
   readonly #context: ReplicaContext<NotAMemberMessage>;
@@ -89,7 +94,9 @@ export class ClusterIdentity extends Archivable {
     if (this.isAwaitingJoin) this.#startWaiting(0, 0);
   }
 
-  /** Whether this member was started to bootstrap a cluster that already exists, and waits to be added to it. */
+  /**
+   * Whether this member is waiting to be added. That happens if it tried to bootstrap a cluster that already exists.
+   */
   get isAwaitingJoin(): boolean {
     return this.#persistedId >= AWAITING_JOIN && !this.#isBootstrapped;
   }
@@ -98,7 +105,10 @@ export class ClusterIdentity extends Archivable {
     return this.#options.bootstrapState() !== 'none';
   }
 
-  /** The cluster id that this member sends in its frames, with the TENTATIVE flag. 0 if it has none yet. */
+  /**
+   * The cluster id that this member sends in its frames, or 0 if it has none. It is flagged TENTATIVE until it is
+   * final.
+   */
   get advertisedId(): number {
     if (!this.#isBootstrapped) return 0;
     return this.#clusterId === 0 ? LEGACY_ID + TENTATIVE : this.#flaggedId;
@@ -145,7 +155,7 @@ export class ClusterIdentity extends Archivable {
   /** Must be called when a leader sends its snapshot. */
   adoptSnapshotId(senderCluster: number | undefined): void {
     this.adoptLeaderId(senderCluster);
-    // A waiting member must still wait after a restart if the snapshot transfer never completes.
+    // Keep the AWAITING_JOIN record: if the transfer never completes, the member must resume waiting after a restart.
     if (!this.isAwaitingJoin) this.persistId();
   }
 
@@ -213,6 +223,7 @@ export class ClusterIdentity extends Archivable {
     this.#context.emit({ type: 'warning', code: 'OtherCluster', member: from, message: describeOtherCluster(from) });
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#clusterId = field(varint, this.#clusterId);
     this.#persistedId = field(varint, this.#persistedId);

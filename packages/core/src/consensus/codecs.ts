@@ -62,7 +62,7 @@ export function bounded<T extends string | Uint8Array>(codec: Codec<T>, maxLengt
   };
 }
 
-/** Encodes an enum value as its index in `names`. Decoding rejects indexes that hold undefined. */
+/** Encodes an enum value as its index in `names`. Decoding rejects an index if `names[index]` is undefined. */
 export function oneOf<const T extends string | null>(names: readonly (T | undefined)[]): Codec<T> {
   return {
     encode: (writer, name) => writer.u8(names.indexOf(name)),

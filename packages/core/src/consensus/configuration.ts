@@ -17,9 +17,9 @@ export const CONTEXT_BYTES_MAX = 4096;
 const CHANGES_MAX = CONFIGURED_MEMBERS_MAX;
 const NO_CONTEXT = new Uint8Array(0);
 /**
- * The placeholder directory id of a member that was added before its process started. The first directory that claims
- * the member ID keeps it permanently; until then, messages from that ID are ignored. Real directory ids are lower. The
- * first release treats this value as a directory that never sends anything.
+ * The placeholder data directory id of a member that was added before its process started. Real ids are lower. The
+ * first process to claim the member ID binds it permanently to its own data directory. Until then, messages from that
+ * ID are ignored. To Polder's first release, such a member merely looks silent.
  */
 export const RESERVED_FOR_VOTER = 2 ** 48;
 /** Like `RESERVED_FOR_VOTER`, but for a member that will remain a learner. */
@@ -58,8 +58,7 @@ export function wasRemoved(configuration: Configuration, id: number): boolean {
 }
 
 /**
- * Returns the next configuration, which is joint if voters change. Throws `InvalidChange` with the reason for an
- * invalid change.
+ * Returns the next configuration, which is joint if the voters change. Throws `InvalidChange` if a change is invalid.
  */
 export function applyChanges(configuration: Configuration, changes: readonly MembershipChange[]): Configuration {
   assert(!configuration.joint, 'no change starts during a joint configuration');

@@ -10,6 +10,9 @@ const LAST_RESORT_TIMEOUTS = 5;
 /** Maximum backoff between two attempts to transfer leadership, in election timeouts. */
 const MAX_BACKOFF_TIMEOUTS = 16;
 
+/**
+ * A member is `sound` if healthy, `impaired` if it should lead only as a last resort, and `unable` if it must not lead.
+ */
 export const FITNESS_CODEC = oneOf<LeaderEligibility>(['sound', 'impaired', 'unable']);
 
 /**
@@ -22,8 +25,8 @@ export const FITNESS_CODEC = oneOf<LeaderEligibility>(['sound', 'impaired', 'una
 export class Eligibility extends Archivable {
   readonly #context: ReplicaContext<never>;
   /**
-   * False if the member started without its state and therefore without the configuration. It must not campaign then,
-   * because it could count votes among the wrong members.
+   * Whether this member knows the cluster configuration. False if it started without its state. It must not campaign in
+   * that case, because it could count votes from the wrong set of members.
    */
   knowsMembers = true;
   #fitness: LeaderEligibility = 'sound';
@@ -51,7 +54,8 @@ export class Eligibility extends Archivable {
   }
 
   /**
-   * An impaired member campaigns as a last resort, because it may be the only member whose log is recent enough to win.
+   * Whether this member may start an election. An impaired member may, but only as a last resort: it could be the only
+   * member whose log is recent enough to win.
    */
   get mayCampaign(): boolean {
     if (!this.knowsMembers) return false;
@@ -78,6 +82,7 @@ export class Eligibility extends Archivable {
     return successor;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#fitness = field(FITNESS_CODEC, this.#fitness);
     this.knowsMembers = field(bool, this.knowsMembers);

@@ -51,14 +51,14 @@ export function initialMembership(members: readonly number[]): Membership {
   return { epoch: 0, first, members: first, voters: first, before: [] };
 }
 
-/** Returns the smallest count of voters that is guaranteed to intersect every majority. */
+/** Returns the smallest n such that any n voters include a member of every majority. */
 export function minBlockingSetSize({ length }: readonly number[]): number {
   return length - Math.floor(length / 2);
 }
 
 /**
- * Whether the epoch may advance: enough caught-up voters (`voting`) must remain for the new voters to fetch all data
- * from them.
+ * Whether the epoch may advance. `voting` lists the voters that have caught up. Enough of them must remain in the next
+ * epoch to supply all data to the new voters.
  */
 export function mayAdvanceEpoch(
   { voters }: Membership,
@@ -96,7 +96,7 @@ export function applyEpochChange(
   const membership = current ?? initialMembership(first);
   if (epoch !== membership.epoch || configuration.length === 0) return current;
   const decoded = decodeConfiguration(configuration);
-  // The proposer may have been started with a wrong member list. Only the initial members have directory 0.
+  // The proposer may have been started with a wrong member list. Initial members are those whose `directory` is 0.
   const hasSameInitialMembers = decoded.members.every(
     ({ id, directory }) => (directory === 0) === membership.first.includes(id),
   );

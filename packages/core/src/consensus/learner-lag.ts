@@ -1,8 +1,8 @@
 import type { Entry } from './replica.ts';
 
 /**
- * Maximum lag at which a learner may be promoted. One message carries this much, so commits wait at most one round trip
- * for the new voter.
+ * Maximum lag at which a learner may be promoted. This much fits in one message, so the new voter delays commits by at
+ * most one round trip.
  */
 const MAX_LAG_ENTRIES = 1024;
 const MAX_LAG_BYTES = 1024 * 1024;
@@ -17,10 +17,7 @@ export interface LeaderLog {
   slice(fromIndex: number, countMax: number, bytesMax: number): readonly Entry[];
 }
 
-/**
- * Whether a learner that has acknowledged all entries up to `matchIndex` can reach `commitIndex` with at most one
- * message and without a snapshot.
- */
+/** Whether a single message, and no snapshot, suffices to bring a learner from `matchIndex` up to `commitIndex`. */
 export function isWithinOneMessage(matchIndex: number, commitIndex: number, log: LeaderLog): boolean {
   if (matchIndex === 0 || matchIndex + 1 < log.firstIndex) return false;
   return matchIndex + log.slice(matchIndex + 1, MAX_LAG_ENTRIES, MAX_LAG_BYTES).length >= commitIndex;

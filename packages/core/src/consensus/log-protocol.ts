@@ -5,7 +5,7 @@ import type { SnapshotTransferOptions } from './snapshot-transfer.ts';
 import type { Timing } from './timing.ts';
 
 export interface ReplicaOptions<Rules> {
-  /** This member's ID, from 1. In every member field, 0 means "none". */
+  /** This member's ID. IDs start at 1, and any field that holds a member ID uses 0 for "none". */
   readonly member: number;
   /**
    * The initial member list, the same on all initial members. Empty for a member that joins a running cluster. Once the cluster
@@ -17,10 +17,12 @@ export interface ReplicaOptions<Rules> {
    * on every member.
    */
   readonly contextOf?: (member: number) => Uint8Array;
+  /** The random id of this member's data directory. */
   readonly directory: number;
   /**
-   * If set, forces a new single-member cluster with this cluster id from this member's data, to recover from a
-   * permanent loss of quorum. Ignored if the cluster has no other member. Only Raft supports it. Default: unset.
+   * A new cluster id, for recovery from a permanent loss of quorum. If set, this member keeps its data and forms a new
+   * single-member cluster with that id. Ignored if it is already the only member. Only Raft supports it. Default:
+   * unset.
    */
   readonly goesOnAs?: number;
   /**
@@ -51,7 +53,7 @@ export interface LogProtocol<Message, Rules> {
   /** The message types, ordered by their wire tags, which start at `firstType`. */
   readonly messageTypes: readonly string[];
   readonly firstType: number;
-  /** The rules from the protocol's papers. Only tests replace them. */
+  /** The protocol's decision rules, as its papers define them. Only tests replace them. */
   readonly rules: Rules;
   readonly newReplica: (options: ReplicaOptions<Rules>, outbox: Outbox<Message>) => Replica<Message>;
   /** Describes a message briefly, for event logs. */

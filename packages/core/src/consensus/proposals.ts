@@ -80,9 +80,9 @@ export class Proposals extends Archivable {
   }
 
   /**
-   * If this member leads, appends the proposals that are due. Otherwise (`append` is null) forwards them to the leader,
-   * and retransmits them after an election timeout, since the message may be lost or the leader may fail. `append`
-   * returns false if the leader is too busy.
+   * Sends the proposals that are due. A leader passes `append`, which adds a proposal to its log or returns false if it
+   * is too busy. A follower passes null, and the proposals are forwarded to `leader`. They are retransmitted after an
+   * election timeout, in case the message is lost or the leader fails.
    */
   send(leader: number, append: ((proposal: Proposal) => boolean) | null): void {
     if (leader === 0 || this.#pending.size === 0) return;
@@ -210,6 +210,7 @@ export class Proposals extends Archivable {
     return deadline;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#highestSequence = field(varint, this.#highestSequence);
     this.#pending = field(map(varint, pendingProposalCodec), this.#pending);

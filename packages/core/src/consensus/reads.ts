@@ -51,7 +51,10 @@ export interface ReadLeader {
   startRound(): void;
 }
 
-/** Linearizable reads by ReadIndex, in batches (Raft dissertation §6.4): one round confirms every read that came before it. */
+/**
+ * Serves linearizable reads with the ReadIndex protocol (Raft dissertation §6.4). Reads are batched: one heartbeat
+ * round confirms all reads that arrived before it.
+ */
 export class Reads extends Archivable {
   readonly #context: ReplicaContext<SharedMessage>;
   #localReads = new Map<number, LocalRead>();
@@ -68,7 +71,7 @@ export class Reads extends Archivable {
     this.#localReads.set(id, { id, deadlineUs: nowUs + timing.proposalTimeoutUs, sendAtUs: nowUs, batch: 0 });
   }
 
-  /** Rejects reads with a deadline up to `untilUs`. */
+  /** Rejects the reads whose deadline is at or before `untilUs`. */
   expire(untilUs = this.#context.nowUs): void {
     if (this.#localReads.size === 0) return;
     const expired = [...this.#localReads.values()].filter((read) => read.deadlineUs <= untilUs);
@@ -141,7 +144,7 @@ export class Reads extends Archivable {
     }
   }
 
-  /** The leader's own reads need the same confirmation as those of its peers. */
+  /** Queues the leader's own reads, which need the same confirmation as forwarded reads. */
   #enqueueLocalReads(): void {
     for (const read of this.#localReads.values()) {
       if (read.sendAtUs > this.#context.nowUs) continue;
@@ -166,6 +169,7 @@ export class Reads extends Archivable {
     return deadline;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#lastBatchNumber = field(varint, this.#lastBatchNumber);
     this.#localReads = field(map(varint, localReadCodec), this.#localReads);

@@ -4,17 +4,21 @@ import type { WriteSequenceNumber } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
 export type RegistrationMessage =
-  /** Asks the receiver to bind the sender's directory to the sender's member ID. */
+  /** Asks the receiver to bind the sender's member ID to the random id of the sender's data directory. */
   | { readonly type: 'register' }
-  /** Both replies carry the requester's directory id, so that a late reply to an earlier directory is ignored. */
+  /**
+   * Both replies echo the data directory id, so that a wiped member can ignore late replies meant for its old
+   * directory.
+   */
   | { readonly type: 'registered'; readonly directory: number }
   | { readonly type: 'refused'; readonly directory: number };
 
 export interface RegistrationOptions {
+  /** The random id of this member's data directory. */
   readonly directory: number;
   /**
-   * The other initial members, if this member is an initial member. Their messages are accepted only from the bound
-   * directory. For members added later, the configuration records the directory.
+   * Returns the other initial members, if this member is an initial member. Each of them must use the data directory
+   * bound to its ID. Members added later need no binding, because the configuration records their directory ids.
    */
   readonly initialPeers: () => readonly number[];
   /** Whether this member is connected to the peer. */
@@ -30,8 +34,9 @@ const GRACE_TIMEOUTS = 3;
 
 /**
  * Binds each of the cluster's initial members to its data directory. A member may vote only once enough *other* members
- * have durably bound its directory. So at most one directory per member ID ever votes: to register
- * two, some peers would have to bind both, which only a wiped peer does (zoo rule R26).
+ * have durably recorded that binding. So a member whose disk was wiped cannot vote again under its old ID (zoo rule
+ * R26). A second registration would need some peers to accept two directories for one ID, and a peer does that only if
+ * it was wiped too.
  *
  * A member also waits for the remaining peers to reply, because one of them may already belong to a cluster
  * (`cluster-identity.ts`).
@@ -40,11 +45,11 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   readonly #context: ReplicaContext<RegistrationMessage>;
   readonly #options: RegistrationOptions;
   isRegistered = false;
-  /** The directory that this member has bound to each peer's ID. */
+  /** Maps each peer's member ID to the id of its bound data directory. */
   #bindings = new Map<number, number>();
   /** The peers that have bound this member's directory. */
   #ackedPeers = new Set<number>();
-  /** When the required number of peers had acknowledged, or 0 if they have not yet. */
+  /** The time at which `requiredAcks` was reached, or 0 until then. */
   #quorumReachedUs = 0;
   /** Write sequence number of the `registered` record. 0 before it is written. */
   #registeredWriteSeq: WriteSequenceNumber = 0;
@@ -65,8 +70,8 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   /** The number of other members that must bind this directory. */
   get requiredAcks(): number {
     const peerCount = this.#options.initialPeers().length;
-    // Any two quorums of this size share at least `maxWiped` members. This member is itself one of the wiped members,
-    // so at least one shared member was not wiped.
+    // Any two quorums of this size share at least `maxWiped` peers. A member that registers twice was itself wiped,
+    // which leaves at most `maxWiped - 1` wiped peers. So at least one shared peer remembers the first binding.
     const maxWiped = Math.floor(peerCount / 2);
     return Math.floor((peerCount + maxWiped + 1) / 2);
   }
@@ -151,6 +156,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     this.#options.onRegistered();
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.isRegistered = field(bool, this.isRegistered);
     this.#registeredWriteSeq = field(varint, this.#registeredWriteSeq);

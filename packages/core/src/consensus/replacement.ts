@@ -1,5 +1,5 @@
 /**
- * Replaces a member that has lost its log with a new member (the newcomer) of the same name and address (raft/SPEC.md,
+ * When a member loses its log, a new member (the newcomer) replaces it under the same name and address (raft/SPEC.md,
  * "Replacement"). Progress is stored as a stage in the newcomer's `context`, so it is part of the configuration and any
  * leader can continue the replacement:
  *
@@ -55,8 +55,8 @@ export interface ReplacementRules {
   /** Whether a member may be replaced again, `elapsedUs` after its previous replacement was first observed (RI41). */
   readonly isDue: (elapsedUs: number, intervalUs: number) => boolean;
   /**
-   * Whether an empty member that may replace itself waits indefinitely for a listed peer, instead of bootstrapping a
-   * cluster (RI43).
+   * Whether a member with no data waits indefinitely for a configured peer instead of bootstrapping a cluster (RI43).
+   * Applies only if automatic replacement is enabled.
    */
   readonly awaits: (isConnected: boolean) => boolean;
 }
@@ -75,7 +75,9 @@ export type ReplacementStatus = Pick<
   'role' | 'configuration' | 'configurationIndex' | 'commitIndex' | 'cluster'
 >;
 
-/** A process with a member's name and address that asks to replace that member. The host has authenticated it. */
+/**
+ * A process that asks to replace a member. It has that member's name and address, and the host has authenticated it.
+ */
 export interface Applicant {
   /** The ID of the member to be replaced. */
   readonly former: number;
@@ -87,14 +89,14 @@ export interface Applicant {
 
 export type ReplacementRejection = 'NotLeader' | 'ChangeUnderWay' | 'MixedVersions' | 'OtherReplacement' | 'TooSoon';
 
-/** A message to the process at a member's address. It reports that member's entry in the committed configuration. */
+/** Tells the process at a member's address how the committed configuration lists that member. */
 export interface ReplacementNotice {
   readonly cluster: number;
   readonly member: number;
   /** The member's directory id, or 0 for an initial member. */
   readonly directory: number;
   /**
-   * Whether the cluster has only initial members. Otherwise an empty initial member may never get enough replies to
+   * Whether all current members are initial members. If not, a wiped initial member may never get enough replies to
    * register.
    */
   readonly isOriginal: boolean;
@@ -199,6 +201,7 @@ export class Replacements extends Archivable {
     return this.#rules.isDue(nowUs - (this.#firstSeenAtUs.get(id) ?? nowUs), this.#intervalUs);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#firstSeenAtUs = field(sortedMap(varint), this.#firstSeenAtUs);
   }
@@ -221,7 +224,7 @@ export interface NoticeReceiver {
 
 /**
  * Interprets a notice on the newcomer's side (RI42). `admitted`: the notice carries the applicant's new ID.
- * `superseded`: this directory can never take part, so its member must be replaced.
+ * `superseded`: the receiver can never participate with its current data directory, so it must be replaced.
  */
 export function interpretNotice(notice: ReplacementNotice, receiver: NoticeReceiver): 'admitted' | 'superseded' | null {
   if (notice.directory === receiver.directory) return receiver.member === null ? 'admitted' : null;

@@ -64,6 +64,7 @@ export class ReplicaContext<Message> extends Archivable {
     this.emit({ type: 'rejected', id, reason });
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#nowUs = field(varint, this.#nowUs);
     this.boot = field(varint, this.boot);

@@ -6,9 +6,9 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { Timing } from './timing.ts';
 
 /**
- * A write sequence number: the position of a `persist` effect in this incarnation. Marks ascend and become durable in
- * order. An effect's `after` mark is its durability barrier: the driver holds the effect back until that write is
- * synced. 0 means no barrier.
+ * Numbers the `persist` effects of one incarnation, in their `mark` field. Writes become durable in this order. An
+ * effect's `after` field is its durability barrier: the driver holds the effect back until the write with that number
+ * is synced. 0 means no barrier.
  */
 export type WriteSequenceNumber = number;
 
@@ -66,7 +66,7 @@ export interface Configuration {
   readonly members: readonly ConfiguredMember[];
   /** Whether both the old and the new voters must agree. */
   readonly joint: boolean;
-  /** The lowest id that was never used. Ids are not reused, so an id is never bound to a second directory. */
+  /** The lowest unused member ID. IDs are never reused, so each is bound to at most one data directory. */
   readonly nextMember: number;
 }
 
@@ -100,7 +100,7 @@ export type LogRecord =
   | { readonly type: 'snapshot'; readonly index: number; readonly term: number; readonly file: string }
   /** Binds `member` to this data directory, so that its messages from other directories are rejected (zoo rule R26). */
   | { readonly type: 'directory'; readonly member: number; readonly directory: number }
-  /** Enough peers have bound this member's directory, so it may vote. */
+  /** Enough peers have recorded this member's data directory id, so the member may vote. */
   | { readonly type: 'registered' };
 
 /** The state recovered from the log at startup. */
@@ -140,7 +140,7 @@ export type ReplicaEvent<Message> =
       readonly type: 'start';
       readonly recovered: RecoveredState;
       readonly configuration: Uint8Array;
-      /** Whether the state machine's state is lost, and with it `configuration`. Default: false. */
+      /** Whether the state machine's data is lost, including `configuration`. Default: false. */
       readonly isStateLost?: boolean;
     }
   /**
@@ -254,8 +254,8 @@ export type Effect<Message> =
   /** Reports something that operators must know about `member`. This member keeps running. */
   | { readonly type: 'warning'; readonly code: string; readonly member: number; readonly message: string }
   /**
-   * This member was started to bootstrap a cluster that already exists, so it waits to be added. `told` is the peer
-   * that reported this, and `number` the lowest member ID that can be added. Both are 0 after a restart.
+   * This member tried to bootstrap a cluster that already exists, and is now waiting to be added. `told` is the peer
+   * that reported the existing cluster. `number` is the lowest available member ID. Both are 0 after a restart.
    */
   | { readonly type: 'waits'; readonly told: number; readonly number: number }
   /** This member must stop. */
@@ -299,8 +299,8 @@ export interface ReplicaStatus {
   readonly configuration: Configuration;
   readonly configurationIndex: number;
   /**
-   * Whether enough peers have bound this member's directory, so that it may vote (zoo rule R26). Once true, it stays
-   * true.
+   * Whether enough peers have recorded this member's data directory id for it to vote (zoo rule R26). Once true, it
+   * stays true.
    */
   readonly registered: boolean;
   /**

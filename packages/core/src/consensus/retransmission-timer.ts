@@ -4,11 +4,11 @@ import { Archivable, type Archive, varint } from './codecs.ts';
 export const CHEAP_RETRANSMISSION_BYTES = 16 * 1024;
 
 /**
- * Decides when a leader retransmits what one peer has not acknowledged.
+ * Decides when a leader retransmits unacknowledged data to one peer.
  *
- * On a slow link the data may still be in flight, and each copy would delay the next acknowledgement further.
- * Heartbeats queue behind that data, so the peer is silent meanwhile. For large data the timer therefore runs only
- * while the peer responds without acknowledging.
+ * On a slow link the data may still be in flight, and each retransmission would delay the acknowledgement further.
+ * Heartbeats queue behind the data, so a peer that is still receiving it looks silent. For a large payload, the timer
+ * therefore runs only while the peer answers heartbeats but does not acknowledge the data.
  */
 export class RetransmissionTimer extends Archivable {
   #startedAtUs: number;
@@ -40,6 +40,7 @@ export class RetransmissionTimer extends Archivable {
     return (bytes > CHEAP_RETRANSMISSION_BYTES ? this.#responsiveDurationUs : nowUs - this.#startedAtUs) >= timeoutUs;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#startedAtUs = field(varint, this.#startedAtUs);
     this.#lastResponseUs = field(varint, this.#lastResponseUs);

@@ -27,7 +27,7 @@ export interface RulesPeers {
 export interface RulesUpgradeOptions<Result, Query, Answer> {
   readonly stateMachine: Pick<StateMachine<Result, Query, Answer>, 'rules'>;
   readonly peers: RulesPeers;
-  /** A timekeeper to wrap. Its commands are proposed too. */
+  /** Another `Timekeeper` (a source of timer-driven commands) to wrap. Its commands are proposed too. */
   readonly timekeeper?: Timekeeper<Result, Query, Answer> | undefined;
 }
 
@@ -50,6 +50,7 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
     return this.#options.timekeeper?.dueUs ?? NEVER;
   }
 
+  /** Called in each iteration of the driver. Returns the commands to propose. */
   onTurn(
     nowUs: number,
     status: ReplicaStatus,

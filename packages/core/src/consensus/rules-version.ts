@@ -22,7 +22,7 @@ const HAS_RULES_VERSION = 0x80;
 export class RulesVersion {
   /** The newest version that this release can execute. */
   readonly supported: number;
-  /** The version that matches the behaviour of releases that predate versioning. */
+  /** The version number that stands for the behaviour of older, unversioned releases. */
   readonly first: number;
   #agreed: number;
 

@@ -40,7 +40,7 @@ export class SnapshotReceiver<Message> extends Archivable {
   readonly #options: SnapshotReceiverOptions<Message>;
   /** Index of the snapshot that is being installed, or 0. */
   #installingIndex = 0;
-  /** The lowest index of a snapshot that can replace this member's lost state; 0 if the state is intact. */
+  /** If this member's state is lost, the minimum index of a replacement snapshot. 0 if the state is intact. */
   #minRestoreIndex = 0;
   /** Whether a snapshot at or below the commit index is being installed. */
   #isRestoring = false;
@@ -108,6 +108,7 @@ export class SnapshotReceiver<Message> extends Archivable {
     context.sendOnceDurable(election.leader, buildReply({ index, nextOffset, installed }));
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#installingIndex = field(varint, this.#installingIndex);
     this.#minRestoreIndex = field(varint, this.#minRestoreIndex);

@@ -22,7 +22,10 @@ const laggingPeerCodec = record<LaggingPeer>({
   lastResponseUs: varintOr(Number.NEGATIVE_INFINITY),
 });
 
-/** The snapshots that a leader is sending, one to each peer that needs compacted entries or is repairing its store. */
+/**
+ * Manages a leader's outgoing snapshot transfers. A peer gets a snapshot if it needs compacted entries or is repairing
+ * its store.
+ */
 export class SnapshotSender<Message> extends Archivable {
   readonly #context: ReplicaContext<Message>;
   readonly #options: SnapshotTransferOptions;
@@ -98,8 +101,8 @@ export class SnapshotSender<Message> extends Archivable {
   }
 
   /**
-   * Called for every response from the peer. If the peer was unresponsive and the entries after its snapshot have since
-   * been compacted (the log starts at `firstIndex`), the transfer restarts with a newer snapshot.
+   * Called for every response from the peer. `firstIndex` is the first index in the log. While a peer is unresponsive,
+   * the entries after its snapshot may be compacted. In that case the transfer restarts with a newer snapshot.
    */
   recordActivity(peer: number, firstIndex: number): void {
     this.#transfers.get(peer)?.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
@@ -125,10 +128,7 @@ export class SnapshotSender<Message> extends Archivable {
     if (transfer !== undefined && transfer.index > 0) this.#readNextChunks(peer, transfer);
   }
 
-  /**
-   * Ends the transfer, because the log has all entries that the peer lacks. A transfer that the peer requested
-   * continues.
-   */
+  /** Called when the peer can catch up from the log alone. Ends the transfer, unless the peer itself requested it. */
   endUnlessRequested(peer: number): void {
     if (this.isSendingTo(peer)) this.end(peer);
   }
@@ -143,9 +143,9 @@ export class SnapshotSender<Message> extends Archivable {
   }
 
   /**
-   * Computes which entries to retain for lagging peers: those after `index` (which is at most `through`), up to
-   * `maxBytes`. A peer lags from the start of its transfer until `getMatchIndex(peer)` reaches `through`. Entries are
-   * worth retaining while they are smaller than the snapshot that would replace them.
+   * Computes which entries a compaction up to `through` should spare for lagging peers: at most `maxBytes` of the
+   * entries after `index`. A peer lags from the start of its transfer until `getMatchIndex(peer)` reaches `through`.
+   * Retaining entries pays off as long as their total size is below that of a snapshot.
    */
   computeRetention(
     through: number,
@@ -163,6 +163,7 @@ export class SnapshotSender<Message> extends Archivable {
     return { index, maxBytes: Math.min(maxBytes, MAX_RETENTION_FACTOR * heldBytes) };
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     const transfer = objectCodec(() => new SnapshotTransfer(this.#options, 0));
     this.#transfers = field(map(varint, transfer), this.#transfers);

@@ -124,6 +124,7 @@ export class SnapshotTransfer extends Archivable {
     return true;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#index = field(varint, this.#index);
     this.#sizeBytes = field(varint, this.#sizeBytes);

@@ -28,7 +28,10 @@ export interface BaseStateMachine<Result, Query, Answer> {
   contains(member: number, boot: number, sequence: number): boolean;
   /** The agreed rules version, and the newest that this release supports. Default: version 0 for both. */
   readonly rules?: Rules;
-  /** Command of the newest applied configuration entry, which is part of the state. Empty if there was none. */
+  /**
+   * Returns the newest applied configuration in encoded form, or an empty array if there is none. It is part of the
+   * state.
+   */
   configuration(): Uint8Array;
   /**
    * Opens the current state as a byte stream, which can be read while later entries are applied. Equal states give
@@ -122,7 +125,7 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
    * empty, and rejects reads with `damage` until `adopt`. Absent if the machine cannot be repaired.
    */
   quarantine?(token: number): void;
-  /** Reports the outcome of the disk operation in progress. */
+  /** Called by the driver with the outcome of the pending disk operation. */
   settle(outcome: 'done' | 'error'): void;
   /**
    * Replaces this machine's state and store with the staged ones. Call it only after the log has recorded the staged
@@ -135,11 +138,14 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
   readonly store: string;
   /** Estimated size of the applied changes that are only in memory. */
   readonly overlayBytes: number;
-  /** False if too many changes are only in memory. No entry may then be applied before a checkpoint has written them. */
+  /**
+   * False while too many changes are unwritten. The driver must then wait for a checkpoint before it applies more
+   * entries.
+   */
   readonly mayApply: boolean;
   /**
-   * Whether `prepare` has begun an entry. Checkpoints are postponed if possible, because they would undo that work.
-   * Default: false.
+   * Whether `prepare` has started work on an entry. A checkpoint would discard that work, so it is postponed if
+   * possible. Default: false.
    */
   readonly isPreparing?: boolean;
 }

@@ -1,7 +1,7 @@
 import type { Random } from '../base/random.ts';
 
 export interface Timing {
-  /** Minimum time without a leader after which a member campaigns. Random jitter is added each time. */
+  /** Minimum time that a member waits without a leader before it campaigns. Random jitter is added each time. */
   readonly electionTimeoutUs: number;
   /** Maximum jitter. Default: `electionTimeoutUs`. */
   readonly electionSpreadUs?: number;

@@ -15,10 +15,7 @@ export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number
   return entries.reduce((sum, entry) => sum + entry.command.length, 0);
 }
 
-/**
- * Flow control for one peer: the entries that the leader has sent and the peer has not acknowledged, limited in number
- * and size.
- */
+/** Flow control for one peer. Limits the number and total size of the leader's unacknowledged messages. */
 export class SendWindow extends Archivable {
   #inFlight: InFlightMessage[] = [];
   #bytes = 0;
@@ -51,6 +48,7 @@ export class SendWindow extends Archivable {
     this.#bytes = 0;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#inFlight = field(list(inFlightMessageCodec), this.#inFlight);
     this.#bytes = field(varint, this.#bytes);

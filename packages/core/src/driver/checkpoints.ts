@@ -62,9 +62,11 @@ export function storeName(index: number, term: number): string {
 }
 
 /**
- * Schedules checkpoints and stages peers' snapshots. The driver passes each disk result to `onDisk` and acts on the
- * returned progress. For a peer's snapshot it calls `stage`, writes to `sink`, calls `flush` whenever the sink applies
- * backpressure, then calls `finish`, and finally `adopt` once the log has recorded the new store.
+ * Schedules checkpoints and stages snapshots received from peers. The driver passes each disk result to `onDisk` and
+ * acts on the returned progress.
+ *
+ * To install a peer's snapshot, the driver calls `stage` and writes the data to `sink`. It calls `flush` whenever the
+ * sink applies backpressure, and `finish` at the end. Once the log has recorded the new store, it calls `adopt`.
  */
 export class Checkpoints extends Archivable {
   readonly #machine: DiskBackedStateMachine<unknown, unknown, unknown>;
@@ -158,7 +160,7 @@ export class Checkpoints extends Archivable {
    */
   maybeBegin(nowUs: number, term: number): void {
     const machine = this.#machine;
-    // Compaction can change the store without an entry.
+    // Check the overlay too, because compaction can change the store even if no entry was applied.
     const isClean = machine.appliedIndex() <= machine.durable.index && machine.overlayBytes === 0;
     if (this.isBusy || this.hasPeerSnapshot || isClean) return;
     if (this.#dueUs === Number.POSITIVE_INFINITY) this.#dueUs = nowUs + this.#intervalUs;
@@ -291,6 +293,7 @@ export class Checkpoints extends Archivable {
     this.#pendingToken = this.#nextToken();
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#operation = field(oneOf(OPERATIONS), this.#operation);
     this.#pendingToken = field(varint, this.#pendingToken);

@@ -32,9 +32,9 @@ const PHASES = ['opening', 'running', 'stopped'] as const;
 const APPLY_BUDGET_US = 20_000;
 
 /**
- * Hosts one replica for one incarnation of a member. The owner calls `start` once, passes on every input, and then
- * calls `turn`, which runs one iteration: it processes the queued inputs as a batch. Requests are answered through
- * `clients`. `load` resumes a driver that was saved between two iterations.
+ * Hosts one replica for one incarnation of a member. The owner calls `start` once. After that it queues inputs and
+ * calls `turn`, which runs one iteration and processes the queued inputs as a batch. Responses go to `options.clients`.
+ * `load` resumes a driver that was saved between two iterations.
  */
 export class Driver<Message, Result, Query, Answer> extends Archivable {
   readonly #options: DriverOptions<Message, Result, Query, Answer>;
@@ -409,8 +409,8 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
   #onDiskResult(token: number, result: DiskResult): void {
     if (this.#stateKeeper.onDisk(token, result)) return;
     if (!this.#log.onDisk(token, result)) {
-      // The only other operation is the removal of an old snapshot. Its failure loses no data, but unless the file was
-      // already gone, it shows that the disk is broken.
+      // The only other disk operation is the deletion of an old snapshot. A failed deletion loses no data, but any
+      // error other than ENOENT means that the disk is broken.
       if (result.type === 'error' && result.code !== 'ENOENT') throw diskError(result.code, result.message);
       return;
     }
@@ -448,6 +448,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
     return token;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     const { queryCodec, timekeeper } = this.#options;
     assert(queryCodec !== undefined, 'saving a driver requires a queryCodec');
@@ -477,7 +478,10 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
 
 type StateMachineOptions = Pick<DriverOptions<never, unknown, never, unknown>, 'stateMachine' | 'durable'>;
 
-/** Returns what the simulator saves of a state machine: all of it, or only the part that is not on disk. */
+/**
+ * Returns the part of the state machine that the simulator saves. For a disk-backed machine, that is only its in-memory
+ * state.
+ */
 function selectSavedPart({ stateMachine, durable }: StateMachineOptions): Pick<Archivable, 'save' | 'load'> {
   if (durable === undefined) {
     assert('save' in stateMachine, 'a simulated state machine can be saved');

@@ -1,5 +1,5 @@
 /**
- * The two layers of framing between members. A driver frame contains the sender's directory ID, the replica's message,
+ * The two layers of framing between members. A driver frame contains the sender's data directory ID, the replica's message,
  * and the sender's cluster ID. On a connection, each frame is {u32 length, u32 crc32c, u8 channel, payload},
  * little-endian. The length and the checksum cover the channel and the payload.
  */

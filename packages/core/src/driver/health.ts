@@ -19,9 +19,7 @@ export interface HealthSample {
   readonly isRepairing: boolean;
 }
 
-/**
- * Decides whether a member is healthy enough to lead (its `LeaderEligibility`) and to accept requests, and informs its replica.
- */
+/** Decides whether a member is healthy enough to lead and to accept requests. Changes are reported to the replica. */
 export class Health extends Archivable {
   readonly #options: HealthOptions;
   readonly #rules: StallRules;

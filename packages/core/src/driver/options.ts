@@ -67,10 +67,9 @@ export type ChangeOutcome =
 
 export interface DriverOptions<Message, Result, Query, Answer> extends RetentionOptions {
   readonly member: number;
+  /** The random id of this member's data directory. */
   readonly directory: number;
-  /**
-   * Whether a peer can parse the cluster ID at the end of a frame, which the earliest releases cannot. Default: true.
-   */
+  /** Whether a peer can parse the cluster ID at the end of a frame. The earliest releases cannot. Default: true. */
   readonly readsCluster?: (peer: number) => boolean;
   readonly world: World;
   readonly codec: Codec<Message>;
@@ -114,7 +113,7 @@ export type DriverStatus = ReplicaStatus & {
   readonly isRepairing: boolean;
   /** The last index of the newest snapshot or recorded checkpoint, or 0 if there is none. PBFT does not report it. */
   readonly snapshotIndex?: number;
-  /** Whether the snapshot at `snapshotIndex` is not durable yet, or another snapshot is in progress. */
+  /** Whether a snapshot is in progress. This includes the snapshot at `snapshotIndex` until it is durable. */
   readonly isTakingSnapshot?: boolean;
 };
 

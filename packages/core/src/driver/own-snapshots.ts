@@ -143,6 +143,7 @@ export class SnapshotWriter extends Archivable {
     return null;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#job = field(orNull(writeJobCodec), this.#job);
   }
@@ -185,7 +186,7 @@ export class SnapshotReads extends Archivable {
   #pendingReads: PendingRead[] = [];
   /** For each peer, the snapshot that it reads. */
   #snapshotByPeer = new Map<number, StoredSnapshot>();
-  /** For each peer that waits for the newest snapshot, the chunk that it needs. */
+  /** The chunk requests that are waiting for the newest snapshot, by peer. */
   #waitingByPeer = new Map<number, ChunkRequest>();
   /** Superseded snapshots that peers are still reading. */
   #retiredSnapshots: StoredSnapshot[] = [];

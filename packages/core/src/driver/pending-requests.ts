@@ -11,9 +11,7 @@ interface ReadyRead {
 
 const readyReadCodec = record<ReadyRead>({ id: varint, index: varint });
 
-/**
- * The reads and membership changes that are waiting for their outcome. Pending proposals are tracked by the replica.
- */
+/** Tracks pending reads and membership changes. Pending proposals are tracked by the replica instead. */
 export class PendingRequests<Result, Query, Answer> {
   readonly #clients: ClientPort<Result, Answer>;
   #readyReads: ReadyRead[] = [];
@@ -60,11 +58,15 @@ export class PendingRequests<Result, Query, Answer> {
     });
   }
 
-  /** Rejects the reads that wait for entries, because this member cannot apply any. */
+  /**
+   * Rejects the reads that are waiting for their read index to be applied. Called while this member cannot apply
+   * entries.
+   */
   rejectReadyReads(): void {
     for (const { id } of this.#readyReads.splice(0)) if (this.#queries.has(id)) this.reject(id, 'NoLeader');
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive, queryCodec: Codec<Query>): void {
     this.#readyReads = field(list(readyReadCodec), this.#readyReads);
     this.#changeIds = field(set(varint), this.#changeIds);

@@ -38,7 +38,7 @@ export interface WriteGroup {
   snapshot: { readonly snapshot: SnapshotName; readonly origin: SnapshotOrigin } | null;
 }
 
-/** Encodes `Group.snapshot` as the snapshot's name and origin. The origin is ignored if the name is null. */
+/** Encodes `WriteGroup.snapshot` as the snapshot's name and origin. The origin is ignored if the name is null. */
 const recordedSnapshotCodec = convertingCodec<WriteGroup['snapshot'], [SnapshotName | null, SnapshotOrigin]>(
   pair(nullableSnapshotNameCodec, oneOf(['peer', 'own'])),
   (recorded) => [recorded?.snapshot ?? null, recorded?.origin ?? 'peer'],
@@ -72,7 +72,7 @@ export class Applier<Result> extends Archivable {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
   readonly #mayApply: () => boolean;
   #queue: QueuedEntry[] = [];
-  /** Whether entries are left that the next iteration can apply. */
+  /** Whether the last batch stopped early, so that the next iteration has entries to apply. */
   hasReadyEntries = false;
 
   constructor(machine: BaseStateMachine<Result, never, unknown>, mayApply: () => boolean) {
@@ -126,6 +126,7 @@ export class Applier<Result> extends Archivable {
     this.hasReadyEntries = false;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#queue = field(list(queuedEntryCodec), this.#queue);
   }

@@ -1,8 +1,7 @@
 /**
- * Decides when to take the next snapshot, and which entries stay in memory after log compaction for peers that are
- * slightly behind. Both decisions depend on the number and size of the entries, because entries use memory and a
- * restart must replay them. With a durable store, a log record that refers to the store takes the place of the
- * snapshot.
+ * Decides when to take the next snapshot, and how many older entries to keep in memory for slightly lagging peers. Both
+ * decisions depend on the number and size of the entries, because entries use memory and a restart must replay them.
+ * With a durable store, taking a snapshot only writes a log record that points to the store.
  */
 import { Archivable, type Archive, list, record, varint } from '../consensus/codecs.ts';
 
@@ -10,8 +9,8 @@ export interface RetentionOptions {
   /** Number of entries after which the next snapshot is due. Default: 100,000, or 10,000 with a durable store. */
   readonly snapshotEntries?: number;
   /**
-   * Bytes of commands after which the next snapshot is due. If the last snapshot was larger, its size is used instead.
-   * Default: 64 MiB.
+   * A snapshot is due after this many bytes of commands. If the last snapshot was larger, its size is the threshold
+   * instead. Default: 64 MiB.
    */
   readonly snapshotBytes?: number;
   /** Maximum number of entries from before a snapshot that stay in memory, for peers that are slightly behind. Default: 1,000. */
@@ -21,15 +20,15 @@ export interface RetentionOptions {
 }
 
 /**
- * This default is higher than with a durable store: a snapshot writes the whole state, whereas recording a store's
- * checkpoint writes one log record.
+ * Default `snapshotEntries` without a durable store. It is higher than the next constant because each snapshot writes
+ * the whole state. With a durable store, a snapshot costs only one log record.
  */
 const SNAPSHOT_ENTRIES = 100_000;
 const DURABLE_SNAPSHOT_ENTRIES = 10_000;
 const SNAPSHOT_BYTES = 64 * 1024 * 1024;
 const TRAILING_ENTRIES = 1_000;
 const TRAILING_BYTES = 64 * 1024 * 1024;
-/** Resolution of size tracking: one sample is taken per 1/`SAMPLE_COUNT` of the smaller byte limit. */
+/** The cumulative size of the log is sampled every `min(snapshotBytes, trailingBytes) / SAMPLE_COUNT` bytes. */
 const SAMPLE_COUNT = 64;
 
 /** Size of all commands applied up to `index`. */
@@ -102,6 +101,7 @@ export class Retention extends Archivable {
     return this.#samples.findLast((sample) => sample.index <= index) ?? (this.#samples[0] as Sample);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.forcedSnapshotIndex = field(varint, this.forcedSnapshotIndex);
     this.#totalBytes = field(varint, this.#totalBytes);

@@ -1,5 +1,5 @@
 /**
- * The format of a snapshot, which is the same in files and between members.
+ * The format of a snapshot, which is the same on disk and on the wire.
  *
  *   header    "PLDS", format (4), index (8), term (8), CRC-32C of these (4)
  *   body      the bytes of the state machine's `openSnapshot`
@@ -77,7 +77,7 @@ export class SnapshotEncoder {
     return this.#source.prepare?.() ?? true;
   }
 
-  /** Returns exactly `maxBytes` bytes: fewer at the end, and an empty array after that. */
+  /** Returns the next `maxBytes` bytes. The last piece may be shorter, and later calls return an empty array. */
   read(maxBytes: number): Uint8Array {
     let body: Uint8Array = EMPTY_BYTES;
     if (!this.#isBodyDone && this.#framing.length < maxBytes) {
@@ -182,6 +182,7 @@ export class SnapshotDecoder extends Archivable {
     }
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     const hasName = field(bool, this.#name !== null);
     const name = field(snapshotNameCodec, this.#name ?? { index: 0, term: 0 });

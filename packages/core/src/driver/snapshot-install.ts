@@ -148,10 +148,9 @@ export class IncomingSnapshotWriter extends Archivable {
   }
 
   /**
-   * The leader treats a duplicate acknowledgement as a gap and retransmits its window. Acknowledging every duplicate
-   * chunk would therefore cause more duplicates until the transfer ends (Sorcerer's Apprentice syndrome, RFC 1123
-   * §4.2.3.1). The leader needs a reply only if it has rewound, and only if no pending write is about to be
-   * acknowledged.
+   * Whether to acknowledge a duplicate chunk. A reply is needed only if the leader has rewound and no pending write is
+   * about to produce one. The leader treats a duplicate ack as a gap and retransmits its window. So acknowledging every
+   * duplicate would cause more duplicates until the transfer ends (Sorcerer's Apprentice syndrome, RFC 1123 §4.2.3.1).
    */
   #shouldAckDuplicate(incoming: IncomingSnapshot, offset: number): boolean {
     const hasRewound = offset <= incoming.duplicateOffset;
@@ -190,6 +189,7 @@ export class IncomingSnapshotWriter extends Archivable {
     this.#incoming = null;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#incoming = field(orNull(incomingSnapshotCodec), this.#incoming);
   }
@@ -214,14 +214,14 @@ export type LoadProgress =
 
 const WORKING: LoadProgress = { type: 'working' };
 
-/** Reads the file of a snapshot in pieces, checks it and passes it on: `size` ──► `read` … `read` ──► loaded. */
+/** Loads a snapshot file: queries its size, reads it piece by piece, verifies it, and writes the body to a sink. */
 export class SnapshotLoader extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #pieceBytes: number;
   readonly #getSink: () => SnapshotSink;
   #job: LoadJob | null = null;
 
-  /** `getSink` returns the sink that the loader was filling when it was saved. */
+  /** `getSink` is used when a saved loader is restored. It must return the sink of the load in progress. */
   constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, getSink: () => SnapshotSink) {
     super();
     this.#submit = submit;
@@ -370,7 +370,7 @@ export class SnapshotInstaller extends Archivable {
     return this.#token === token && this.isBusy;
   }
 
-  /** Returns a new stage, which will replace the state. */
+  /** Creates a staging area for the snapshot. `finish` later installs its contents as the current state. */
   openStage(): SnapshotStage {
     this.#stage = this.#newStage();
     return this.#stage;

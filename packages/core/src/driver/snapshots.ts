@@ -56,13 +56,13 @@ export interface OpenSnapshot {
 
 export type SnapshotProgress =
   | { readonly type: 'working' }
-  /** The snapshot that the log refers to is loaded. */
+  /** At startup: the snapshot recorded in the log has been loaded. */
   | { readonly type: 'started' }
   /** This member's own snapshot is durable, but not yet recorded in the log. */
   | { readonly type: 'written'; readonly snapshot: SnapshotName }
   | { readonly type: 'chunk'; readonly chunk: LoadedChunk }
   | { readonly type: 'stored'; readonly stored: ReceiveProgress }
-  /** A peer's snapshot is complete in the stage or the sink. */
+  /** A peer's snapshot has been fully loaded into the staging area or the sink. */
   | { readonly type: 'arrived'; readonly snapshot: SnapshotName }
   /**
    * A peer's snapshot cannot be used. `warning` is empty if the same snapshot was rejected before, because the sender
@@ -192,8 +192,8 @@ export class Snapshots extends Archivable {
   // ── for peers ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Reads a chunk for a peer. A member with a durable store has no snapshot file, so it writes one first. An existing
-   * file is reused if its index is at least `logBase`, the index after which the log begins.
+   * Reads a chunk for a peer. A member with a durable store normally has no snapshot file, so it writes one first. An
+   * existing file is reused if its index is at least `logBase`, the index just before the log's first entry.
    */
   read(request: ChunkRequest, logBase: number, open: () => OpenSnapshot): void {
     const isUsable = !this.#hasDurableStore || (this.#newest !== null && this.#newest.index >= logBase);
@@ -357,6 +357,7 @@ export class Snapshots extends Archivable {
     return WORKING;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#newest = field(storedSnapshotCodec, this.#newest);
     this.#unrecordedSnapshot = field(storedSnapshotCodec, this.#unrecordedSnapshot);

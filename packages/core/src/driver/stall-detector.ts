@@ -26,8 +26,7 @@ export interface StallRules {
   /** Decides whether a member may lead. */
   readonly fitness: (stalls: Stalls, isRepairing: boolean) => LeaderEligibility;
   /**
-   * Given how long a leader has waited for an entry to be applied, returns how much of that time must not count against
-   * leases.
+   * Returns how much of a leader's apply latency (`waitedUs`) counts as an outage. Leases do not age during an outage.
    */
   readonly unservedUs: (waitedUs: number) => number;
 }
@@ -41,8 +40,8 @@ export const STALL_RULES: StallRules = {
 };
 
 /**
- * Times one kind of wait. The limit is at least twice the previous wait, so a steadily slow disk is reported as stalled
- * only once.
+ * Detects when one kind of operation takes too long. The limit is at least twice the previous operation's duration, so
+ * a consistently slow disk is reported as stalled only once.
  */
 class Watchdog extends Archivable {
   readonly #limitUs: number;
@@ -68,6 +67,7 @@ class Watchdog extends Archivable {
     this.#waitedUs = 0;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#waitId = field(varint, this.#waitId);
     this.#waitedUs = field(varint, this.#waitedUs);
@@ -110,7 +110,8 @@ export class StallDetector extends Archivable implements Stalls {
   }
 
   /**
-   * A pause of the whole process counts as at most one election timeout, since the disk's result may already be queued.
+   * Advances the watchdogs. If the whole process was paused, at most one election timeout is counted, because the
+   * disk's result may already be queued.
    */
   observe(nowUs: number, { log, checkpoint, apply }: WaitIds): void {
     const elapsedUs = Math.min(nowUs - this.#lastObservedUs, this.#electionTimeoutUs);

@@ -122,8 +122,8 @@ export class StateKeeper extends Archivable {
     assert(log !== null, 'the log is open');
     const recovered = this.#checkpoints?.reconcile(log) ?? log;
     assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is at the snapshot’s index');
-    // A member creates its store before it appends its first entry, so a new store with existing entries means that the
-    // store was lost.
+    // A member creates its store before it appends its first entry. So if the store is new but the log has entries, the
+    // original store was lost.
     const hasEntries = log.entries.length > 0 || (log.accepted?.length ?? 0) > 0;
     if (hasEntries && durable?.isStoreNew === true) this.#report({ type: 'storeMissing' });
     this.#startReplica(log, { recovered, configuration: stateMachine.configuration() });
@@ -217,7 +217,10 @@ export class StateKeeper extends Archivable {
     }
   }
 
-  /** Ignores a request that cannot be served yet. The replica retries after an election timeout. */
+  /**
+   * Reads a snapshot chunk for a peer. If that is not possible yet, the request is dropped, and the replica retries
+   * after an election timeout.
+   */
   #readForPeer(request: Extract<SnapshotEffect, { type: 'readSnapshot' }>): void {
     const { minIndex = 0 } = request;
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
@@ -256,8 +259,9 @@ export class StateKeeper extends Archivable {
   }
 
   /**
-   * The driver starts no snapshot until the log has recorded the previous one. Otherwise the log could record an older
-   * snapshot after a newer one from the leader, and the entries between the two would be missing (zoo rule R17).
+   * Whether a snapshot is in progress or not yet recorded in the log. No new snapshot may start meanwhile. Otherwise an
+   * older local snapshot could be recorded after a newer one from the leader, and the entries between the two would be
+   * missing (zoo rule R17).
    */
   get isTakingSnapshot(): boolean {
     return this.#snapshots.isBusy || this.#driver.isRecordingSnapshot();
@@ -370,7 +374,7 @@ export class StateKeeper extends Archivable {
     const { stateMachine, member } = this.#options;
     const keepsLog = this.isRepairing && index <= this.#driver.status().commitIndex;
     assert(stateMachine.appliedIndex() < index, 'a snapshot never rolls the state back');
-    // Entries that could not be applied because the store was full are part of the snapshot.
+    // Entries may still be queued because the store was full. The snapshot already contains their effects.
     assert(keepsLog || applier.lastIndex <= index, 'nothing is committed while a snapshot is installed');
     applier.dropThrough(index);
     this.#checkpoints?.adopt();
@@ -393,6 +397,7 @@ export class StateKeeper extends Archivable {
     return { name, source: stateMachine.openSnapshot() };
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.boot = field(varint, this.boot);
     this.appliedTerm = field(varint, this.appliedTerm);

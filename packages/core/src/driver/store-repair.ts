@@ -11,12 +11,12 @@ import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
  * the whole snapshot to a file.
  */
 const REPAIR_TIMEOUTS = 300;
-/** How long, in election timeouts, a member waits to hear from a leader if it might be the cluster's only member. */
+/** A member that may have no peers abandons its repair after this many election timeouts without a leader. */
 const NO_PEER_TIMEOUTS = 10;
 
 /** The repair rules. Tests replace one rule at a time to inject bugs. */
 export interface RepairRules {
-  /** Whether a member of a cluster of this size can be repaired. The size is 0 if it is unknown. */
+  /** Whether a repair is possible in a cluster of this size. `members` is 0 if the size is unknown. */
   readonly canRepair: (members: number) => boolean;
   /** Returns the lowest index of a snapshot that may replace the state. The log begins after `logStart`. */
   readonly minIndex: (logStart: number, appliedIndex: number) => number;
@@ -99,6 +99,7 @@ export class StoreRepair extends Archivable {
     this.minIndex = 0;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.minIndex = field(varint, this.minIndex);
     this.isQuarantined = field(bool, this.isQuarantined);

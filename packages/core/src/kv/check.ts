@@ -30,9 +30,9 @@ export interface RequestLimits {
 export const DEFAULT_LIMITS: RequestLimits = { txnOps: MAX_TXN_OPS, requestBytes: MAX_REQUEST_BYTES };
 
 /**
- * The hard limits from rules version 1 on. Each member may apply lower limits to its own clients. The number of
- * operations is limited only by their total size. The size limit leaves room in a 4 MiB message for up to 1 MiB of
- * other requests in the same batch.
+ * The hard limits once the cluster has agreed on rules version 1 or later. Each member may apply lower limits to its
+ * own clients. The number of operations is limited only by their total size. A request of the maximum size still fits
+ * into a 4 MiB message together with 1 MiB of other requests.
  */
 export const HIGHEST_LIMITS: RequestLimits = {
   txnOps: Number.MAX_SAFE_INTEGER,
@@ -87,7 +87,10 @@ function checkPut(put: PutRequest): KvErrorCode | null {
   return null;
 }
 
-/** A nested transaction may have only as many operations as its parent has left. This also limits the depth. */
+/**
+ * Checks a transaction. A nested transaction gets only its parent's unused operation budget, which also bounds the
+ * depth.
+ */
 function checkTxnOps(txn: TxnRequest, opsLeft: number, depth: number): KvErrorCode | null {
   const opCount = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
   if (opCount > opsLeft || depth > MAX_TXN_DEPTH) return 'tooManyOps';
@@ -110,7 +113,8 @@ function checkDuplicates(txn: TxnRequest): KvErrorCode | null {
 }
 
 /**
- * Returns the keys that a branch can put and delete, or null if it could put a key twice, or put a key that it deletes.
+ * Returns the keys that a branch may put or delete. Returns null on a conflict: a key is put twice, or both put and
+ * deleted.
  */
 function collectWriteSet(ops: readonly RequestOp[]): WriteSet | null {
   const puts = new Map<string, Uint8Array>();

@@ -54,8 +54,8 @@ const COMPARE_TARGETS = ['version', 'create', 'mod', 'value', 'lease'] as const;
 const writer = new ByteWriter(16 * 1024);
 
 /**
- * Encodes a request that has passed `checkKvRequest`. Throws `InvalidRequest` if the result could not be decoded,
- * because such a log entry would stop every member, and stop it again after each restart.
+ * Encodes a request that has passed `checkKvRequest`. Throws `InvalidRequest` rather than produce undecodable bytes:
+ * such a log entry would crash every member, again on each restart.
  */
 export function encodeKvRequest(request: KvRequest): Uint8Array {
   writer.clear();
@@ -318,7 +318,7 @@ function decodeInteger(reader: ByteReader): number {
   return isNegative && magnitude !== 0 ? -magnitude : magnitude;
 }
 
-/** Rejects a string, which would otherwise be written as zeros. */
+/** Writes a byte array. The type is checked because a string would silently be written as zeros. */
 function encodeBytes(writer: ByteWriter, value: Uint8Array): void {
   if (!ArrayBuffer.isView(value))
     throw invalidRequestError('keys, bounds and values in a KV request must be Uint8Arrays');

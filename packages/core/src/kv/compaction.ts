@@ -9,7 +9,9 @@ import { generationPrefix, revisionToGeneration } from './past-key.ts';
 import { isCompacted, type Version } from './version.ts';
 import { versionSize } from './version-reader.ts';
 
-/** Bytes that one step reads. Each version counts as `VERSION_OVERHEAD_BYTES` plus its key and value. */
+/**
+ * How many bytes one step scans. Each version counts as `VERSION_OVERHEAD_BYTES` plus the size of its key and value.
+ */
 const STEP_BYTES = 1024 * 1024;
 const VERSION_OVERHEAD_BYTES = 200;
 

@@ -26,19 +26,22 @@ import { KvStateMachine } from './state-machine.ts';
 import type { Storage } from './storage.ts';
 import type { VersionedStore } from './versioned-store.ts';
 
-/** Enough for a second or two of changes under load, and small compared with the rest of the process's memory. */
+/**
+ * Default limit on unwritten changes. It holds a second or two of writes under load, yet is a small share of the
+ * process's memory.
+ */
 const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
 
 /**
- * Cap on how much a checkpoint in progress counts towards the overlay limit. Without it, one entry that deletes a
- * million keys would block all others until its checkpoint finished.
+ * Changes that a checkpoint is already writing count towards the overlay limit only up to this size. Otherwise an entry
+ * that deletes a million keys would block all later entries until its checkpoint finished.
  */
 const MAX_CHECKPOINT_CHARGE_BYTES = MAX_OVERLAY_BYTES * 0.75;
 
-/** Size of the changes in memory at which compaction waits for the next checkpoint. */
+/** Compaction pauses until the next checkpoint once the unwritten changes reach this size. */
 const COMPACTION_PAUSE_BYTES = 4 * 1024 * 1024;
 /**
- * Compaction steps per checkpoint that are allowed even above `COMPACTION_PAUSE_BYTES`, so that heavy writes cannot
+ * This many compaction steps run per checkpoint regardless of `COMPACTION_PAUSE_BYTES`, so that heavy writes cannot
  * starve compaction.
  */
 const MIN_COMPACTION_STEPS = 4;
@@ -55,7 +58,7 @@ export interface DurableKvOptions {
   readonly maxOverlayBytes?: number;
   /** The newest rules version that this member can execute. Default: the newest that the program knows. */
   readonly supportedRules?: number;
-  /** Called from within the read that finds a store damaged, so that the owner schedules a driver iteration. */
+  /** Called synchronously when a read detects damage. The owner should then schedule a driver iteration. */
   readonly onDamage?: () => void;
   /** Only tests replace these rules, to inject bugs. */
   readonly integrityRules?: IntegrityRules;
@@ -80,7 +83,7 @@ interface Staging {
   readonly stage: KvSnapshotStage;
 }
 
-/** Answers queries before the store is open. It never changes. */
+/** A placeholder that answers queries until the store is open. It is never modified. */
 const EMPTY_MACHINE = new KvStateMachine();
 
 const IDLE: Job = { type: 'idle' };
@@ -206,8 +209,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     if (this.#storage.setAside === undefined)
       throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
     const store = this.#currentStore;
-    // After a restart, an empty store may have been created in place of a missing one. It must not overwrite the
-    // quarantined file.
+    // Do not keep an empty, undamaged store. It may have been created after a restart in place of the quarantined file,
+    // and must not overwrite that file.
     const keepFile = store === null || store.durable.index > 0 || store.damage !== null;
     this.#currentStore = null;
     this.#isQuarantined = true;
@@ -258,7 +261,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   /**
-   * Safe to call when no snapshot is being staged, as happens if a leader restarts the transfer with a newer snapshot.
+   * Discards the staged snapshot, if there is one. A leader may restart the transfer with a newer snapshot at any time.
    */
   discardStage(): void {
     this.#staging?.store.close();

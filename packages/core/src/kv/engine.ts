@@ -2,7 +2,7 @@
  * Durable storage for the state machine: named key-value trees, and one metadata record. Only whole transactions change
  * them. The server uses LMDB. The simulator uses a file that loses whatever was not synced.
  *
- *   commit(token, transaction) ──► later the world reports the outcome under `token` ──► settle(): reads see the changes
+ *   commit(token, transaction) ──► later the disk reports the outcome under `token` ──► settle(): reads see the changes
  *
  * After a crash the engine has the last durable transaction, or one that was still being committed, but never only part of
  * it.
@@ -24,7 +24,8 @@ export interface Tree {
   /** Counts the keys in [from, to). May take time proportional to the count. */
   count(from: Uint8Array, to: Uint8Array | null): number;
   /**
-   * Returns the key after the first `keyCount` keys of [from, to), or null if there is no such key. Skipping is cheap.
+   * Skips the first `keyCount` keys of [from, to) and returns the next key, or null if there is none. Skipping is
+   * cheap.
    */
   skip(from: Uint8Array, to: Uint8Array | null, keyCount: number): Uint8Array | null;
   /** Returns another handle to the same tree, which must be closed separately. Later transactions do not change it. */

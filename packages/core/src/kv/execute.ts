@@ -42,11 +42,15 @@ export interface KvState {
 }
 
 /**
- * A request that has read this much may not start another read. It can therefore scan the whole store once, but not a
- * thousand times. Unbounded scans would block every member or exhaust its memory, both now and on each log replay.
+ * A request that has scanned this many bytes may not start another read. It can therefore scan the whole store once,
+ * but not a thousand times. Unbounded scans would block every member or exhaust its memory, and do so again on each log
+ * replay.
  */
 const MAX_SCANNED_BYTES = 256 * 1024 * 1024;
-/** Fixed cost of reading a range, even an empty one: recently deleted keys are skipped one by one. */
+/**
+ * The fixed charge for a range read. Even an empty range can be slow, because recently deleted keys are skipped one by
+ * one.
+ */
 const RANGE_OVERHEAD_BYTES = 512 * 1024;
 /** Maximum number of keys that one request deletes. Each takes about 1.3 KB of memory until the change is on disk. */
 export const MAX_DELETED_KEYS = 500_000;
@@ -163,8 +167,8 @@ function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, cont
       const revision = op.revision ?? 0;
       if (revision > store.revision) return 'futureRevision';
       if (revision > 0 && revision < store.compacted) return 'compacted';
-      // Skip the check for a single read in a small store, which cannot exceed the limit. In a transaction the check
-      // always runs, because its count is charged to the budget.
+      // Skip the key limit check for a standalone read if the whole store is below the limit. In a transaction, always
+      // run the check, because the keys that it counts are charged to the scan budget.
       if ((inTxn || store.keyCount > MAX_RESULT_KEYS) && exceedsKeyLimit(store, op)) return 'requestTooLarge';
       // Dry-run the read before anything changes, to measure its cost.
       if (inTxn && budget.tryChargeRead(op.rangeEnd)) executeRange(store, op);

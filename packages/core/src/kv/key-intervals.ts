@@ -7,7 +7,9 @@ interface Interval {
   readonly to: Uint8Array | null;
 }
 
-/** A set of keys, stored as ordered intervals that do not overlap, so that a search in thousands of them is fast. */
+/**
+ * A set of keys, stored as sorted, disjoint intervals. Lookups use binary search, so thousands of intervals are fine.
+ */
 export class KeyIntervals {
   #intervals: Interval[] = [];
 

@@ -1,7 +1,7 @@
 /**
- * Key-value separation. A large value is stored once, in a separate store, under the revision that wrote it. Its
- * version holds only a placeholder. A put that supersedes that version moves the placeholder to `past`, and neither reads nor
- * rewrites the value. Compaction removes the value with its version.
+ * Key-value separation. A large value is stored once, in a separate store, keyed by the revision that wrote it. The
+ * key's version holds only a placeholder. When a put supersedes that version, only the placeholder moves to the store
+ * of past versions; the value is neither read nor rewritten. Compaction removes the value together with its version.
  *
  * Versions from a peer's snapshot or an older release contain their values inline, whatever the size.
  */
@@ -11,7 +11,7 @@ import type { OverlayStore, ValueCodec } from './overlay-store.ts';
 import { extractRevisionKey, revisionKey } from './past-key.ts';
 import { LARGE_VALUE_PLACEHOLDER, type Version, type VersionStores } from './version.ts';
 
-/** From about this size on, LMDB stores a value in overflow pages anyway. */
+/** Minimum size of a separately stored value. At about this size, LMDB moves a value to overflow pages anyway. */
 export const LARGE_VALUE_BYTES = 2_048;
 
 export const largeValueCodec: ValueCodec<Uint8Array> = {
@@ -79,8 +79,8 @@ export class VersionsWithValues implements OrderedStore<Version> {
   }
 
   /**
-   * Removing a version from `past` also removes its value. A version removed from `current` keeps its value, because it
-   * has moved to `past`.
+   * Removes a version. Its large value is deleted only on removal from `past`. A version removed from `current` has
+   * moved to `past`, and still needs its value.
    */
   remove(key: Uint8Array): void {
     this.#versions.remove(key);

@@ -21,8 +21,8 @@ export class LongDeletion {
   readonly #fork: Pick<KvState, 'store' | 'leases'>;
   #deletedCount = 0;
   /**
-   * The deleted versions, kept only if the response needs them. Otherwise they are garbage-collected in the young generation,
-   * which is much cheaper.
+   * The deleted versions, collected only if the request sets `prevKv`. Retaining them is costly, because they then
+   * survive young-generation garbage collection.
    */
   readonly #deletedVersions: Version[] = [];
   #nextKey: Uint8Array | null;

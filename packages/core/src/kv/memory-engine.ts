@@ -57,7 +57,7 @@ export class MemoryEngine implements Engine {
     if (outcome === 'done') this.restore(transaction);
   }
 
-  /** Applies a transaction that was durable before this engine existed. */
+  /** Applies a transaction that is already durable. Also used to replay stored transactions into a new engine. */
   restore(transaction: Transaction): void {
     for (const [name, changes] of transaction.changes) {
       const store = this.#trees.get(name)?.snapshot() ?? new MemoryStore<Uint8Array>();

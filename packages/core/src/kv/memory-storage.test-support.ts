@@ -1,4 +1,4 @@
-/** An in-memory `Storage`. Committed transactions survive when a test creates a new machine; all others are lost. */
+/** An in-memory `Storage`. When a test restarts the state machine, only committed transactions survive. */
 import { defined } from '../base/assert.ts';
 import type { Engine, Transaction } from './engine.ts';
 import { MemoryEngine } from './memory-engine.ts';

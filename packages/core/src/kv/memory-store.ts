@@ -1,6 +1,6 @@
 /**
- * An ordered store in memory: a sorted list of sorted chunks, which is a B+tree with two levels. A snapshot copies only
- * the list. A chunk is copied when the store or the snapshot first writes to it.
+ * An in-memory ordered store: a sorted list of sorted chunks, in effect a two-level B+tree. A snapshot copies only the
+ * list. The chunks are shared, and copied on write.
  */
 import { assert, defined } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
@@ -39,7 +39,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     this.update(key, () => value);
   }
 
-  /** Same as `put`: the position must be searched for anyway. */
+  /** Same as `put`. Knowing that the key is new saves nothing here, because its position must still be found. */
   add(key: Uint8Array, value: Value): void {
     this.put(key, value);
   }
@@ -83,7 +83,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     return true;
   }
 
-  /** Same as `delete`: the position must be searched for anyway. */
+  /** Like `delete`, but the key must exist. */
   remove(key: Uint8Array): void {
     assert(this.delete(key), 'the key to remove exists');
   }

@@ -17,8 +17,8 @@ import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
 
 const FORMAT = 4;
 /**
- * The tree for large values. A transaction lists this tree only when it has changes for it. An engine should create the
- * tree lazily, since older releases reject a store that contains it.
+ * The tree for large values. Older releases reject a store that contains this tree, so an engine should create it
+ * lazily. Transactions that do not change it omit it.
  */
 export const LARGE_VALUES_TREE = 'values';
 /** The trees that an engine must have. */
@@ -35,7 +35,7 @@ export const START_POSITION: Position = { index: 0, term: 0 };
 
 export interface OpenStoreOptions {
   readonly supportedRules: number;
-  /** Called once, from within the read that finds the first damage. It must not use the store. */
+  /** Called once, synchronously, when a read first detects damage. The callback must not use the store. */
   readonly onDamage: () => void;
   /** Only tests replace these rules, to inject bugs. */
   readonly integrityRules?: IntegrityRules;
@@ -106,14 +106,14 @@ export class OpenStore {
     this.#onDamage();
   }
 
-  /** Size of what the next checkpoints must write. Summed without a loop, because it is called for every entry. */
+  /** Size of all changes that are not on disk yet. The sum is unrolled, because this getter runs for every entry. */
   get overlayBytes(): number {
     const leasesBytes = this.#leases.overlayBytes + this.#leasedKeys.overlayBytes;
     const versionsBytes = this.#current.overlayBytes + this.#past.overlayBytes + this.#values.overlayBytes;
     return versionsBytes + leasesBytes + this.checksums.plannedBytes;
   }
 
-  /** The part of `overlayBytes` that no checkpoint is writing. */
+  /** `overlayBytes`, excluding the changes that a checkpoint is already writing. */
   get activeBytes(): number {
     const leasesBytes = this.#leases.activeBytes + this.#leasedKeys.activeBytes;
     return this.#current.activeBytes + this.#past.activeBytes + this.#values.activeBytes + leasesBytes;
@@ -137,9 +137,9 @@ export class OpenStore {
   }
 
   /**
-   * Schedules roughly `maxBytes` more of an older release's data to get checksums at the next checkpoint. Returns false
-   * if there is nothing to do at the moment. Do not call it until the members' hashes agree, or damaged data would get
-   * a valid checksum.
+   * Data written by an older release has no checksums. This schedules about `maxBytes` more of it to be checksummed at
+   * the next checkpoint. Returns false if there is nothing to do right now. Do not call it until the members' hashes
+   * agree, or damaged data would get a valid checksum.
    */
   planChecksumBackfill(maxBytes: number): boolean {
     return this.#mayUseChecksums && this.checksums.planBackfill(maxBytes);
@@ -217,7 +217,7 @@ export class OpenStore {
   }
 }
 
-/** Whether the record's header has a rules version with checksums. Versions below 128 take one byte. */
+/** Whether the record's header declares a rules version that uses checksums. Versions below 128 take one byte. */
 function declaresChecksums(record: Uint8Array): boolean {
   const start = Uint8Array.of(record[0] ?? 0, (record[1] ?? 0) & 0x7f);
   return (readFormat(new ByteReader(start), FORMAT) ?? 0) >= CHECKSUM_RULES;

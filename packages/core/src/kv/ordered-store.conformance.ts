@@ -29,8 +29,9 @@ interface StoreUnderTest {
 }
 
 /**
- * Runs the steps for `numbers`, on the store and on its snapshots. From time to time it yields a random number. The
- * caller can then do something that must have no visible effect, such as starting a commit or letting it fail.
+ * Runs the operations derived from `numbers` against the store and its snapshots. The generator occasionally yields a
+ * random number. The caller can use it to pick an action that must not affect reads, such as starting or failing a
+ * commit.
  */
 export function* checkOrderedStore(
   store: OrderedStore<Uint8Array>,
@@ -64,7 +65,7 @@ function put(target: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
   modelPut(target, key, value);
 }
 
-/** Uses `add` only for a key that the store does not have. */
+/** Calls `add`, unless the key already exists. */
 function add(target: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
   if (modelGet(target, key) !== undefined) return;
   target.store.add(key, value);
@@ -91,7 +92,7 @@ function modelGet({ model }: StoreUnderTest, key: Uint8Array): Uint8Array | unde
   return found !== undefined && equalBytes(found.key, key) ? found.value : undefined;
 }
 
-/** Uses `remove` for about half of the keys that the store has. */
+/** Deletes a key. If it exists, `remove` and `delete` are each used about half of the time. */
 function remove({ store, model }: StoreUnderTest, key: Uint8Array): void {
   const index = lowerBound(model, key);
   const found = model[index];

@@ -6,13 +6,13 @@ export interface OrderedStore<Value> {
   readonly size: number;
   get(key: Uint8Array): Value | undefined;
   put(key: Uint8Array, value: Value): void;
-  /** Inserts a key that the store must not have yet. This can be faster than `put`, because it needs no lookup. */
+  /** Inserts a new key, which must not exist yet. This can be faster than `put`, because it needs no lookup. */
   add(key: Uint8Array, value: Value): void;
   /** Replaces a value with the result of `change`, using a single search. `change` must not use this store. */
   update(key: Uint8Array, change: (previous: Value | undefined) => Value): void;
   /** Deletes a key, and returns whether the store had it. */
   delete(key: Uint8Array): boolean;
-  /** Deletes a key that the store must have. This can be faster than `delete`, because it needs no lookup. */
+  /** Deletes a key, which must exist. This can be faster than `delete`, because it needs no lookup. */
   remove(key: Uint8Array): void;
   /**
    * Visits [from, to) in ascending order until `visit` returns false. A null `to` means unbounded. `visit` must not
@@ -25,7 +25,7 @@ export interface OrderedStore<Value> {
   count(from: Uint8Array, to: Uint8Array | null): number;
   /** Counts the keys in [from, to), but stops after roughly `maxCount` keys to bound the running time. */
   countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount;
-  /** Returns a separate store with the same contents. Both can change afterwards. The caller closes it. */
+  /** Returns an independent copy of the store. Both remain writable. The caller must close the copy. */
   snapshot(): OrderedStore<Value>;
   /** Like `snapshot`, but `join` can later adopt the copy's changes, provided that the original does not change. */
   fork(): OrderedStore<Value>;

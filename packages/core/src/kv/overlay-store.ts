@@ -1,8 +1,8 @@
 /**
- * Changes in memory on top of an engine's tree. Writes go to the active layer, and reads see all layers and the tree.
+ * An in-memory overlay on an engine's tree. Writes go to the active layer, and reads see all layers and the tree.
  * While the engine commits the frozen layer, a new active layer receives the writes.
  *
- *   active ── freeze() returns its changes ──► frozen ── committed: settled() ──► dropped, because the tree has it
+ *   active ── freeze() returns its changes ──► frozen ── onCommitted() ──► dropped, because the tree has it
  *      ▲                                          └───── commit failed: thaw() ──► merged back into the active layer
  */
 import { assert } from '../base/assert.ts';
@@ -35,7 +35,7 @@ type Layer<Value> = MemoryStore<Cell<Value>>;
 /** Memory that a cell takes besides the bytes of its key and value. */
 const CELL_OVERHEAD_BYTES = 120;
 const LOWEST_KEY = new Uint8Array(1);
-/** `countSome` counts a whole range if the tree has at most this multiple of `maxCount` keys. */
+/** `countSome` counts the whole range if `tree.size <= SMALL_TREE_FACTOR * maxCount`. */
 const SMALL_TREE_FACTOR = 4;
 
 export class OverlayStore<Value> implements OrderedStore<Value> {
@@ -80,6 +80,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return cell === undefined ? this.#existsBelow(key) : cell.value !== null;
   }
 
+  /** Inserts or overwrites a key. If the key is known to be new, `add` is faster. */
   put(key: Uint8Array, value: Value): void {
     this.#active.update(key, (old) => {
       const existsBelow = old?.existsBelow ?? this.#existsBelow(key);
@@ -109,6 +110,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     });
   }
 
+  /** Deletes a key, and returns whether it existed. If the key is known to exist, `remove` is faster. */
   delete(key: Uint8Array): boolean {
     const old = this.#active.get(key);
     const existsBelow = old?.existsBelow ?? this.#existsBelow(key);
@@ -174,7 +176,9 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return copy;
   }
 
-  /** A fork stays valid after `settled`, but `freeze` and `thaw` invalidate it. */
+  /**
+   * Returns a copy that `join` can merge back. It stays valid across `onCommitted`, but not across `freeze` or `thaw`.
+   */
   fork(): OverlayStore<Value> {
     const copy = new OverlayStore(this.#tree.snapshot(), this.#codec);
     copy.#active = this.#active.snapshot();
@@ -197,8 +201,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 
   /**
-   * Returns the active layer's changes, by key. They are encoded into `writer` when they are iterated, which must
-   * happen before `settled` or `thaw`. Reads of the store still see them.
+   * Freezes the active layer and returns its changes in key order. Reads still see the frozen layer. The changes are
+   * encoded into `writer` lazily, and must be iterated before `onCommitted` or `thaw` is called.
    */
   freeze(writer?: ByteWriter): Iterable<Change> {
     assert(this.#frozenLayers.length === 0, 'one layer is committed at a time');

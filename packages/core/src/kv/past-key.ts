@@ -1,8 +1,8 @@
 /**
- * The keys of past versions. Each consists of the generation (a block of 16,384 revisions) in which the version was
- * superseded, the user's key, and the version's revision, encoded so that they sort in this order. Versions that are
- * superseded at about the same time are therefore close together in the tree. If they were sorted by the user's key
- * alone, each put would dirty a different page on disk.
+ * Encodes the tree keys of past versions. They sort by generation, then by user key, then by revision. A generation is
+ * a block of 16,384 revisions, and a version belongs to the generation in which it was superseded. So versions
+ * superseded at about the same time are close together in the tree. If they were sorted by user key alone, each put
+ * would dirty a different page on disk.
  */
 import { PolderError } from '../base/error.ts';
 import type { OrderedStore } from './ordered-store.ts';

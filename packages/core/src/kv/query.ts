@@ -19,7 +19,10 @@ const NO_ENTRY = { index: 0, term: 0 };
 /** Number of steps that run synchronously. A query that finishes within that many steps is answered immediately. */
 const MAX_SYNC_STEPS = 3;
 
-/** Key-value pairs in response order. Each `next` takes about a millisecond, and may return none. */
+/**
+ * A stream of key-value pairs in response order. Each call of `next` takes about a millisecond, and may return no
+ * pairs.
+ */
 export interface PairStream {
   readonly isDone: boolean;
   next(): readonly KeyValue[];
@@ -67,8 +70,8 @@ export class LongRange implements PairStream {
   }
 
   /**
-   * Returns a second stream of the pairs that `next` has not returned yet, to be read before `close`. Returns null for
-   * a sorted read, which would have to sort again.
+   * Forks the stream: the result yields the same remaining pairs, and must be read before `close`. Returns null for a
+   * sorted read, because the fork would have to sort again.
    */
   again(): PairStream | null {
     const pairs = this.#reader.forkRemaining();

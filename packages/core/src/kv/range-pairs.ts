@@ -31,7 +31,7 @@ export interface PairSource {
   copy(): PairSource | null;
 }
 
-/** The limit that applies to requests without a limit. */
+/** The effective limit of a request that sets none. */
 const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 
 export interface PairSourceOptions {

@@ -34,8 +34,8 @@ export class RangeReader {
   }
 
   /**
-   * Whether there are more pairs than the limit of the request. Valid once `isDone` is true, like `count` and
-   * `problem`.
+   * Whether the request's limit truncated the result. `more`, `count` and `problem` are valid only once `isDone` is
+   * true.
    */
   get more(): boolean {
     return this.#pairs?.more ?? false;
@@ -67,7 +67,7 @@ export class RangeReader {
     return pairs;
   }
 
-  /** Counts the keys that the scan for pairs did not reach. */
+  /** Counts the rest of the range, beyond the point where fetching pairs stopped. */
   #countRest(view: VersionsView): void {
     const { walked = 0, rest = this.#range } = this.#pairs ?? {};
     if (this.#counter === null) {

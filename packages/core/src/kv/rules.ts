@@ -1,5 +1,5 @@
 /**
- * The newest rules version that this release can execute (consensus/rules-version.ts). Code that executes an
+ * The newest version of the execution rules that this release supports (consensus/rules-version.ts). Code that executes an
  * entry must use the version that the cluster has agreed on (`KvState.rules`), never this one.
  *
  *   0   the first release

@@ -6,8 +6,8 @@ let slab = new Uint8Array(SLAB_BYTES);
 let usedBytes = 0;
 
 /**
- * Returns zeroed bytes from a shared slab. A short array with its own buffer takes about 240 bytes, and a view about
- * 100.
+ * Allocates zeroed bytes from a shared slab, to save memory. A short array with its own buffer takes about 240 bytes,
+ * whereas a view takes about 100.
  */
 export function allocateSmall(length: number): Uint8Array {
   if (length > MAX_SMALL_BYTES) return new Uint8Array(length);

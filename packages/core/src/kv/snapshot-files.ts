@@ -75,10 +75,10 @@ export class KvSnapshotInspector implements Sink {
 
 /**
  * Turns a snapshot into the initial state of a new cluster, with the same data and users. The new state starts at index
- * 1, without the old cluster's sessions and members, which mean nothing in the new cluster.
+ * 1. The old cluster's sessions and members are dropped.
  *
- * Clients may have seen revisions that the old cluster created after the snapshot. So the new cluster skips
- * `skippedRevisions` revisions, which must exceed the number of such revisions, and counts as compacted up to its new
+ * Clients may have seen revisions that the old cluster created after the snapshot. So the restorer bumps the revision
+ * by `skippedRevisions`, which must be enough to pass all of them. It also marks the store as compacted up to the new
  * revision. A client that requests an earlier revision gets an error and must read again.
  */
 export class KvSnapshotRestorer implements Sink {

@@ -20,7 +20,9 @@ import type { Endpoint } from './endpoints.ts';
 const PROBE_AFTER_MS = 1_000;
 const CONNECT_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
-/** The metadata that requires a leader. Without it, a leaderless member accepts writes that it can never commit. */
+/**
+ * Tells the member to reject requests while it has no leader. Otherwise it would accept writes that it cannot commit.
+ */
 const REQUIRE_LEADER_METADATA = { hasleader: 'true' };
 const EMPTY_BYTES = new Uint8Array(0);
 const FIRST_KEY = new Uint8Array([0]);
@@ -169,8 +171,8 @@ export class MemberConnection {
   }
 
   /**
-   * Throws unless the member belongs to this cluster. A foreign server must not see the password, so the check cannot
-   * log in. It opens a watch, whose response has the cluster id even if the watch is rejected.
+   * Throws unless the member belongs to this cluster. The check must not log in, because that could reveal the password
+   * to a foreign server. Instead it opens a watch: the response carries the cluster id even if the watch is rejected.
    */
   async #checkCluster(clusterId: bigint): Promise<void> {
     const value = { ...WatchCreateRequest.decode(EMPTY_BYTES), key: FIRST_KEY };

@@ -42,7 +42,7 @@ export type MemberRequest =
   | { readonly type: 'leaseGrant'; readonly id: bigint; readonly ttlSeconds: number }
   | { readonly type: 'leaseRevoke'; readonly id: bigint };
 
-/** The fields that the client reads; which of them a response has depends on the request. */
+/** The response fields that the client reads. The type of the request determines which fields are present. */
 export interface MemberResponse {
   readonly header: { readonly revision: number };
   readonly kvs?: readonly StoredEntry[];

@@ -1,4 +1,4 @@
-/** The store of a member in the same process, without a server or a port. */
+/** A store that calls a member in the same process directly, without a server or a port. */
 
 import { requestLease } from '../../lease.ts';
 import { withRecipes } from '../../recipes/index.ts';
@@ -64,7 +64,7 @@ interface CallLimits {
   readonly timeoutMs: number;
 }
 
-/** Calls the member's methods. */
+/** A transport that calls the member's methods directly. */
 class MemberTransport implements Transport {
   readonly #member: EmbeddedMember;
   readonly #clock: Clock;

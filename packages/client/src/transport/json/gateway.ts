@@ -20,8 +20,8 @@ export class Gateway implements Connection {
   readonly url: string;
   readonly endpoint: { readonly host: string; readonly port: number };
   /**
-   * Whether a request went unanswered. `fetch` exposes no connection that could close, so the member must be probed
-   * before it is used again.
+   * Set when a request gets no response. The member must then pass a health probe before it is used again. This flag
+   * stands in for a closed connection, because `fetch` does not expose its connections.
    */
   isUnreachable = false;
   readonly #user: User | undefined;
@@ -148,7 +148,7 @@ export class Gateway implements Connection {
     throw new GrpcError(GrpcCode.unavailable, `${this.url} responded with status ${response.status}`);
   }
 
-  /** Browsers do not tell pages why a request failed. */
+  /** Wraps a `fetch` failure. The message can only guess the cause, because browsers hide it from the page. */
   #toGrpcError(cause: unknown): GrpcError {
     if (cause instanceof GrpcError) return cause;
     this.isUnreachable = true;
@@ -163,7 +163,7 @@ function toGatewayPath(method: string): string {
   return name === 'watch' ? name : `kv/${name}`;
 }
 
-/** Returns null if the body is not a gateway's error, for example because a proxy sent it. */
+/** Parses a gateway error. Returns null if the body has another format, such as a proxy's error page. */
 function parseErrorBody(text: string): GrpcError | null {
   try {
     const { code, message } = JSON.parse(text) as { readonly code?: unknown; readonly message?: unknown };

@@ -46,7 +46,7 @@ export class Gateways implements Connections {
         this.#pendingSearch = null;
       });
       await unlessAborted(this.#pendingSearch, signal);
-      // Waiting does not help if the user is unknown.
+      // Retrying cannot help if the credentials were rejected.
       if (this.usableConnection === null && this.#connectFailure?.code === 'Unauthenticated')
         throw this.#connectFailure;
       if (this.usableConnection === null) await backoff.wait(signal);

@@ -1,6 +1,5 @@
 /**
- * etcd's messages as its JSON gateway encodes them: bytes as base64, 64-bit numbers as strings, and default values
- * omitted.
+ * Codecs for etcd's JSON gateway. It encodes bytes as base64 and 64-bit numbers as strings, and omits default values.
  */
 import type {
   DeleteRangeResponse,
@@ -105,7 +104,7 @@ function decodeDeleteRange(response: Json): DeleteRangeResponse {
   return { ...decodeHeader(response), deleted: decodeInt64(response['deleted']), prevKvs: [] };
 }
 
-/** Decodes only the responses to reads. */
+/** Decodes a transaction's response. Only the results of its range operations are kept. */
 function decodeTxn(response: Json): TxnResponse {
   const responses = decodeList(response['responses']).flatMap(({ response_range: range }) =>
     range === undefined ? [] : [{ response: { $case: 'responseRange' as const, value: decodeRange(range as Json) } }],
@@ -113,7 +112,7 @@ function decodeTxn(response: Json): TxnResponse {
   return { ...decodeHeader(response), succeeded: response['succeeded'] === true, responses };
 }
 
-/** Decodes one line of a watch stream. Throws a GrpcError if the line reports why the stream ends. */
+/** Decodes one line of a watch stream. Throws a GrpcError if the line is an error report, which ends the stream. */
 function decodeWatch({ result, error }: Json): WatchResponse {
   if (error !== undefined) {
     const { grpc_code: code, message } = error as Json;

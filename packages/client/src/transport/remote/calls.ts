@@ -15,7 +15,9 @@ import { classifyOrRethrow, type Failure } from './failure.ts';
 
 export const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
-/** Maximum logins after a request or watch is rejected. The rejection may have a cause that no login fixes. */
+/**
+ * How many times a rejected request or watch may log in again. The limit is needed because a new login may not help.
+ */
 export const MAX_LOGINS = 2;
 
 /** A `read` is idempotent: it may be retried even if an earlier attempt was applied. */

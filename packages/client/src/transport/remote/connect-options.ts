@@ -20,12 +20,12 @@ export interface ConnectionEvent {
 }
 
 export interface ConnectOptions extends RequestOptions {
-  /** TLS certificates. A function is called for each new connection, so that certificates can be rotated. */
+  /** TLS certificates. To rotate them, pass a function: it is called for each new connection. */
   readonly tls?: Certificates | (() => Certificates | Promise<Certificates>) | undefined;
   readonly user?: User | undefined;
   /** A namespace: it is prepended to every key that is sent, and stripped from every key that is returned. */
   readonly prefix?: string | undefined;
-  /** Batches the requests of one event-loop iteration into one transaction. Default: false. */
+  /** Combines all requests from one event-loop iteration into a single transaction. Default: false. */
   readonly batch?: boolean | undefined;
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
 }

@@ -19,7 +19,7 @@ export interface Failure {
   readonly text: string;
 }
 
-/** Patterns for the error messages that prove that a request had no effect. The gRPC status code alone is ambiguous. */
+/** Error messages that prove that a request had no effect. The gRPC status code alone is ambiguous. */
 const REJECTIONS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
   // The auth token has expired, or authentication was enabled after the login.
   [/invalid auth token|user name is empty|auth store is old|in header is old/, 'Unauthenticated', 'newLogin'],
@@ -48,7 +48,7 @@ const INVALID_REQUEST_CODES: readonly number[] = [
 export function classifyFailure(error: GrpcError): Failure {
   const { code, message: text, neverSent } = error;
   if (neverSent) return { code: 'NoAnswer', isRejected: true, remedy: 'otherMember', text };
-  // gRPC servers check the size of a response after they have executed its request.
+  // This request may have been applied: gRPC servers check the size of the response only after executing the request.
   if (/trying to send message larger/.test(text)) return { code: 'TooLarge', isRejected: false, remedy: 'none', text };
   const [, errorCode, remedy] = REJECTIONS.find(([pattern]) => pattern.test(text)) ?? [];
   if (errorCode !== undefined && remedy !== undefined) return { code: errorCode, isRejected: true, remedy, text };

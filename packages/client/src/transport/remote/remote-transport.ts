@@ -39,7 +39,7 @@ export abstract class RemoteTransport implements Transport {
   readonly calls: RequestSender;
   readonly #options: RemoteTransportOptions;
   readonly #closeController = new AbortController();
-  /** The pending revision read. All watches that are opened before it is sent share it. */
+  /** A read of the current revision that has not been sent yet. All watches opened in the meantime share its result. */
   #sharedRead: Promise<StorePosition> | null = null;
 
   constructor(options: RemoteTransportOptions) {
@@ -85,8 +85,8 @@ export abstract class RemoteTransport implements Transport {
   }
 
   /**
-   * Reads the revision at which a watch starts. Watches that start together share one read. If the user may not read
-   * the first watch's key, each watch reads its own key.
+   * Reads the revision at which a watch starts. Watches opened together share one request, which uses the first watch's
+   * key. If that request fails, for example for lack of permission, each watch retries with its own key.
    */
   #currentPosition(range: KeyRange): Promise<StorePosition> {
     this.#sharedRead ??= Promise.resolve().then(() => {

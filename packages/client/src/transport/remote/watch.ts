@@ -25,7 +25,7 @@ const NEVER_MS = 2 ** 31 - 1;
 
 export interface WatchParameters {
   readonly range: KeyRange;
-  /** Length of the store's prefix, which the program does not see. */
+  /** Length of the store's key prefix, which is stripped from the reported keys. */
   readonly prefixBytes: number;
   readonly messages: Pick<MessageCodecs, 'Range' | 'Watch'>;
   readonly streams: Connections;
@@ -82,8 +82,8 @@ class Watch {
   #clusterId: bigint;
   readonly #backoff: Backoff;
   /**
-   * Number of revisions before `#nextRevision` that are re-requested, to detect compaction. If the store was compacted
-   * exactly at `#nextRevision`, etcd would accept a watch from there although it has dropped that revision's deletions.
+   * The watch request starts this many revisions before `#nextRevision`, to detect compaction. A compaction exactly at
+   * `#nextRevision` would otherwise go unnoticed: etcd drops that revision's deletions but still accepts the watch.
    */
   #overlapRevisions: number;
   /** Whether the start revision has just come from a linearizable read, and so needs no check. */

@@ -39,7 +39,7 @@ interface WithHeader {
   readonly header: ResponseHeader | undefined;
 }
 
-/** Encodes and decodes the messages of the services KV and Watch, by the names of their methods. */
+/** The codecs of the KV and Watch services, keyed by method name. */
 export interface MessageCodecs {
   readonly Range: Codec<RangeRequest, RangeResponse>;
   readonly Put: Codec<PutRequest, WithHeader>;
@@ -73,8 +73,7 @@ export const protobufMessages: MessageCodecs = {
 };
 
 /**
- * A request in the form of a transaction operation. `METHODS` maps its `$case` to the RPC method for sending the
- * request outside a transaction.
+ * A request in the form of a transaction operation. To send it outside a transaction, look up its `$case` in `METHODS`.
  */
 export type WireRequest = NonNullable<RequestOp['request']>;
 
@@ -138,7 +137,9 @@ function rangeRequest(
   };
 }
 
-/** Builds a linearizable read of the store's revision. A user who may read the range may also read its first key. */
+/**
+ * Builds a linearizable read of the store's revision. It uses the range's first key, so it needs no extra permission.
+ */
 export function revisionRequest({ key }: KeyRange): RangeRequest {
   return { ...rangeRequest({ key }, false), countOnly: true };
 }

@@ -4,9 +4,9 @@ import { type EventId, type EventReference } from './event.ts';
 import { type EventLog, LOG_VALIDATOR } from './event-log.ts';
 
 /**
- * Returns the event's immediate predecessors on other processes: the events that its clock covers for the first time,
- * excluding any that happened before another such event. A message that does not advance the receiver's clock cannot be
- * detected.
+ * Returns the event's immediate predecessors on other processes. The candidates are the events that its clock newly
+ * covers. A candidate is dropped if it happened before another candidate. A message that does not advance the
+ * receiver's clock cannot be detected.
  */
 export function directCauses(log: EventLog, reference: EventReference): EventId[] {
   checkArgument(LOG_VALIDATOR, log, 'log', 'directCauses(log, event)');
@@ -26,7 +26,8 @@ export function directCauses(log: EventLog, reference: EventReference): EventId[
 
 /**
  * Returns the shortest causal chain from `first` to `last` inclusive, or null if `first` did not happen before `last`.
- * Each step is the next event of a process, or a message. Searches only events between the two.
+ * Each step either follows a message or moves to the next event of the same process. The search visits only events that
+ * lie causally between `first` and `last`.
  */
 export function shortestChain(log: EventLog, first: EventReference, last: EventReference): EventId[] | null {
   checkArgument(LOG_VALIDATOR, log, 'log', 'shortestChain(log, first, last)');

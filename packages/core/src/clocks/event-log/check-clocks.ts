@@ -24,8 +24,8 @@ export interface ClockProblem {
   readonly found: VectorClock;
   readonly expected: VectorClock;
   /**
-   * The process named in `reason` if the log has none of its events, otherwise null. Its events are probably in another
-   * file, in which case `expected` is meaningless.
+   * Set if `reason` names a process that has no events in this log; otherwise null. That process's events are probably
+   * in another file, in which case `expected` is meaningless.
    */
   readonly absent: string | null;
 }

@@ -8,14 +8,14 @@ interface Finding {
   readonly reason: string;
   /** See `ClockProblem.absent`. */
   readonly absentProcess: string | null;
-  /** The events that this event was compared with. If one of those events is wrong, that event is blamed instead. */
+  /** The other events used to check this event's clock. If one of them is also wrong, it is blamed instead. */
   readonly comparedWith: readonly EventId[];
   readonly expectedCounts: readonly number[];
 }
 
 /**
- * Reports the first wrong event that was compared only with correct events. One early error makes many later clocks
- * look wrong, and these must not be reported.
+ * Reports the root cause: the first invalid event whose check relied only on valid events. One early error makes many
+ * later clocks look wrong, and those follow-on errors must not be reported.
  */
 export function diagnose(table: EventTable): ClockProblem {
   const eventsByProcess = table.processes.map((_, slot) => sortProcessEvents(table, slot));
@@ -51,8 +51,8 @@ export function diagnose(table: EventTable): ClockProblem {
 }
 
 /**
- * Returns the events of a process, ordered by their own counts. An event without a count keeps its position in the
- * file.
+ * Returns the events of a process, sorted by that process's entry in their clocks. An event that lacks the entry keeps
+ * its position from the file.
  */
 function sortProcessEvents(table: EventTable, slot: number): EventId[] {
   const events: { event: EventId; position: number }[] = [];
@@ -90,7 +90,7 @@ function examineEvent(
     if (cause === undefined) {
       if (reason === null && eventsByProcess[slot]?.length === 0) absentProcess = table.processes[slot] as string;
       reason ??= danglingReason(table, slot, knownCount, eventsByProcess[slot]?.length ?? 0);
-      // If the other process skipped or duplicated a count, blame that event rather than the events that refer past it.
+      // The other process may have skipped or duplicated a sequence number. If so, blame the event where that happened.
       const firstMiscount = firstMiscounts[slot];
       if (firstMiscount !== undefined) comparedWith.push(firstMiscount);
       continue;

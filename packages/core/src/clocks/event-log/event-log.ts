@@ -51,7 +51,7 @@ export const LOG_VALIDATOR = objectWith('an EventLog, such as the result of Even
 
 export class EventLog {
   readonly #table: EventTable;
-  /** The events of each process in its own order. */
+  /** For each process, its events in sequence order. */
   readonly #eventsByProcess: readonly Uint32Array[];
   readonly #find: (process: string, sequence: number) => EventId | null;
 

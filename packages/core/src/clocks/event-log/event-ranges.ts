@@ -9,8 +9,8 @@ export interface EventRange {
 }
 
 /**
- * A set of events with one range per process, such as the past, the future or the concurrent events of an event.
- * Counting is fast, because events are listed only on request.
+ * A set of events, stored as one range per process. Examples are an event's causal past and its causal future. Counting
+ * is fast, because the events are enumerated only on request.
  */
 export class EventRanges {
   /** The non-empty ranges, in the same order as the log's processes. */

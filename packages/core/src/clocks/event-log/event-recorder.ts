@@ -68,8 +68,8 @@ export class EventRecorder {
 
   /**
    * Records a receive event. `sent` is the sender's clock from `extractClock`, or null if the message has no clock.
-   * Throws `ClockLimit`, or `ForgottenPast` if `sent` covers more events of this process than the recorder has
-   * recorded. Nothing is recorded if the call throws.
+   * Throws `ForgottenPast` if `sent` is ahead of this process's own event count, and `ClockLimit` if the merged clock
+   * is too large. Nothing is recorded if the call throws.
    */
   receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
     checkArgument(CLOCK_OR_NULL, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");

@@ -83,7 +83,7 @@ export class EventTable {
     return slot;
   }
 
-  /** Returns −1 if no event and no clock names the process. */
+  /** Returns the column of a process, or −1 if the process appears in no event or clock. */
   findSlot(process: string): number {
     return this.#slotByProcess.get(process) ?? -1;
   }

@@ -16,7 +16,7 @@ export interface LoggedEvent {
 /** An event in a log. `sequence`: its position among the events of its process, from 1. */
 export interface StoredEvent extends LoggedEvent {
   readonly sequence: number;
-  /** The line of its clock in the file, from 1; 0 if the event was not read from a file. */
+  /** The 1-based number of the line that holds the event's clock, or 0 if the event was not read from a file. */
   readonly line: number;
 }
 

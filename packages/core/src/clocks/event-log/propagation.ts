@@ -1,7 +1,7 @@
 /**
- * Sends clocks in the headers of requests and messages. The compact form is `id:count|id:count` with percent-encoded
- * ids in ascending order. It is the value of the header `polder-clock`, and of the member with that name in W3C
- * Baggage.
+ * Propagates vector clocks in the headers of requests and messages. A clock is encoded as `id:count|id:count`, with
+ * percent-encoded ids in ascending order. It travels in the `polder-clock` header, or in a W3C Baggage entry of the
+ * same name.
  */
 import { checkArgument, createValidator, OBJECT, oneOf, STRING } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';

@@ -26,7 +26,7 @@ export function countRaces(log: EventLog): { readonly key: string; readonly coun
     .filter(({ count }) => count > 0);
 }
 
-/** Yields all races, key by key. Their number can be quadratic in the events, so stop early if you need only some. */
+/** Yields all races, key by key. There can be O(events²) of them, so stop early if you need only some. */
 export function* findRaces(log: EventLog): Generator<Race> {
   checkArgument(LOG_VALIDATOR, log, 'log', '[...findRaces(log)]');
   const byKey = eventsByKey(log);
@@ -55,8 +55,8 @@ function eventsByKey(log: EventLog): EventId[][][] {
 }
 
 /**
- * For each event and each process with a higher slot, calls `visit` with the range of that process's events that are
- * concurrent with the event.
+ * Calls `visit` once for each pair of an event and another process. `others[from, to)` are that process's concurrent
+ * events. Only processes with a higher slot are visited, so each race is seen once.
  */
 function forEachRacingRange(
   log: EventLog,

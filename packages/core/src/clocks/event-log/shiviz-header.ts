@@ -10,8 +10,9 @@ export interface ShiVizHeader extends ShiVizPatterns {
 const LOOKS_LIKE_PATTERN = /^\^|\(\?<|^\W+$/;
 
 /**
- * Uses the given patterns, or else those in the file's first two lines. Without either, infers whether event texts are
- * above or below their clocks. Throws `UnknownPattern` if that is ambiguous.
+ * Determines the log's patterns. The `patterns` argument takes precedence over the file's two header lines. If neither
+ * has a pattern, it is inferred from the layout: event descriptions are either above or below their clocks. Throws
+ * `UnknownPattern` if the layout is ambiguous.
  */
 export function parseHeader(text: string, patterns: Partial<ShiVizPatterns>): ShiVizHeader {
   const [first = '', second = ''] = text.split('\n', 2);

@@ -9,11 +9,11 @@ import { PolderError } from '../../base/error.ts';
 export const DEFAULT_PARSER = '(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})';
 /** The format of GoVector. */
 export const HOST_FIRST_PARSER = '(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
-/** The format of GoVector with the option `UseTimestamps`: the time is before the process. */
+/** GoVector's format with the option `UseTimestamps`: a timestamp precedes the process name. */
 export const TIMED_PARSER = '(?<date>\\d+) (?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
 /** The trace delimiter of GoVector's timestamped format. A line with only a timestamp precedes it. */
 export const TIMED_DELIMITER = '^(?:\\d+ *\\n)?=== (?<trace>.*) ===$';
-/** Polder's format, which also has the kind of the event, and its percent-encoded key or `-`. */
+/** Polder's format. It adds the event's kind and its percent-encoded key (`-` if there is no key). */
 export const POLDER_PARSER = '(?<host>\\S*) (?<clock>{.*}) (?<kind>\\S*) (?<key>\\S*)\\n(?<event>.*)';
 export const POLDER_DELIMITER = '^=== (?<trace>.*) ===$';
 
@@ -23,7 +23,7 @@ export interface ShiVizPatterns {
   readonly delimiter: string | null;
 }
 
-/** Compiles a pattern like ShiViz, so that `^` and `$` match at every line. Throws `MalformedPattern`. */
+/** Compiles a pattern in multiline mode, as ShiViz does. Throws `MalformedPattern`. */
 export function compilePattern(pattern: string, groups: readonly string[], flags = ''): RegExp {
   const missing = groups.find((group) => !pattern.includes(`(?<${group}>`));
   if (missing !== undefined) {

@@ -26,7 +26,10 @@ export interface Trace {
   /** The text of the delimiter before the trace; empty if there is none. */
   readonly label: string;
   readonly result: EventLogResult;
-  /** Lines that belong to no event. If a clock seems to skip a count, its line may be here. */
+  /**
+   * Lines that matched no event. If a process's sequence numbers have a gap, the missing event may be among these
+   * lines.
+   */
   readonly skipped: { readonly count: number; readonly firstLine: number };
 }
 
@@ -34,9 +37,9 @@ const TRAILING_BLANKS = /^(=== .* ===|\S+ \{.*\}(?: (?:local|send|receive|-) \S+
 const KNOWN_PARSERS = [DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER];
 
 /**
- * Reads a ShiViz log from its text or bytes. A malformed clock is part of the result. Throws `MalformedPattern`,
- * `UnknownPattern`, `NoEvents`, `InvalidMemberId`, `EventLogLimit` and `UnreadableText`. The file's own regular
- * expression runs without a time limit, so read only files that you trust.
+ * Reads a ShiViz log from a string or bytes. A malformed clock is reported in the result rather than thrown. Throws
+ * `MalformedPattern`, `UnknownPattern`, `NoEvents`, `InvalidMemberId`, `EventLogLimit` and `UnreadableText`. The file's
+ * own regular expression runs without a time limit, so read only files that you trust.
  */
 export function readShiViz(source: string | Uint8Array, patterns: Partial<ShiVizPatterns> = {}): Trace[] {
   const usage = "readShiViz(readFileSync('shop.log'))";

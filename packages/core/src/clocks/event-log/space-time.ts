@@ -24,7 +24,7 @@ export interface SpaceTimeRow {
 export interface SpaceTime {
   readonly processes: readonly string[];
   readonly rows: readonly SpaceTimeRow[];
-  /** Number of events beyond the limit. No cause of a shown event is omitted. */
+  /** Number of events omitted because of the limit. The causes of every shown event are also shown. */
   readonly leftOut: number;
 }
 
@@ -111,7 +111,7 @@ export function eventName(event: { readonly process: string; readonly sequence: 
   return `${event.process}:${event.sequence}`;
 }
 
-/** Replaces line breaks, and characters that control a terminal, by spaces. */
+/** Replaces line breaks and terminal control characters with spaces. */
 export function printableText(text: string): string {
   return withoutColours(text).replace(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]+/gu, ' ');
 }

@@ -1,13 +1,13 @@
 /**
- * "Different proposers choose their numbers from disjoint sets of numbers" ("Paxos Made Simple" §2.5). Ballots count
- * from 1; 0 is no ballot. With S = FIRST_FIXED_OWNER_BALLOT:
+ * Assigns ballot numbers to members: "Different proposers choose their numbers from disjoint sets of numbers" ("Paxos
+ * Made Simple" §2.5). Ballots start at 1, and 0 means "none". Let S = FIRST_FIXED_OWNER_BALLOT.
  *
- *   below S    of n members, the p-th owns p, p + n, p + 2n, … This works only while the membership is fixed.
- *   from S on  member m owns S + m and every BALLOT_STRIDE-th ballot after it, whatever the membership.
+ * - Below S, the p-th of n members owns p, p + n, p + 2n, … This works only while the membership is fixed.
+ * - From S on, member m owns S + m + k * BALLOT_STRIDE, whatever the membership. These are the fixed-owner ballots.
  *
- * A cluster begins with the lower ballots, which the first release also uses, and changes its membership only in
- * fixed-owner ballots (from S on). So a member that knows of a change has promised such a ballot, and its own next
- * ballot is higher still.
+ * A cluster begins with ballots below S, as Polder's first release does. Membership changes happen only in fixed-owner
+ * ballots. So a member that knows of a change has promised a fixed-owner ballot, and its own next ballot is higher
+ * still.
  */
 import { assert, defined } from '../../base/assert.ts';
 

@@ -15,9 +15,12 @@ export class Candidacy extends Archivable {
   fromIndex: number;
   /** Above 0 if this campaign is part of a leadership transfer. See `handover` in the `prepare` message. */
   handover: number;
-  /** Write sequence number of the candidate's own promise, which it makes after all the others. 0 until then. */
+  /**
+   * Write sequence number of the candidate's own promise, or 0 until it is made. The candidate promises after its
+   * peers.
+   */
   ownPromiseWriteSeq: WriteSequenceNumber = 0;
-  /** For each peer that was sent a prepare, the index at which the next page of its promise begins. */
+  /** Promises are paginated. For each peer that was sent a prepare, this holds the first log index of the next page. */
   #nextPageIndex = new Map<number, number>();
   /** For each index, the highest-ballot proposal reported so far, which the new leader must re-propose. */
   #reportedProposals: Map<number, AcceptedProposal>;
@@ -92,6 +95,7 @@ export class Candidacy extends Archivable {
     return last;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.ballot = field(varint, this.ballot);
     this.fromIndex = field(varint, this.fromIndex);

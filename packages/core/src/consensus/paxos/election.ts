@@ -46,7 +46,10 @@ export class Election extends Archivable {
   readonly #membership: Membership;
   readonly #callbacks: ElectionCallbacks;
   #role: Role = 'follower';
-  /** The highest ballot promised. This member accepts nothing below it, and reveals it only once it is durable. */
+  /**
+   * The highest ballot promised. This member rejects lower ballots. It sends a promise only once the promise is
+   * durable.
+   */
   #promisedBallot = 0;
   /** The highest ballot seen. This member's next ballot is above it. */
   #highestSeenBallot = 0;
@@ -106,9 +109,7 @@ export class Election extends Archivable {
 
   // ── the acceptor (PMS §2.2) ───────────────────────────────────────────────────────────────────────────────
 
-  /**
-   * Phase 1b. A member with a live leader ignores other candidates, which prevents duelling proposers (zoo rule M7).
-   */
+  /** Phase 1b. A member with a live leader ignores other candidates, to prevent duelling proposers (zoo rule M7). */
   onPrepare(from: number, { ballot, fromIndex, handover }: MessageOf<'prepare'>): void {
     const context = this.#context;
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
@@ -139,7 +140,7 @@ export class Election extends Archivable {
 
   /** Follows the leader of this ballot. Returns false if this member has promised a higher ballot. */
   follow(from: number, ballot: number): boolean {
-    // A campaign that a leader requested is not ended by late messages from that leader.
+    // During a leadership transfer, late messages from the old leader must not end the campaign.
     if (this.#candidacy !== null && this.#candidacy.handover > 0 && ballot < this.#candidacy.ballot) return false;
     if (!this.#rules.mayAccept(ballot, this.#promisedBallot, this.#slots.highestBallot)) {
       this.#context.send(from, { type: 'preempted', ballot: this.#promisedBallot, leader: this.#liveLeader });
@@ -230,7 +231,10 @@ export class Election extends Archivable {
     this.#prepareOrPromise(this.#candidacy);
   }
 
-  /** A learner without a leader may have been removed. Members that know of the removal reply with `removed`. */
+  /**
+   * Asks the peers whether this member was removed, which would explain why a learner hears from no leader. Peers that
+   * know of the removal reply with `removed`.
+   */
   #askWhetherRemoved(): void {
     for (const peer of this.#membership.otherMembers) this.#context.send(peer, { type: 'register' });
   }
@@ -312,8 +316,8 @@ export class Election extends Archivable {
   }
 
   /**
-   * A pre-empted leader immediately campaigns with a higher ballot if nobody else leads, unless it requested the
-   * transfer. Everybody else backs off (zoo rule M7).
+   * Handles a reply that reports a higher ballot. A leader immediately campaigns again, provided that no other member
+   * leads and it did not start a leadership transfer. In all other cases the member backs off (zoo rule M7).
    */
   onPreempted({ ballot, leader }: MessageOf<'preempted'>): void {
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
@@ -362,6 +366,7 @@ export class Election extends Archivable {
     return randomElectionTimeoutUs(this.#context.timing, random, reluctance);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#role = field(oneOf(ROLES), this.#role);
     this.#promisedBallot = field(varint, this.#promisedBallot);

@@ -38,9 +38,8 @@ export interface LeadershipOptions {
 const PROGRESS_CODEC = objectCodec(() => new Progress(0, 0));
 
 /**
- * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers every index from the first index
- * not known to be chosen. An instance is created when a majority has promised, and dropped when this member stops
- * leading.
+ * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers the whole log after the prefix
+ * known to be chosen. An instance is created when a majority has promised, and dropped when this member stops leading.
  */
 export class Leadership extends Archivable implements ReadLeader {
   readonly #context: ReplicaContext<PaxosMessage>;
@@ -389,8 +388,8 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   /**
-   * Limits compaction: keeps the entries after a snapshot, up to a size limit, until its receiver has caught up.
-   * Otherwise the receiver would immediately need another snapshot.
+   * Returns how far the log may be compacted. While a peer catches up from a snapshot, the entries after that snapshot
+   * are retained, up to a size limit. Otherwise the peer would immediately need another snapshot.
    */
   limitCompaction(throughIndex: number): number {
     const { rules, slots } = this.#options;
@@ -411,6 +410,7 @@ export class Leadership extends Archivable implements ReadLeader {
     if (this.#changeId !== 0) this.#context.reject(this.#changeId, 'Unknown');
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#durableIndex = field(varint, this.#durableIndex);
     this.#pendingBytes = field(varint, this.#pendingBytes);

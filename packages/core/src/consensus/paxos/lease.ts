@@ -68,6 +68,7 @@ export class Lease extends Archivable {
     this.#expiresAtUs = 0;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#unconfirmedRounds = field(list(ROUND_CODEC), this.#unconfirmedRounds);
     this.#expiresAtUs = field(varint, this.#expiresAtUs);

@@ -86,7 +86,7 @@ export class Membership extends Archivable {
     return this.#otherMembers;
   }
 
-  /** The member IDs, in the order that assigns the ballots below `FIRST_FIXED_OWNER_BALLOT`. */
+  /** The member IDs. A member's position here determines which ballots below `FIRST_FIXED_OWNER_BALLOT` it owns. */
   get ids(): readonly number[] {
     return this.#configuration.members.map(({ id }) => id);
   }
@@ -141,9 +141,9 @@ export class Membership extends Archivable {
   // ── message admission (zoo rules R12, R26) ───────────────────────────────────────────────────────────────────
 
   /**
-   * Classifies a sender. A removed member may not know of its removal yet, and at most one data directory may use a
-   * member ID. `reported` lists the configurations that promises reported; any of those configurations may have been
-   * chosen.
+   * Classifies a sender; `heard` means that its messages are accepted. A removed member may not know of its removal
+   * yet, and at most one data directory may use a member ID. `reported` lists the configurations received in phase 1
+   * replies, any of which may have been chosen.
    */
   classifySender(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
@@ -155,7 +155,7 @@ export class Membership extends Archivable {
     return 'heard';
   }
 
-  /** Whether this member is joining and has not yet learned of a configuration that lists its directory. */
+  /** Whether this member is joining, and no configuration that it has learned lists its data directory yet. */
   get isAwaitingAdmission(): boolean {
     return (
       this.#isJoining &&
@@ -195,6 +195,7 @@ export class Membership extends Archivable {
     return leaveJoint(this.#configuration);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#isJoining = field(bool, this.#isJoining);
     this.#setConfiguration(field(configurationCodec, this.#configuration), field(varint, this.#index));

@@ -58,7 +58,7 @@ export type PeerMessage =
     }
   /** The sender has promised the higher `ballot`. `leader` is the leader that it heard from recently, or 0. */
   | { readonly type: 'preempted'; readonly ballot: number; readonly leader: number }
-  /** The sender has compacted entries that this ballot's candidate must learn before it can lead. */
+  /** Rejects a prepare: the candidate needs entries that the sender has already compacted. */
   | { readonly type: 'behind'; readonly ballot: number }
   /** The leader asks the receiver to take over leadership. */
   | { readonly type: 'takeOver'; readonly ballot: number }
@@ -87,10 +87,15 @@ export type PaxosMessage =
   /** A chosen configuration has permanently removed the receiver. */
   | { readonly type: 'removed' };
 
-/** The lowest type tag of Paxos. It is above Raft's tags, so members that run the other protocol reject the message. */
+/**
+ * The lowest type tag of Paxos messages. It is above all of Raft's tags, so a Raft member rejects every Paxos message.
+ */
 export const PAXOS_FIRST_TYPE = 32;
 
-/** A message's wire tag, which follows the sender's directory id, is `PAXOS_FIRST_TYPE` plus its index in this list. */
+/**
+ * A message's wire tag is `PAXOS_FIRST_TYPE` plus its index in this list. In a frame, the tag follows the sender's data
+ * directory id.
+ */
 export const PAXOS_MESSAGE_TYPES = [
   'prepare',
   'promise',

@@ -44,7 +44,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
     return this.receive(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
   }
 
-  /** Delivers the peer's acknowledgement of the whole log and of the newest round that it was sent. */
+  /** Delivers a reply in which the peer acknowledges the whole log and the latest heartbeat round sent to it. */
   receiveAck(from: number, throughIndex = this.lastIndex): PaxosEffect[] {
     const round = Math.max(0, ...this.sentMessages('accept', from).map((accept) => accept.round));
     const range = { firstIndex: 1, lastIndex: 0, throughIndex };

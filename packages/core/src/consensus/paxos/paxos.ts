@@ -254,7 +254,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
 
   /**
    * Whether this member is joining with an empty log. It may be an initial member that lost its disk and forgot its
-   * promises, so it promises nothing until it has learned the membership from the log (zoo rule R26).
+   * promises. So it promises nothing until it has learned the membership from the log (zoo rule R26).
    */
   get #isEmptyJoiner(): boolean {
     return this.#membership.isJoining && this.#slots.lastIndex === 0;
@@ -380,7 +380,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
     return new Leadership({ ...parts, leaseReads, membership: this.#membership, ballot, snapshots, propose });
   }
 
-  /** Transfers leadership. The target need not be caught up, because the promises report every proposal to it. */
+  /** Transfers leadership. The target need not be caught up, because it learns all accepted proposals in phase 1. */
   #transferLeadership(to: number): void {
     if (this.#leadership === null || to === this.#context.member || !this.#membership.isVoter(to)) return;
     this.#leadership.lease.relinquish();
@@ -451,7 +451,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
     const { ballot, entries: receivedEntries, chosenIndex, round } = message;
     if (!this.#election.follow(from, ballot)) return;
     const entries = this.#isEmptyJoiner && (receivedEntries[0]?.index ?? 1) > 1 ? [] : receivedEntries;
-    // Until the leader has replaced the first entry, the log belongs to the cluster of an earlier leader.
+    // Keep an earlier leader's cluster id until this leader overwrites the first unchosen entry.
     const next = this.#context.commitIndex + 1;
     if (entries[0]?.index === next || this.#slots.get(next) === undefined) this.#clusterIdentity.adoptLeaderId(cluster);
     for (const entry of entries) if (this.#isNewProposal(entry.index, ballot)) this.#accept(entry, ballot);
@@ -532,7 +532,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
     if (this.#membership.isRemoved) this.#context.emit(stopAsRemovedEffect(member));
   }
 
-  /** Every member applies an older leader's entry as a no-op if it follows an entry of a newer leader (SPEC.md, "Order"). */
+  /** Replaces a late entry with a no-op. It is late if it follows an entry from a newer leader (SPEC.md, "Order"). */
   #noOpIfLate(entry: Entry): Entry {
     if (this.#rules.isLate(entry.term, this.#appliedTerm)) {
       return { term: this.#appliedTerm, index: entry.index, origin: null, command: EMPTY_BYTES };
@@ -551,7 +551,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
 
   #onStateRestored({ index, configuration }: Event<'stateRestored'>): void {
     assert(index <= this.#context.commitIndex, 'a restored state is not ahead of the commit index');
-    // A configuration that was learned since the start is the newest one.
+    // Use the restored configuration only if none has been learned since startup: a learned one would be newer.
     if (!this.#eligibility.knowsMembers && this.#membership.index === 0) this.#membership.learn(index, configuration);
     this.#eligibility.knowsMembers = true;
     this.#snapshots.onInstalled(index);

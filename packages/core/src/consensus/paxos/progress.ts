@@ -70,6 +70,7 @@ export class Progress extends Archivable {
     return hasRegressed;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.peer = field(varint, this.peer);
     this.matchIndex = field(varint, this.matchIndex);

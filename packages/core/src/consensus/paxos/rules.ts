@@ -72,8 +72,8 @@ export interface PaxosRules {
   /** A learner becomes a voter only once it has caught up. Otherwise the cluster could stall while waiting for it. */
   readonly isCaughtUp: (throughIndex: number, commitIndex: number, log: LeaderLog) => boolean;
   /**
-   * Old voters leave only once a majority of the new voters has durably learned the change. Until then they may be
-   * needed.
+   * Old voters leave only once a majority of the new voters has durably learned the change. Until then, the old voters
+   * may be needed to complete it.
    */
   readonly mayLeave: (isKnownToNewVoters: boolean) => boolean;
   /**

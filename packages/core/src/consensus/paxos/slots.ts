@@ -89,8 +89,8 @@ export class Slots extends Archivable {
   }
 
   /**
-   * Returns the last index of the gap-free run after `index`, at most `lastIndex`. A gap below a chosen entry occurs
-   * only if the disk lost the log's tail, including the record of the snapshot that had replaced the older entries.
+   * Returns the last index of the gap-free run after `index`, at most `lastIndex`. Chosen entries normally have no
+   * gaps. One can appear if a snapshot replaced older entries and the disk then lost the log record of that snapshot.
    */
   lastContiguousIndex(index: number, lastIndex: number): number {
     let endIndex = index;
@@ -130,6 +130,7 @@ export class Slots extends Archivable {
     return this.#baseIndex;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#baseIndex = field(varint, this.#baseIndex);
     this.#lastIndex = field(varint, this.#lastIndex);

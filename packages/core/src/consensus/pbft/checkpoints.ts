@@ -26,7 +26,7 @@ export class Checkpoints extends Archivable {
     return this.#proof[0]?.sequence ?? 0;
   }
 
-  /** Digest of the stable checkpoint. Empty at the start, where all states are equal. */
+  /** Digest of the stable checkpoint. Empty for the initial state, which is the same on all members. */
   get digest(): string {
     return this.#proof[0]?.digest ?? '';
   }
@@ -87,6 +87,7 @@ export class Checkpoints extends Archivable {
     for (const sequence of this.#votes.keys()) if (sequence <= this.stableSequence) this.#votes.delete(sequence);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#proof = field(proofCodec, this.#proof);
     this.#votes = field(map(varint, map(varint, signedCodec('checkpoint'))), this.#votes);

@@ -103,6 +103,7 @@ export class PbftClient extends Archivable {
     this.#retryAtUs = nowUs + this.#options.retryTimeoutUs * 2 ** Math.min(this.#attempts++, MAX_BACKOFF_DOUBLINGS);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#request = field(orNull(signedCodec('request')), this.#request);
     this.#replies = field(map(varint, signedCodec('reply')), this.#replies);

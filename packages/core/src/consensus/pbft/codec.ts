@@ -46,8 +46,8 @@ const payloadCodec = bounded(bytes, OPERATION_BYTES_MAX);
 const voteFields = { member: varint, view: varint, sequence: varint, digest: digestCodec };
 
 /**
- * Returns the codec of one signed message type. It resolves lazily, because it and the tables below refer to each
- * other.
+ * Returns the codec of one signed message type. The lookup is lazy, to break a circular dependency with the tables
+ * below.
  */
 export function signedCodec<Type extends SignedMessage['type']>(type: Type): Codec<OfType<SignedMessage, Type>> {
   let codec: Codec<OfType<SignedMessage, Type>> | null = null;

@@ -7,8 +7,8 @@ import type { PbftMessage, Reply } from './message.ts';
 import type { PbftRecord } from './record.ts';
 
 /**
- * Hashes, signs and verifies. A member has its own private key, and public keys only for this cluster's members and
- * clients.
+ * Hashes, signs and verifies messages. Each member holds its own private key. It knows only the public keys of this
+ * cluster's members and clients.
  */
 export interface Signer {
   /** Returns a collision-resistant hash of at most 64 characters. */
@@ -45,7 +45,9 @@ export type PbftEvent =
   /** The connection to a member has closed, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
   | { readonly type: 'tick' }
-  /** Ends a batch of events. The primary puts the requests received in those events into one proposal (TOCS §5.1.4). */
+  /**
+   * Ends a batch of events. The primary puts all requests from the batch into one proposal (PBFT's TOCS paper, §5.1.4).
+   */
   | { readonly type: 'flush' };
 
 export type PbftEffect =

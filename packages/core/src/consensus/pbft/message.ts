@@ -36,7 +36,9 @@ export interface Checkpoint extends SignedByMember {
   readonly digest: string;
 }
 
-/** Proves that a batch prepared (§4.2): the primary's proposal and enough matching prepares for a quorum. */
+/**
+ * Proves that a batch is prepared (§4.2). It holds the primary's pre-prepare and enough matching prepares for a quorum.
+ */
 export interface Certificate {
   readonly prePrepare: Vote;
   readonly prepares: readonly Vote[];
@@ -51,7 +53,7 @@ export interface ViewChange extends SignedByMember {
   readonly stable: number;
   /** C, the proof for the checkpoint at `stable`. Empty if `stable` is 0 (the initial state). */
   readonly proof: readonly Checkpoint[];
-  /** P, the certificates of batches that prepared above `stable`, by sequence number. */
+  /** P, the certificates of the prepared batches above `stable`, ordered by sequence number. */
   readonly prepared: readonly Certificate[];
 }
 
@@ -104,7 +106,7 @@ export type PbftMessage =
   | Checkpoint
   | ViewChange
   | NewView
-  /** A batch with the quorum of commit votes that proves that it committed (§4.2). */
+  /** A committed batch, with a quorum of commit votes as proof (§4.2). */
   | { readonly type: 'committed'; readonly commits: readonly Vote[]; readonly batch: readonly Request[] }
   /** Proves that a checkpoint is stable (§4.3). */
   | { readonly type: 'stable'; readonly proof: readonly Checkpoint[] }

@@ -60,7 +60,7 @@ export const DEFAULT_PBFT_LIMITS: PbftLimits = { batch: 64, underway: 8 };
 /** Maximum number of votes in a NEW-VIEW message. Each takes about 130 bytes. */
 const NEW_VIEW_VOTES_MAX = MEMBERS_MAX * MEMBERS_MAX * 128;
 
-/** Sorts the members, because all must agree on the index that selects a view's primary. */
+/** Sorts the member IDs. A view's primary is chosen by position in this list, so everyone must use the same order. */
 export function sortMembers(members: readonly number[]): readonly number[] {
   return [...members].sort((a, b) => a - b);
 }

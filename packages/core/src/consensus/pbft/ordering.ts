@@ -20,7 +20,7 @@ interface Slot {
   /** Each member's latest vote. */
   readonly prepares: Map<number, Vote>;
   readonly commits: Map<number, Vote>;
-  /** The certificate of the newest view in which a batch prepared here. */
+  /** This slot's prepared certificate, from the newest view that produced one. */
   prepared: Certificate | null;
   /** A quorum of commit votes, or null until there is one. Once set, it never changes. */
   committed: readonly Vote[] | null;
@@ -106,8 +106,8 @@ export class Ordering extends Archivable {
   onVote(vote: Vote): void {
     if (vote.type === 'prePrepare' || !this.#isInWindow(vote.sequence)) return;
     const slot = this.#slots.get(vote.sequence);
-    // Skip commits for a committed batch: a new view resends them for all batches since the last checkpoint, and
-    // checking signatures is slow.
+    // Skip commit votes for a batch that is already committed, because signature checks are slow. Such votes are
+    // common: each new view repeats the votes for all batches since the last checkpoint.
     if (vote.type === 'commit' && slot?.committed?.length) return;
     const previousVote = (vote.type === 'prepare' ? slot?.prepares : slot?.commits)?.get(vote.member);
     if ((previousVote !== undefined && previousVote.view >= vote.view) || !this.#context.proofs.hasValidSignature(vote))
@@ -115,7 +115,7 @@ export class Ordering extends Archivable {
     this.#countVote(this.#getOrCreateSlot(vote.sequence), vote);
   }
 
-  /** Counts this member's commits whose certificates are durable by now. */
+  /** Counts this member's own commit votes once their certificates are durable. `mark` is the last durable write. */
   onPersisted(mark: WriteSequenceNumber): void {
     const durable = this.#unsyncedCommits.filter((own) => own.writeSeq <= mark);
     this.#unsyncedCommits = this.#unsyncedCommits.filter((own) => own.writeSeq > mark);
@@ -125,7 +125,7 @@ export class Ordering extends Archivable {
     }
   }
 
-  /** Handles a proof that a batch committed, in any view. */
+  /** Handles a committed batch and its proof, which may come from any view. */
   onCommitted(commits: readonly Vote[], batch: readonly Request[]): void {
     const { proofs, windowSize } = this.#context;
     const [{ sequence, digest } = { sequence: 0, digest: '' }] = commits;
@@ -166,7 +166,7 @@ export class Ordering extends Archivable {
     return null;
   }
 
-  /** Returns the batch that committed at this sequence number, or null if none did or it has not arrived. */
+  /** Returns the batch committed at this sequence number, or null if none is committed or its contents are missing. */
   getCommittedBatch(sequence: number): { readonly digest: string; readonly batch: readonly Request[] } | null {
     const slot = this.#slots.get(sequence);
     const digest = slot?.committed?.[0]?.digest;
@@ -217,7 +217,7 @@ export class Ordering extends Archivable {
     }
   }
 
-  /** Accepts each of the new view's proposals for which this member already has the batch, as it usually does. */
+  /** Accepts those proposals of the new view whose batches are already stored here. Usually all of them are. */
   #acceptAvailableBatches(): void {
     for (const slot of this.#slots.values()) {
       const { proposed, accepted } = slot;
@@ -305,6 +305,7 @@ export class Ordering extends Archivable {
     }
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#view = field(varintOr(null), this.#view);
     this.#lowWatermark = field(varint, this.#lowWatermark);

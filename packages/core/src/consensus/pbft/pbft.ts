@@ -194,7 +194,7 @@ export class Pbft extends Archivable {
       case 'commit':
         return this.#ordering.onVote(message);
       case 'committed':
-        // Ignore a batch that is already executed, or it would be stored again after the other members stop needing it.
+        // Ignore an already executed batch. Otherwise this would recreate a slot that a checkpoint has discarded.
         if ((message.commits[0]?.sequence ?? 0) <= this.#execution.sequence) return;
         return this.#ordering.onCommitted(message.commits, message.batch);
       case 'checkpoint':
@@ -356,8 +356,8 @@ export class Pbft extends Archivable {
   // ── views (§4.4, §4.5.2) ──────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Returns when this member starts a view change: when the oldest request has waited too long, or immediately if the
-   * primary is slow.
+   * Returns the time at which to start a view change. That is the oldest request's deadline, or now if the primary is
+   * slow.
    */
   #viewChangeDeadlineUs(): number {
     if (!this.#views.active) return Number.POSITIVE_INFINITY;
@@ -390,7 +390,7 @@ export class Pbft extends Archivable {
     this.#execute();
   }
 
-  /** Whether `other` is the primary of this member's active view. */
+  /** Whether `other` is a peer and the primary of the current view. Always false during a view change. */
   #isActivePrimary(other: number): boolean {
     const { view, active } = this.#views;
     return active && other === this.#proofs.getPrimary(view) && other !== this.#options.member;
@@ -568,7 +568,7 @@ export class Pbft extends Archivable {
     for (const other of this.#peers) this.#send(other, message);
   }
 
-  /** Call `save` and `load` only between steps. */
+  /** Serializes or deserializes each field. `save` and `load` must be called only between steps. */
   archive(field: Archive): void {
     const image = this.#buildImage();
     const saved = field<PbftRecord>(recordCodec, image);

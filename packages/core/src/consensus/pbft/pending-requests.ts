@@ -24,7 +24,7 @@ const BATCH_TARGET_BYTES = 512 * 1_024;
 /** Maximum size of a batch. It fits into one frame together with its commit certificate. */
 export const BATCH_BYTES_MAX = BATCH_TARGET_BYTES + OPERATION_BYTES_MAX;
 
-/** The requests that this member knows and has not executed, at most one per client, oldest first. */
+/** Requests that this member has received but not yet executed, oldest first. There is at most one per client. */
 export class PendingRequests extends Archivable {
   #requests = new Map<number, PendingRequest>();
 
@@ -91,6 +91,7 @@ export class PendingRequests extends Archivable {
     for (const pending of this.#requests.values()) pending.waitingSinceUs = nowUs;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#requests = field(map(varint, pendingRequestCodec), this.#requests);
   }

@@ -41,8 +41,7 @@ export class Proofs {
   readonly maxFaults: number;
   readonly quorum: number;
   /**
-   * Digest of the empty batch (the null request of §4.4). A new view uses it for sequence numbers at which no batch
-   * prepared.
+   * Digest of the empty batch (the null request of §4.4). A new view uses it to fill slots that have no prepared batch.
    */
   readonly emptyBatchDigest: string;
   readonly #options: ProofsOptions;
@@ -153,7 +152,7 @@ export class Proofs {
     );
   }
 
-  /** Validates V and recomputes O, as every backup must (§4.4). */
+  /** Validates the view changes (V in §4.4) and recomputes the pre-prepares (O), as every backup must. */
   isValidNewView(newView: NewView): boolean {
     const { view, member, viewChanges, prePrepares } = newView;
     if (member !== this.getPrimary(view) || !this.hasValidSignature(newView)) return false;
@@ -174,8 +173,8 @@ export class Proofs {
   }
 
   /**
-   * Returns for each sequence number the batch that prepared in the latest view, or the empty batch (§4.4, steps 1 and
-   * 2).
+   * Computes where a new view starts (§4.4, steps 1 and 2). Each sequence number gets the prepared batch with the
+   * highest view, or the empty batch if there is none.
    */
   computeViewStart(viewChanges: readonly ViewChange[]): ViewStart {
     let baseViewChange: ViewChange | null = null;

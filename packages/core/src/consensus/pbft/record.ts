@@ -30,7 +30,7 @@ export type PbftRecord =
   | { readonly type: 'entered'; readonly newView: NewView }
   /** The member has accepted this batch, and will accept no other for the same sequence number and view. */
   | { readonly type: 'accepted'; readonly prePrepare: Vote; readonly batch: readonly Request[] }
-  /** A batch prepared. Every later view change must contain the certificate. */
+  /** A batch is now prepared. Every later VIEW-CHANGE message must contain this certificate. */
   | { readonly type: 'prepared'; readonly certificate: Certificate }
   /** A checkpoint became stable. Later records may lie above the previous checkpoint's high watermark. */
   | { readonly type: 'stable'; readonly proof: readonly Checkpoint[] }

@@ -1,6 +1,6 @@
 /**
- * The latest status report of another member (TOCS §5.2). The reports show whether this member is too far behind to
- * blame the primary for delays.
+ * A peer's latest status report (PBFT's TOCS paper, §5.2). The reports reveal whether this member is far behind its
+ * peers, in which case it must not blame the primary for delays.
  */
 import { Archivable, type Archive, bool, map, record, varint } from '../codecs.ts';
 import type { Status } from './message.ts';
@@ -45,6 +45,7 @@ export class StatusReports extends Archivable {
     return views.find((view) => views.filter((other) => other === view).length >= quorum) ?? null;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#reports = field(map(varint, reportCodec), this.#reports);
   }

@@ -35,8 +35,8 @@ export interface PbftRules {
   /** §4.5.2: whether to join a view change, which needs f + 1 members in later views (zoo rule B8). */
   readonly joins: (others: number, faults: number) => boolean;
   /**
-   * §4.4: when the view timer starts. Here it starts at `sinceUs`, when the oldest request arrived. In the paper it
-   * restarts with each execution, at `progressUs`, so a faulty primary could serve one client and starve another (zoo
+   * §4.4: returns the start time of the view timer. Polder uses `sinceUs`, the arrival of the oldest request. The paper
+   * uses `progressUs`, the latest execution, but that lets a faulty primary serve one client and starve another (zoo
    * rule B10).
    */
   readonly waitsFromUs: (sinceUs: number, progressUs: number) => number;

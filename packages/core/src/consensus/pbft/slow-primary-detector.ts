@@ -1,7 +1,8 @@
 /**
- * Detects a slow primary that delays requests but stays below the timeout. Aardvark compares a primary with earlier
- * ones (Clement et al., NSDI 2009). Here a member compares how long the primary holds a request with how long the
- * members then need to agree on it, so that load, slow disks and slow networks cancel out.
+ * Detects a primary that delays requests without exceeding the view timeout. Aardvark does so by comparing the primary
+ * with its predecessors (Clement et al., NSDI 2009). This detector instead compares two latencies of each request: from
+ * arrival to proposal, and from proposal to execution. Load, slow disks and slow networks affect both, so they cancel
+ * out.
  */
 import { Archivable, type Archive, bool, list, varint } from '../codecs.ts';
 import type { PbftRules } from './rules.ts';
@@ -12,7 +13,7 @@ export interface RequestTimes {
   readonly proposedAtUs: number;
 }
 
-/** The primary counts as slow after this many late requests within twice as many view timeouts. */
+/** The primary counts as slow once this many requests are late within `2 * LATE_REQUEST_LIMIT * timeoutUs`. */
 const LATE_REQUEST_LIMIT = 5;
 
 export class SlowPrimaryDetector extends Archivable {
@@ -44,6 +45,7 @@ export class SlowPrimaryDetector extends Archivable {
     this.#isSlow = false;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#lateRequestTimesUs = field(list(varint), this.#lateRequestTimesUs);
     this.#isSlow = field(bool, this.#isSlow);

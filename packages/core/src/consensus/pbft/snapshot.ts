@@ -84,6 +84,7 @@ export class StateTransfer extends Archivable {
     return encodedDigests === undefined ? null : partDigestsCodec.decode(new ByteReader(encodedDigests));
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.sequence = field(varint, this.sequence);
     this.digest = field(string, this.digest);

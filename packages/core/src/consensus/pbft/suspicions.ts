@@ -21,8 +21,8 @@ interface Disconnect {
 
 const disconnectCodec = record<Disconnect>({ closedAtUs: varint, silentSinceUs: varint, isConfirmed: bool });
 /**
- * Number of status intervals for which the primary must be silent. It exceeds 1 because a status message may be lost
- * during a reconnect.
+ * The primary is suspected after this many status intervals of silence. One interval is not enough, because a status
+ * message may be lost during a reconnect.
  */
 const SILENT_INTERVALS = 1.5;
 
@@ -61,8 +61,8 @@ export class Suspicions extends Archivable {
   }
 
   /**
-   * Called for each message from the primary. Clears the disconnect, unless the message may have been sent before the
-   * primary died.
+   * Called for each message from the primary. The message proves that the primary is alive, unless it arrives right
+   * after the disconnect: then it may have been sent before a crash.
    */
   onPrimaryMessage(): void {
     if (this.#disconnect !== null && this.#context.nowUs() - this.#disconnect.closedAtUs >= this.#statusIntervalUs)
@@ -106,6 +106,7 @@ export class Suspicions extends Archivable {
     this.#latestByMember.clear();
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#disconnect = field(orNull(disconnectCodec), this.#disconnect);
     this.#latestByMember = field(map(varint, signedCodec('suspicion')), this.#latestByMember);

@@ -70,7 +70,9 @@ export class Views extends Archivable {
     return this.#isActive ? null : (this.#viewChanges.get(this.#context.member) ?? null);
   }
 
-  /** Halves the view timeout if the request that just executed waited at most a quarter of that timeout. */
+  /**
+   * Called after a request is executed. Halves the view timeout if `waitedUs <= timeoutUs / 4`, down to its base value.
+   */
   onProgress(waitedUs: number): void {
     if (this.#isActive && this.#backoffExponent > 0 && waitedUs * 4 <= this.timeoutUs) this.#backoffExponent--;
   }
@@ -116,7 +118,9 @@ export class Views extends Archivable {
     this.#isActive = view === 0 || newView !== null;
   }
 
-  /** Signs this member's view change again after a restart. In a single-member cluster that completes the change. */
+  /**
+   * Re-signs this member's VIEW-CHANGE after a restart. If there are no other members, this completes the view change.
+   */
   resume(): void {
     const { member, proofs } = this.#context;
     if (this.#isActive) return;
@@ -176,7 +180,9 @@ export class Views extends Archivable {
     this.#hooks.onViewEntered(newView);
   }
 
-  /** The view number is not archived here, because the log's image record contains it. */
+  /**
+   * Saves or restores this object's state. The view number is omitted, because the log's snapshot record contains it.
+   */
   archive(field: Archive): void {
     this.#backoffExponent = field(varint, this.#backoffExponent);
     this.#deadlineUs = field(varintOr(Number.POSITIVE_INFINITY), this.#deadlineUs);

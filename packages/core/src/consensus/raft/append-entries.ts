@@ -42,8 +42,8 @@ export class AppendEntries {
     // 1. Reply false if term < currentTerm (§5.1).
     if (this.rejectIfStaleTerm(from, message.term)) return;
     election.followLeader(from);
-    // The log cannot be compared while a snapshot replaces it. A heartbeat that needs no comparison still gets its reply, which tells
-    // the leader that this member is alive.
+    // While a snapshot is being installed, the consistency check is impossible, so ignore the message. A plain
+    // heartbeat needs no check. It still gets a reply, so that the leader knows that this member is alive.
     if (isInstalling() && (previousIndex > 0 || entries.length > 0)) return;
 
     // 2. Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm (§5.3).

@@ -42,8 +42,8 @@ export class Configurations extends Archivable {
   }
 
   /**
-   * Whether a configuration from the log or a snapshot is committed. The bootstrap configuration (index 0) does not
-   * count.
+   * Whether any configuration is committed. The bootstrap configuration (index 0) does not count, because it comes from
+   * neither the log nor a snapshot.
    */
   hasCommitted(commitIndex: number): boolean {
     return this.#entries.some(({ index }) => index > 0 && index <= commitIndex);
@@ -60,7 +60,7 @@ export class Configurations extends Archivable {
     this.#entries.push({ index, configuration });
   }
 
-  /** Returns whether this changed the newest configuration. */
+  /** Drops the configurations from `index` on. Returns whether any were dropped. */
   truncateFrom(index: number): boolean {
     const previousLength = this.#entries.length;
     this.#entries = this.#entries.filter((entry) => entry.index < index);
@@ -83,6 +83,7 @@ export class Configurations extends Archivable {
     if (base > 0) this.#entries = this.#entries.slice(base);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#entries = field(list(configurationEntryCodec), this.#entries);
   }

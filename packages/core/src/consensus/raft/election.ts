@@ -164,7 +164,10 @@ export class Election extends Archivable {
     this.#context.sendOnceDurable(to, { type: 'voteReply', term: this.#term, preVote, granted });
   }
 
-  /** A member with a live leader neither votes for others nor adopts their term (zoo rule R12). */
+  /**
+   * Whether to ignore a vote request. A member with a live leader neither grants the vote nor adopts the candidate's
+   * term (zoo rule R12).
+   */
   #disregardsVoteRequest(message: MessageOf<'requestVote'>): boolean {
     const { nowUs, timing } = this.#context;
     if (message.transfer || !this.#rules.sticksToLeader()) return false;
@@ -262,7 +265,10 @@ export class Election extends Archivable {
     return this.#rules.mayCampaign(this.#membership.mayVote(member), this.#membership.isPossibleVoter(member));
   }
 
-  /** A learner that hears from no leader may have been removed. Peers that know of the removal reply with `removed`. */
+  /**
+   * Asks the peers whether this member was removed, which would explain why a learner hears from no leader. Peers that
+   * know of the removal reply with `removed`.
+   */
   #askWhetherRemoved(): void {
     for (const peer of this.#membership.otherMembers) this.#context.send(peer, { type: 'register' });
   }
@@ -307,6 +313,7 @@ export class Election extends Archivable {
     this.#deadlineUs = nowUs + randomElectionTimeoutUs(timing, this.#options.random, this.#options.reluctance);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#role = field(oneOf(ROLES), this.#role);
     this.#term = field(varint, this.#term);

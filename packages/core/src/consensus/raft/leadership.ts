@@ -83,7 +83,7 @@ export class Leadership extends Archivable implements ReadLeader {
   /** The target of the leadership transfer, or 0 if none is in progress. */
   #transferTo = 0;
   #transferDeadlineUs = 0;
-  /** The member that was asked to campaign in the transfer in progress, or 0. */
+  /** The peer that was sent a TimeoutNow during the current transfer, or 0. */
   #timeoutNowSentTo = 0;
   /** Whether a TimeoutNow was sent in this term. It may still arrive, however late. */
   #hasSentTimeoutNow = false;
@@ -150,8 +150,8 @@ export class Leadership extends Archivable implements ReadLeader {
   // ── "If command received from client: append entry to local log" (§5.3) ───────────────────────────────────
 
   /**
-   * Returns false if the uncommitted entries would exceed their size limit, or during a leadership transfer, whose
-   * target must catch up. The proposing member then retransmits later.
+   * Appends a proposal. Returns false if too many bytes are uncommitted, or if a leadership transfer is in progress
+   * (its target must be able to catch up). The proposing member then retransmits later.
    */
   append({ origin, command }: Proposal): boolean {
     if (this.#transferTo !== 0) return false;
@@ -214,8 +214,8 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   /**
-   * Whether the probe is small enough to retransmit with its entries. Large copies would congest a slow link, and an
-   * empty probe finds the match point just as well.
+   * Whether the probe is small enough to retransmit with its entries. Resending large entries would congest a slow
+   * link, and an empty probe finds the match point just as well.
    */
   #isCheapProbe({ nextIndex }: Progress): boolean {
     if (nextIndex < this.#log.firstIndex) return true;
@@ -380,9 +380,9 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   /**
-   * Extends the lease. Members that acknowledged a round vote for no other candidate for an election timeout after
-   * receiving it (dissertation §6.4.1). That also holds across a membership change: before the new voters alone can
-   * elect a leader, a majority of them has received the joint configuration from this leader.
+   * Extends the lease. After acknowledging a round, a member rejects other candidates for one election timeout
+   * (dissertation §6.4.1). The lease also holds across a membership change: the new voters cannot elect a leader on
+   * their own until a majority of them has received the joint configuration from this leader.
    */
   renewLease(): void {
     if (this.#leaseUs === 0) return;
@@ -528,6 +528,7 @@ export class Leadership extends Archivable implements ReadLeader {
     return Math.max(retainedIndex, Math.min(through, this.#log.compactionIndexFor(maxBytes)));
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.round = field(varint, this.round);
     this.#uncommittedBytes = field(varint, this.#uncommittedBytes);

@@ -97,9 +97,9 @@ export class Membership extends Archivable {
   }
 
   /**
-   * Whether the member votes in the newest configuration, or in an earlier one while the newest is not known to be committed.
-   * That member may hold the only copy of the newest configuration, so the others may need it to lead once more (zoo rule R16;
-   * dissertation §4.2.2).
+   * Whether the member is a voter in the last committed configuration or in any later one. A departing voter may hold
+   * the only copy of the newest configuration, so the cluster may need it to lead once more (zoo rule R16; dissertation
+   * §4.2.2).
    */
   isPossibleVoter(id: number): boolean {
     return this.#configurations
@@ -183,18 +183,18 @@ export class Membership extends Archivable {
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
 
   /**
-   * Classifies a sender. A removed member may not know of its removal yet, and at most one directory may use a member
-   * ID.
+   * Classifies a sender; `heard` means that its messages are accepted. A removed member may not know of its removal
+   * yet, and at most one data directory may use a member ID.
    */
   classifySender(from: number, directory: number): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     const boundDirectory = findConfiguredMember(this.latest, from)?.directory ?? 0;
-    // The sender or another directory may still claim this ID. Until then the sender is ignored.
+    // This ID is reserved, and any process may still claim it. Until then the sender is ignored.
     if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
     return boundDirectory !== 0 && boundDirectory !== directory ? 'replaced' : 'heard';
   }
 
-  /** Whether this member is joining and the configuration does not list its directory yet. */
+  /** Whether this member is joining and the configuration does not list its data directory yet. */
   get isAwaitingAdmission(): boolean {
     return this.#isJoining && findConfiguredMember(this.latest, this.#context.member)?.directory !== this.#directoryId;
   }
@@ -247,6 +247,7 @@ export class Membership extends Archivable {
     return leaveJoint(this.latest);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#isJoining = field(bool, this.#isJoining);
     const previous = this.latest;

@@ -40,8 +40,8 @@ export type RaftMessage =
       readonly round: number;
       readonly previousIndex: number;
       /**
-       * The term of the conflicting entry, and the follower's first index of that term. Term 0 means that the
-       * follower's log ends before `hintIndex`.
+       * `hintTerm` is the term of the conflicting entry, and `hintIndex` is the follower's first index in that term. If
+       * `hintTerm` is 0, the follower's log ends just before `hintIndex`.
        */
       readonly hintTerm: number;
       readonly hintIndex: number;

@@ -65,9 +65,7 @@ export class Progress extends Archivable {
     if (this.#heartbeatsSinceAck < STALL_HEARTBEATS) this.#heartbeatsSinceAck++;
   }
 
-  /**
-   * Whether the peer has gone so long without acknowledging entries that a rejection from it is unlikely to be stale.
-   */
+  /** Whether the peer has acknowledged nothing for a long time. If so, a rejection from it is unlikely to be stale. */
   get isStalled(): boolean {
     return this.#heartbeatsSinceAck === STALL_HEARTBEATS;
   }
@@ -91,6 +89,7 @@ export class Progress extends Archivable {
     assert(this.nextIndex > this.matchIndex, 'nextIndex is above matchIndex');
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.peer = field(varint, this.peer);
     this.matchIndex = field(varint, this.matchIndex);

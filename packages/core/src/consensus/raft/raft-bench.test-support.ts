@@ -14,7 +14,7 @@ export interface RaftBenchOptions extends BenchOptions {
   readonly log?: readonly number[];
   /** Recovered entries, instead of `log`. */
   readonly entries?: readonly Entry[];
-  /** The index up to which the recovered log records its entries as committed. */
+  /** The commit index stored in the recovered log. */
   readonly chosenIndex?: number;
   readonly registered?: boolean;
   readonly leaseReads?: boolean;
@@ -55,7 +55,7 @@ export class RaftBench extends Bench<RaftMessage> {
     return this.receive(from, { type: 'append', term, ...defaults, ...fields });
   }
 
-  /** Delivers the peer's acknowledgement of `matchIndex` and of the newest round that it was sent. */
+  /** Delivers a reply in which the peer acknowledges `matchIndex` and the latest heartbeat round sent to it. */
   receiveAck(from: number, matchIndex = this.lastIndex): RaftEffect[] {
     const round = Math.max(0, ...this.sentMessages('append', from).map((append) => append.round));
     return this.receive(from, { type: 'appended', term: this.term, round, matchIndex });

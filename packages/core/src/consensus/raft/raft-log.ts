@@ -18,7 +18,7 @@ export class RaftLog extends Archivable {
   #entries: Entry[] = [];
   #writeSeqs: WriteSequenceNumber[] = [];
   #durableIndex = 0;
-  /** The highest index that the log on disk records as committed. */
+  /** The commit index last written to the on-disk log. */
   #persistedCommitIndex = 0;
 
   constructor(context: ReplicaContext<never>, beforeAppend: () => void) {
@@ -156,7 +156,7 @@ export class RaftLog extends Archivable {
     return first;
   }
 
-  /** Returns the last index of `term` that is at most `maxIndex`, or 0 if there is none. */
+  /** Returns the highest index up to `maxIndex` whose entry has this `term`, or 0 if there is none. */
   lastIndexOfTerm(term: number, maxIndex: number): number {
     for (let index = Math.min(maxIndex, this.lastIndex); index >= this.#baseIndex; index--) {
       const termAtIndex = defined(this.termAt(index), 'the entry is in memory');
@@ -166,6 +166,7 @@ export class RaftLog extends Archivable {
     return 0;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#baseIndex = field(varint, this.#baseIndex);
     this.#baseTerm = field(varint, this.#baseTerm);

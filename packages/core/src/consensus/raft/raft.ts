@@ -240,8 +240,8 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
   }
 
   /**
-   * Forces a single-member cluster by appending a configuration without the other members. Earlier entries commit with
-   * it.
+   * Forces a single-member cluster by appending a configuration without the other members. Committing that
+   * configuration also commits all earlier entries.
    */
   #forceNewCluster(cluster: number): void {
     const { latest } = this.#membership;
@@ -434,6 +434,7 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
     this.#election.onPersisted(mark);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#isStarted = field(bool, this.#isStarted);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);

@@ -55,8 +55,8 @@ export interface RaftRules {
   /** Dissertation §4.2.1: a learner becomes a voter only once it has caught up. Otherwise commits might have to wait for it. */
   readonly isCaughtUp: (matchIndex: number, commitIndex: number, log: LeaderLog) => boolean;
   /**
-   * Dissertation §4.2.2: a member campaigns if it votes in any configuration that may be in force. The newest configuration may
-   * still be truncated.
+   * Dissertation §4.2.2: a member may campaign if it is a voter in any configuration that could be in force. Older
+   * configurations count, because the newest may still be truncated.
    */
   readonly mayCampaign: (votesInNewest: boolean, votesInAny: boolean) => boolean;
   /** Dissertation §4.2.3: whether a member with a live leader rejects vote requests. */

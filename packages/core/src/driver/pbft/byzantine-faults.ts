@@ -18,12 +18,15 @@ import {
 export const BYZANTINE_FAULTS = ['equivocate', 'silent', 'forge', 'replay', 'stale', 'slow'] as const;
 
 /**
- * `equivocate`: splits the members into two halves, sends them conflicting messages, and votes with both. `silent`:
- * sends nothing. `forge`: impersonates other members. `replay`: resends old messages. `stale`: replies to every request
- * with the first result. `slow`: as the primary, holds each request until just before the timeout.
+ * - `equivocate`: splits the members into two halves, sends them conflicting messages, and votes with both.
+ * - `silent`: sends nothing.
+ * - `forge`: impersonates other members.
+ * - `replay`: resends old messages.
+ * - `stale`: answers every request with the result from its first reply.
+ * - `slow`: as the primary, holds each request until just before the timeout.
  *
- * With two equivocating members, one in each half, a four-member cluster splits into two parts that each acknowledge
- * their own writes.
+ * Two equivocating members, one in each half, cause split brain in a four-member cluster: each half acknowledges its
+ * own writes.
  */
 export type ByzantineFault = (typeof BYZANTINE_FAULTS)[number];
 
@@ -121,8 +124,8 @@ export class ByzantineBehavior {
   }
 
   /**
-   * Returns the version of a message for the other half of the cluster, which sees only its own callers' requests.
-   * Votes for that half are sent by `onIncoming`.
+   * Rewrites a message for the other half of the cluster. That half is shown only the requests that originated in it.
+   * `onIncoming` sends the votes for that half.
    */
   #rewriteForOtherHalf(message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
     const { member, signer, ownerOf } = this.#options;

@@ -39,18 +39,15 @@ import { CLIENT_POOL_SIZE, type ConfirmedBatch, confirmedBatchCodec, RequestBatc
 const FIRST_CLIENT_ID = 2 ** 20;
 const MAX_MEMBERS = 16;
 /**
- * Client IDs include the directory ID modulo this value. A member with a new directory has forgotten its clients'
- * timestamps, so it needs new client IDs.
+ * Client IDs include the data directory's random ID, modulo this value. A wiped member thus gets new client IDs, which
+ * it needs because it has forgotten the old clients' timestamps.
  */
 const DIRECTORY_ID_MODULUS = 2 ** 24;
 /** Fraction of the view timeout for which the `slow` fault delays requests. */
 const SLOW_DELAY_FRACTION = 0.9;
 /** Sequence numbers between two checkpoints. Each checkpoint writes the whole state. */
 const CHECKPOINT_EVERY = 256;
-/**
- * Limits the votes in a NEW-VIEW message, which must fit into one frame and grows with the square of the number of
- * members.
- */
+/** Maximum number of votes in a NEW-VIEW message. The message must fit into one frame, and its size is O(members²). */
 const NEW_VIEW_VOTES_MAX = 16 * 16 * 128;
 /** How many times the view timeout may double while views make no progress. */
 const MAX_BACKOFF_DOUBLINGS = 5;
@@ -98,7 +95,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
   /** Batches that have a confirmed receipt, but that this member has not executed yet. */
   #confirmedBatches: ConfirmedBatch[] = [];
   #isStopped = false;
-  /** Used only for status reporting, because the other members replace a primary whose disk hangs. Not saved. */
+  /** Detects a hung disk, for status reporting only: a view change already replaces a stalled primary. Not saved. */
   readonly #stallDetector: StallDetector;
   #diskResultCount = 0;
   /** The injected fault, or null if this member is correct. */
@@ -241,7 +238,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     const { term, timekeeperId } = this.#executor;
     const { member, stateMachine } = this.#options;
     const index = stateMachine.appliedIndex();
-    // A new primary leads once it has begun its term.
+    // A new primary counts as the leader only after its request for a new term has been executed.
     const isLeader = active && primary === member && timekeeperId === member;
     // A member that started a view change alone still follows the others' primary, which keeps serving this member's
     // callers.
@@ -289,6 +286,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
 
   // ── one iteration ──────────────────────────────────────────────────────────────────────────────────────────
 
+  /** Runs one iteration, which processes the queued inputs as a batch. */
   turn(): void {
     if (this.#isStopped) return;
     const { world, stateMachine, timekeeper } = this.#options;
@@ -407,6 +405,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     this.#options.clients.onStopped(error);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     const { timekeeper, queryCodec } = this.#options;
     assert(this.#inbox.length === 0, 'a driver is saved between iterations');
@@ -415,7 +414,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     this.#boot = field(varint, this.#boot);
     this.#queries = field(map(varint, queryCodec), this.#queries);
     this.#confirmedBatches = field(list(confirmedBatchCodec), this.#confirmedBatches);
-    // Loading the host may change the members and so replace `#requests`, which must therefore load afterwards.
+    // Load the host first: doing so may change the member list, which recreates `#requests`.
     archiveObject(field, this.#host);
     for (const part of [this.#executor, this.#requests]) archiveObject(field, part);
     if (timekeeper !== undefined) archiveObject(field, timekeeper);

@@ -2,10 +2,10 @@
  * Adapts a log-based state machine to PBFT. Each command becomes an entry, so indexes, sessions and deduplication work
  * as with the other protocols.
  *
- * An entry also has a term, by which the store recognizes commands from an earlier leader, such as a lease expiry.
- * Views cannot serve as terms, because members may execute the same request in different views. So the term is part of
- * the replicated state: a new primary requests a new term, and from then on is the timekeeper, the member that proposes
- * time-triggered commands.
+ * An entry also needs a term, which the store uses to detect stale commands (such as a lease expiry) from an earlier
+ * leader. Views cannot serve as terms, because members may execute the same request in different views. So the term is
+ * part of the replicated state. Each new primary requests a new term and thereby becomes the timekeeper: the member
+ * that proposes time-triggered commands.
  */
 import { AssertionError } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, encodeToBytes, text, utf8 } from '../../base/bytes.ts';
@@ -33,7 +33,10 @@ export interface CommandBatch {
   readonly acknowledgedThrough: number;
   /** The new term that this member requests in order to become the timekeeper, or 0 if it requests none. */
   readonly requestedTerm: number;
-  /** Empty for a read barrier, which only tells the member up to which index it must execute before it reads. */
+  /**
+   * Empty if the batch is only a read barrier. Its receipt then gives the index that the member must reach before
+   * reading.
+   */
   readonly commands: readonly BatchedCommand[];
 }
 
@@ -213,6 +216,7 @@ export class Executor<Result, Query, Answer> extends Archivable implements Servi
     }
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     const resultsCodec = record<BatchResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
     this.#boot = field(varint, this.#boot);
@@ -280,8 +284,9 @@ function readValue(reader: ByteReader): unknown {
 }
 
 /**
- * A canonical codec for plain values: equal values give equal bytes, so members can compare results by digest, whatever
- * state machine they run. Decode only results of a state machine of the same type.
+ * A canonical codec for plain values. Equal values give equal bytes, so members can compare the results of any state
+ * machine by digest. Decoding does not validate the `Result` type, so the bytes must come from the same kind of
+ * machine.
  */
 function plainValueCodec<Result>(): Codec<Result> {
   return { encode: writeValue, decode: (reader) => readValue(reader) as Result };

@@ -1,6 +1,6 @@
 /**
- * Runs a PBFT member on a `World` (clock, network and disk). The member executes requests itself, so this host applies
- * nothing (`consensus/pbft/SPEC.md`).
+ * Runs a PBFT replica on a `World` (clock, network and disk). The replica executes requests itself, so this host has no
+ * apply step (`consensus/pbft/SPEC.md`).
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../../base/bytes.ts';
@@ -28,7 +28,7 @@ type Event = Parameters<Pbft['step']>[1];
 type UnreachableEvent = Extract<Event, { type: 'unreachable' }>;
 type Executed = Extract<PbftEffect, { type: 'executed' }>;
 
-/** The network also carries replies, which are addressed to client IDs. */
+/** Options of a `PbftHost`. The network must also route client IDs, because replies are addressed to them. */
 export interface PbftHostOptions extends PbftOptions, JournalHostOptions {
   /**
    * Called if the members recorded in the log differ from `members`. Membership is fixed, so the log takes precedence.
@@ -49,7 +49,9 @@ export type PbftHostStatus = PbftStatus & {
   readonly malformedFrames: number;
 };
 
-/** Placeholder directory id. PBFT uses directory records only to store the member list. */
+/**
+ * PBFT stores its member list in the log's `directory` records. Their data directory id is unused, and has this value.
+ */
 const PLACEHOLDER_DIRECTORY = 1;
 
 /** The host's owner must run the next iteration by `deadlineUs`. */
@@ -163,6 +165,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
     return this.#lastEncoded.frame;
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     assert(this.inbox.length === 0 && this.effects.length === 0, 'a host is saved between iterations');
     this.#adoptMembers(field(list(varint), [...this.#members]));
@@ -181,8 +184,7 @@ function isSameSet(one: readonly number[], other: readonly number[]): boolean {
 }
 
 /**
- * Whether the record proves that a quorum has agreed. The other record types do not, because an isolated member can
- * write them too.
+ * Whether the record proves that a quorum has agreed on something. Records that an isolated member can write do not.
  */
 function provesAgreement(record: PbftRecord): boolean {
   if (record.type === 'image') return record.proof.length > 0;
@@ -190,8 +192,9 @@ function provesAgreement(record: PbftRecord): boolean {
 }
 
 /**
- * Infers the members that wrote these records. Earlier releases did not store the member list, but each proof shows the
- * quorum size. Throws `WrongMembers` if the records match neither the list in the options nor a single member.
+ * Infers the member list from a log written by an earlier release, which did not store the list. The number of signers
+ * in each proof reveals the quorum size. Throws `WrongMembers` if that size fits neither `members` nor a single-member
+ * cluster.
  */
 export function inferMembers(
   records: readonly PbftRecord[],

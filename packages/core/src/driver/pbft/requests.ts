@@ -104,7 +104,10 @@ export class RequestBatcher extends Archivable {
     this.#unsent.push(pending);
   }
 
-  /** Requests a new term with this member as the timekeeper, at most once per term. */
+  /**
+   * Requests a new term, in which this member will propose the time-triggered commands. Each term is requested only
+   * once.
+   */
   requestTerm(term: number): void {
     if (term > this.#lastRequestedTerm) this.#termToRequest = term;
   }
@@ -148,7 +151,7 @@ export class RequestBatcher extends Archivable {
     }
   }
 
-  /** Rejects the requests with a deadline up to `untilUs`. */
+  /** Rejects the requests whose deadline is at or before `untilUs`. */
   expire(untilUs: number): void {
     for (const { id, deadlineUs, wasSent, command } of this.#pending.values()) {
       if (deadlineUs > untilUs) break;
@@ -231,6 +234,7 @@ export class RequestBatcher extends Archivable {
     });
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     const boot = field(varint, this.#boot);
     if (boot !== this.#boot) this.begin(boot);

@@ -7,7 +7,9 @@ import { Archivable, type Archive, bool, list, varint } from '../../consensus/co
 import { type Caller, type Role, roleCodec, type User, userCodec } from './auth.ts';
 import { Rights } from './rights.ts';
 
-/** Enough for about 10,000 users. The limit exists because each checkpoint writes all of them. */
+/**
+ * Maximum total size of all users and roles, enough for about 10,000 users. Each checkpoint rewrites the whole table.
+ */
 export const MAX_AUTH_BYTES = 1024 * 1024;
 const FIRST_REVISION = 1;
 /** Approximate size of an entry besides its names and keys. */
@@ -18,7 +20,7 @@ export class AuthTable extends Archivable {
   #revision = FIRST_REVISION;
   #users = new Map<string, User>();
   #roles = new Map<string, Role>();
-  /** Cache of the effective permissions of users that have sent a request since the last change. */
+  /** Effective permissions by user name. Filled on demand, and cleared whenever a user or role changes. */
   readonly #rightsCache = new Map<string, Rights>();
   /** The rules version for which the cache was computed. */
   #cachedRulesVersion = 0;
@@ -102,6 +104,7 @@ export class AuthTable extends Archivable {
     this.#onChanged();
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#isEnabled = field(bool, this.#isEnabled);
     this.#revision = field(varint, this.#revision);

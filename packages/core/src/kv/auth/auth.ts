@@ -38,7 +38,7 @@ export interface Role {
 /** The user that sent a request. The server's internal requests have no caller and need no permission. */
 export interface Caller {
   readonly user: string;
-  /** The log index at which the password used for the login was set (`User.since`). */
+  /** The value of `User.since` at login. It no longer matches once the password has changed. */
   readonly since: number;
 }
 

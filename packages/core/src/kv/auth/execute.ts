@@ -9,7 +9,7 @@ import type { AuthCommand, AuthResult, RoleCommand, UserCommand } from './comman
 type Outcome = AuthResult | KvErrorCode;
 
 const DONE: AuthResult = { type: 'done' };
-/** etcd shows this single permission for the role `root`, whatever else was granted to it. */
+/** For the `root` role, etcd always reports just this permission, regardless of what was granted. */
 const ROOT_PERMISSION: Permission = { access: 'readWrite', key: EMPTY_BYTES, rangeEnd: new Uint8Array([0]) };
 
 interface State {

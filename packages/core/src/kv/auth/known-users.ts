@@ -8,8 +8,8 @@ import { AuthTable } from './auth-table.ts';
 import { checkPermission } from './rights.ts';
 
 /**
- * Checks permissions against a copy of the users and roles, as written by `AuthTable.save`. A member uses it while its
- * own state is stale.
+ * Checks permissions against a saved copy of the users and roles (from `AuthTable.save`). A member uses this copy while
+ * its state machine is stale.
  */
 export class KnownUsers {
   readonly auth = new AuthTable();

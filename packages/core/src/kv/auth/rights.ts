@@ -96,7 +96,7 @@ function permitsPut(rights: Rights, { leases }: State, { key, prevKv, lease = NO
   return lease === NO_LEASE || leases.hasKeysOnlyIn(rights.writable, lease);
 }
 
-/** Checks both branches. Otherwise the answer would reveal the result of a comparison that the user may not make. */
+/** Requires permission for both branches. Otherwise a permission error would leak the result of the comparison. */
 function permitsTxn(rights: Rights, state: State, { compare, success, failure }: TxnRequest): boolean {
   return (
     compare.every(({ key, rangeEnd }) => rights.mayRead(key, rangeEnd)) &&

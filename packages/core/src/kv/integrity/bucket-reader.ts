@@ -1,6 +1,6 @@
 /**
- * Serves reads of one version of a tree from whole buckets (runs of adjacent keys, see range-digests.ts), each verified
- * against its digest.
+ * Serves verified reads from one version of a tree. It always reads a whole bucket (a run of adjacent keys, see
+ * range-digests.ts) and checks it against the bucket's digest.
  */
 import { compareBytes, equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../bounds.ts';
@@ -51,7 +51,7 @@ export class BucketReader {
     return count;
   }
 
-  /** Returns the key after the first `keyCount` keys of the range, or null if there is no such key. */
+  /** Skips the first `keyCount` keys of the range and returns the next key, or null if there is none. */
   skip(range: KeyRange, keyCount: number): Uint8Array | null {
     let remaining = keyCount;
     let next: Uint8Array | null = null;

@@ -1,6 +1,6 @@
 /**
- * A multiset of (key hash, entry checksum) pairs, in typed arrays with linear probing. Keys whose hashes collide simply
- * have a pair each. The table is sharded, so that no resize pauses the member for long.
+ * A multiset of (key hash, entry checksum) pairs, stored in typed arrays with linear probing. Keys with the same hash
+ * get separate pairs. The table is sharded to keep resize pauses short.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { KeyHash } from './key-hash.ts';

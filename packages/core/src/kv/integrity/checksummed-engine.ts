@@ -1,5 +1,5 @@
 /**
- * Adds checksums to what an engine writes, and verifies them on reads. A watermark in the record says which entries have
+ * Adds checksums to what an engine writes, and verifies them on reads. A watermark in the metadata says which entries have
  * a checksum, so an entry's own bytes never decide whether it is verified:
  *
  *   none ── the store is empty, or a backfill begins ──► partial ── each transaction moves the watermark ──► complete
@@ -64,8 +64,8 @@ export class ChecksummedEngine {
   #plannedWatermark: Watermark;
   #plannedBackfillBytes = 0;
   /**
-   * The record of the transaction in progress, or null if there is no such transaction. The record is final once the
-   * engine has read it.
+   * The metadata record of the transaction in progress, or null if there is none. It is finalized when the engine reads
+   * it.
    */
   #pendingRecord: Uint8Array | null = null;
   #hasVerifiedRecord = false;
@@ -98,7 +98,7 @@ export class ChecksummedEngine {
     return tree === 0 && key.length === 0 ? 'none' : 'partial';
   }
 
-  /** Whether the rules allow checksums, but the existing entries have none and no backfill has begun. */
+  /** Whether a backfill should start: the cluster's version supports checksums, but no existing entry has one yet. */
   get needsBackfill(): boolean {
     return this.#hasVerifiedRecord && this.state === 'none';
   }
@@ -191,8 +191,8 @@ export class ChecksummedEngine {
   }
 
   /**
-   * `keyCounts` is the number of keys in each tree after the transaction, or null if an older release may still have to
-   * read the store.
+   * Starts a transaction. `keyCounts` is the number of keys in each tree afterwards. Pass null to keep the store
+   * readable by older releases.
    */
   commit(token: number, transaction: NewTransaction, keyCounts: readonly number[] | null): void {
     const { trees } = this.#options;
@@ -303,8 +303,8 @@ export class ChecksummedEngine {
   }
 
   /**
-   * Reads an entry's stored checksum. If the entry is outdated or missing, the digest stays wrong from now on, so
-   * overwriting the entry cannot hide the damage.
+   * Reads the checksum stored with an entry that is about to be replaced. If the entry is stale or missing, the wrong
+   * checksum carries over into the tree's digest. So overwriting the entry cannot hide the damage.
    */
   #readChecksum(index: number, key: Uint8Array): number | null {
     const tree = this.#engine.tree(this.#options.trees[index] as string);

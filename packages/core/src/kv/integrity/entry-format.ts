@@ -6,7 +6,7 @@ import type { IntegrityRules } from './rules.ts';
 import type { Watermark } from './store-record.ts';
 
 const CHECKSUM_BYTES = 4;
-/** Minimum value size at which the native CRC outweighs its call overhead. */
+/** Minimum value size at which the native CRC is worth its call overhead. */
 const MIN_NATIVE_CRC_BYTES = 256;
 
 /** Returns the checksum at the end of an entry, as a signed integer. */

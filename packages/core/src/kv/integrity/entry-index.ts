@@ -1,8 +1,9 @@
 /**
- * An in-memory index of what a tree must contain as of the last settled transaction: the digests of its key ranges and,
- * if the tree is mutable, each entry's checksum by key hash. A damaged page can hide an entry or resurrect an older
- * copy; reads detect both by checking against this index. The index is complete once a pass over the tree has matched
- * the tree's digest, or if the tree is empty.
+ * An in-memory index of a tree's expected contents, as of the last settled transaction. It holds a digest per key
+ * range. For a mutable tree it also holds each entry's checksum, by key hash.
+ *
+ * A damaged page can hide an entry or resurrect an older copy. Reads detect both by checking against this index. The
+ * index is complete once a full scan has matched the tree's digest, or if the tree is empty.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChecksumTable } from './checksum-table.ts';
@@ -11,7 +12,10 @@ import { type BucketSource, type FingerprintedEntry, RangeDigests } from './rang
 import { type EntryChange, Tally } from './tally.ts';
 import type { VerifiedTree } from './verified-tree.ts';
 
-/** Target keys per bucket. The history's buckets are larger, because it has more entries and fewer short reads. */
+/**
+ * Target number of keys per bucket. The history tree has larger buckets, because it has more entries and fewer small
+ * reads.
+ */
 const KEYS_PER_BUCKET = { mutable: 8, history: 16 } as const;
 
 export class EntryIndex {
@@ -85,7 +89,10 @@ export class EntryIndex {
     this.#pendingChanges.push([hash, change]);
   }
 
-  /** `readOldBucket` reads the tree without the transaction's changes. It is null if the transaction failed. */
+  /**
+   * Called when a transaction ends. `readOldBucket` reads the tree as it was before; it is null if the transaction
+   * failed.
+   */
   onSettled(readOldBucket: BucketSource | null): void {
     const buildTally = this.#buildTally;
     const changes =

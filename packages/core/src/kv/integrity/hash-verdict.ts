@@ -9,7 +9,7 @@ export type HashVerdict =
    */
   | { readonly type: 'mismatch'; readonly outliers: readonly number[] };
 
-/** Compares the hashes that `members` have computed for the same revision and compaction. */
+/** Compares the members' store hashes. All must have been computed at the same revision and compaction revision. */
 export function compareHashes(members: readonly number[], hashes: ReadonlyMap<number, number>): HashVerdict {
   const reporters = members.filter((member) => hashes.has(member));
   const values = reporters.map((member) => hashes.get(member));

@@ -1,6 +1,6 @@
 /**
- * A keyed 63-bit hash with the rounds of HalfSipHash-1-3 (Aumasson and Bernstein), so that clients cannot choose keys that collide.
- * It is never stored on disk.
+ * A keyed 63-bit hash that uses the rounds of HalfSipHash-1-3 (Aumasson and Bernstein). Its secret seed prevents
+ * clients from crafting collisions. Hashes are never stored on disk.
  */
 
 /** Two signed 32-bit integers. `high` is never 0. */

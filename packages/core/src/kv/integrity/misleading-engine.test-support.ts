@@ -10,8 +10,8 @@ import type { KvStateMachine } from '../state-machine.ts';
 export type StoredEntry = readonly [key: Uint8Array, bytes: Uint8Array];
 
 /**
- * An engine whose reads return different contents from what was written, even in trees that are already open. It still
- * reports the true key counts.
+ * Simulates silent corruption: a test can override the entries that reads return, even in trees that are already open.
+ * Tree sizes still reflect the real entries.
  */
 export class MisleadingEngine extends MemoryEngine {
   /** For each tree, the entries to return instead of the real ones. */

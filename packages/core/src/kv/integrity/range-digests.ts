@@ -1,7 +1,7 @@
 /**
  * Divides one version of a tree into buckets of adjacent keys, and keeps each bucket's key count and digest in memory.
- * A range read reads whole buckets and verifies them, so it detects entries that a damaged page hides, duplicates or
- * reverts.
+ * A range query loads and verifies whole buckets. It therefore notices if a damaged page hides, duplicates or reverts
+ * an entry.
  */
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import { isWithin, type KeyRange, successor } from '../bounds.ts';
@@ -29,8 +29,8 @@ export interface FingerprintedEntry {
 }
 
 /**
- * Returns a bucket's verified entries from before a transaction, or null if they cannot be read, in which case the
- * bucket is not split.
+ * Returns a bucket's verified entries as they were before the transaction. Returns null if they cannot be read; the
+ * bucket then stays unsplit.
  */
 export type BucketSource = (bucket: Bucket) => readonly FingerprintedEntry[] | null;
 

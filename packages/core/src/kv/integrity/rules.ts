@@ -2,7 +2,7 @@
 export interface IntegrityRules {
   /** Whether an entry passes its checksum. */
   readonly isIntact: (storedChecksum: number, computedChecksum: number) => boolean;
-  /** Whether a read that finds no entries in a key range verifies the entries on both sides of that range. */
+  /** Whether an empty read result is confirmed by verifying the entries on both sides of the requested key range. */
   readonly verifiesNeighbours: boolean;
 }
 

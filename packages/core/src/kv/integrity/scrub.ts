@@ -1,7 +1,9 @@
 /**
- * A background scrub: reads all trees in small steps to find damage in data that nobody else reads, and compares them
- * with the stored counts and digests. It holds no snapshot, which would keep the engine from reusing pages. Instead it
- * pauses during a transaction, and then accounts for that transaction's changes behind its cursor.
+ * A background scrub, which finds damage in cold data. It reads all trees in small steps and compares them with the
+ * stored key counts and digests.
+ *
+ * The scrub holds no snapshot, because a snapshot would keep the engine from reusing pages. Instead it pauses during
+ * each transaction, and adjusts its running totals for changes to keys that it has already scanned.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { type EntryChange, Tally } from './tally.ts';
@@ -64,8 +66,8 @@ export class Scrub {
   }
 
   onSettled(outcome: 'done' | 'error'): void {
-    // If the process was restored from an image without scrub state, the transaction's changes are unknown, so the
-    // tally restarts.
+    // `#tallyAfterCommit` can be null if the process was restored without its scrub state. The transaction's changes
+    // are then unknown, so the tally restarts.
     if (outcome === 'done') this.#tally = this.#tallyAfterCommit ?? new Tally();
     this.#tallyAfterCommit = null;
   }

@@ -1,10 +1,10 @@
 /**
- * The engine's record in rules version 4 and later:
+ * The layout of the engine's metadata record in rules version 4 and later:
  *
  *   state record · watermark · number of keys and digest (4) per tree · length of the state record (4) · CRC-32C of all that (4) · magic (8)
  *
  * The state record comes first and gives its rules version, so older programs reject it with `UnsupportedRules`. Both the version at the
- * start and the magic at the end announce the checksum, so damage to one of them cannot make the record look like the older format.
+ * start and the magic at the end show that there is a checksum, so damage to one of them cannot make the record look like the older format.
  */
 import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes, utf8 } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
@@ -12,7 +12,7 @@ import { crc32c } from '../../base/crc32c.ts';
 const MAGIC = utf8('PLDR-SUM');
 const TRAILER_BYTES = 8 + MAGIC.length;
 
-/** A position in the sequence of all trees. Entries before it have checksums, and the others have none. */
+/** A position in the store, ordered by tree and then by key. Only the entries before it have checksums. */
 export interface Watermark {
   /** Index of a tree. It equals the number of trees once all entries have checksums. */
   readonly tree: number;

@@ -1,6 +1,6 @@
 /**
- * A tree's digest is the sum of its entries' mixed fingerprints, modulo 2^32. It does not depend on their order, so a
- * transaction can update it without reading other entries. Unlike per-entry checksums, it reveals missing and outdated
+ * A tree's digest is the sum of `mix(fingerprint)` over its entries, modulo 2^32. The sum does not depend on order, so
+ * a transaction can update it without reading other entries. Unlike per-entry checksums, it reveals missing and stale
  * entries.
  */
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
@@ -21,7 +21,7 @@ export function updateDigest(digest: number, before: number | null, after: numbe
   return (digest - mix(before) + mix(after)) | 0;
 }
 
-/** CRCs are linear, so without mixing, similar changes to two entries could cancel out. */
+/** Scrambles a fingerprint. CRCs are linear, so similar changes to two entries could otherwise cancel out. */
 function mix(fingerprint: number | null): number {
   if (fingerprint === null) return 0;
   const firstRound = Math.imul(fingerprint ^ (fingerprint >>> 16), 0x85ebca6b);

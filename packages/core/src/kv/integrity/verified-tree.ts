@@ -1,12 +1,12 @@
 /**
- * Verifies every entry that a read returns, and every gap between keys that the read relies on. A damaged key keeps its
- * position in the tree, so a misdirected binary search ends next to that key. A key therefore counts as absent only if
- * the entries on both sides of the gap are intact and in order.
+ * Verifies every entry that a read returns, and every key that it reports as absent. A damaged key can misdirect a
+ * binary search, but the search then ends next to the damaged key. So a key counts as absent only if the entries on
+ * both sides of the gap are intact and in order.
  *
- * A damaged page can also hide intact entries, or bring back older ones. Once the in-memory index is complete, point
- * reads of the current tree are checked against its checksums, and all other reads against its range digests, which
- * also cover the gaps. Until then, such damage is detected only by scans that together read a whole tree, through the
- * tree's digest.
+ * A damaged page can also hide intact entries, or bring back older ones. The in-memory index detects this. Point reads
+ * of the current tree are checked against the index's checksums. All other reads are checked against its range digests,
+ * which also cover the gaps. Until the index is complete, such damage is found only when consecutive scans cover a
+ * whole tree, because the tree's digest can then be compared.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
@@ -27,7 +27,7 @@ export interface TreeContext {
   readonly name: string;
   readonly format: EntryFormat;
   readonly verifiesNeighbours: boolean;
-  /** Whether `get` is called only for keys that another tree refers to, in which case a miss indicates damage. */
+  /** True if `get` is used only to follow references from another tree. A miss then indicates damage. */
   readonly isReferenced: boolean;
   /** Whether a key's value can be overwritten. */
   readonly isMutable: boolean;
@@ -63,7 +63,7 @@ export class VerifiedTree implements Tree {
    * is immutable.
    */
   #lastGap: Gap | null = null;
-  /** The tally of consecutive scans that started at the first key. */
+  /** The running key count and digest of a series of consecutive scans, starting from the first key. */
   #scanTally: Tally | null = null;
   #buckets: BucketReader | null = null;
   #isSnapshot = false;
@@ -103,8 +103,8 @@ export class VerifiedTree implements Tree {
   }
 
   /**
-   * Verification is skipped if `isReferenced` is set: a wrong result then only leaves an unused value, or a dangling
-   * reference that `get` detects.
+   * Whether the key exists. The result is not verified if `isReferenced` is set. At worst, a wrong result then leaves
+   * an orphaned value or a dangling reference, and `get` detects the latter.
    */
   has(key: Uint8Array): boolean {
     if (this.#verifiesGaps && !this.#context.isReferenced) return this.get(key) !== undefined;
@@ -180,8 +180,8 @@ export class VerifiedTree implements Tree {
   }
 
   /**
-   * Counts keys without reading them all: the count is right if skipping that many keys leads from the verified first
-   * key to the verified last one.
+   * Counts the keys in a range without reading them all. To check the count, it verifies the first and last keys, and
+   * that skipping `count - 1` keys leads from one to the other.
    */
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (this.#isPointRead(from, to)) return Number(this.has(from));
@@ -220,8 +220,8 @@ export class VerifiedTree implements Tree {
   }
 
   /**
-   * Whether a range covers a single key. Comparisons and deletions read a key as a range, and such reads must be
-   * checked against the index too.
+   * Whether the range is a single key that the index can verify. Comparisons and deletions look up single keys as
+   * ranges, and those lookups must be checked against the index too.
    */
   #isPointRead(from: Uint8Array, to: Uint8Array | null): boolean {
     return isSingleKey({ from, to }) && this.#context.index() !== null;
@@ -233,8 +233,8 @@ export class VerifiedTree implements Tree {
   }
 
   /**
-   * Returns the bucket reader, or null if there is none. A snapshot that has started a tally of the whole tree
-   * continues without buckets, because only the finished tally verifies what it has already read.
+   * Returns the bucket reader, or null if there is none. A snapshot does not switch to buckets once it has begun a full
+   * scan: the entries already read are verified only when that scan's tally completes.
    */
   #bucketReader(): BucketReader | null {
     if (this.#buckets !== null || !this.#verifiesGaps || (this.#isSnapshot && this.#scanTally !== null))

@@ -73,8 +73,8 @@ export function finishRevocation({ store, leases }: State, { id, expired }: Leas
 }
 
 /**
- * Whether a leader's report that a lease has expired is still valid. It applies to one grant, and only during that
- * leader's term: the next leader resets the TTL, and may have told a client that the lease is alive.
+ * Whether a leader's decision to expire a lease is still valid. It must refer to the same grant, and be logged in that
+ * leader's term. A later leader resets the TTL, and may have told a client that the lease is alive.
  */
 function isExpiryValid(
   { grantedAt, term }: NonNullable<LeaseRevokeRequest['expired']>,

@@ -89,7 +89,7 @@ export class LeaseTable {
     return leases;
   }
 
-  /** Whether `keys` contains all keys of the lease. Looks at one key for each interval of `keys`, not at every key. */
+  /** Whether all of the lease's keys lie within `keys`. Needs only one lookup per interval, not one per leased key. */
   hasKeysOnlyIn(keys: KeyIntervals, id: LeaseId): boolean {
     let from: Uint8Array | null = EMPTY_BYTES;
     while (from !== null) {
@@ -117,8 +117,8 @@ export class LeaseTable {
   }
 
   /**
-   * Returns a snapshot of the leases, which the caller must close. It omits their keys, which can be derived from the
-   * key versions.
+   * Returns a snapshot of the leases. The caller must close it. Attached keys are omitted, because each key's version
+   * records its lease.
    */
   snapshotWithoutKeys(): OrderedStore<Lease> {
     return this.#stores.leases.snapshot();

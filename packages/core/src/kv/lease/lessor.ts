@@ -29,20 +29,20 @@ export const LESSOR_RULES: LessorRules = {
 };
 
 /**
- * Minimum time between two scans of all leases, so that even 100,000 leases cost little. A lease can outlive its TTL by
- * this much.
+ * Minimum time between two expiry scans, which keeps even 100,000 leases cheap. A lease can outlive its TTL by this
+ * much.
  */
 const CHECK_INTERVAL_US = 500_000;
 /** Minimum time between the end of a stall and the next check. */
 const POST_STALL_DELAY_US = 100_000;
 /** Maximum number of revocations per check, so that many expired leases do not delay other requests. */
 export const MAX_REVOCATIONS = 500;
-/** Delay before a revocation that has had no effect is assumed lost and proposed again. */
+/** If a revocation has not taken effect after this long, it is assumed lost and proposed again. */
 const RETRY_US = 3_000_000;
 
 interface LeaseTimer {
   readonly lease: Lease;
-  /** When the lease expires, or, once it has expired, when its revocation is retried. */
+  /** The lease's expiry time. After expiry, the time at which to retry the revocation. */
   deadlineUs: number;
   hasExpired: boolean;
 }
@@ -88,6 +88,7 @@ export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest
     return this.#nextCheckUs + this.#totalOutageUs;
   }
 
+  /** Called in each iteration of the driver. Returns the revocations to propose. */
   onTurn(nowUs: number, { role, term }: Pick<ReplicaStatus, 'role' | 'term'>, state: State): readonly Uint8Array[] {
     const leaderTerm = role === 'leader' ? term : 0;
     if (leaderTerm !== this.#term) this.#onLeadershipChange(nowUs, leaderTerm, state);
@@ -133,6 +134,7 @@ export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest
     return timer === undefined || timer.hasExpired ? 0 : Math.max(0, timer.deadlineUs + this.#totalOutageUs - nowUs);
   }
 
+  /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   archive(field: Archive): void {
     this.#term = field(varint, this.#term);
     this.#totalOutageUs = field(varint, this.#totalOutageUs);
