@@ -1,5 +1,5 @@
-// The few platform APIs that pure code uses, identical in Node, browsers and workers. None of them is a clock, a random
-// source or a timer.
+// Declares the few platform APIs that the I/O-free core uses. They are identical in Node, browsers and workers. None of
+// them is a clock, a random source or a timer.
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;
 }

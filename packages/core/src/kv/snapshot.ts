@@ -25,7 +25,7 @@ import type { Version } from './version.ts';
 import type { StagedVersions, VersionsView } from './versioned-store.ts';
 
 const FORMAT = 6;
-/** A block ends with the first item that brings it to at least this size. */
+/** A block is closed as soon as it reaches this size, so its last item may extend beyond it. */
 const BLOCK_BYTES = 32 * 1024;
 /** Maximum initial buffer size for one `read`. A small state reserves only `ESTIMATED_ITEM_BYTES` per item. */
 const MAX_RESERVED_BYTES = 512 * 1024;
@@ -34,10 +34,13 @@ const SECTIONS = ['head', 'leases', 'current', 'past', 'end'] as const;
 
 /** Everything in the state except the versions and leases. */
 export interface KvScalars {
+  /** The version of the state machine's semantics that the cluster has agreed on (see rules.ts). */
   readonly rules: number;
   readonly appliedIndex: number;
   readonly configuration: Uint8Array;
-  /** The registers' membership, or null for the cluster's initial members. Saved from rules version 2 on. */
+  /**
+   * The membership of the leaderless registers, or null for the cluster's initial members. Saved only if `rules >= 2`.
+   */
   readonly registers: Membership | null;
   readonly sessions: SessionTable;
   readonly auth: AuthTable;
@@ -160,7 +163,8 @@ export class KvSnapshotSource implements SnapshotSource {
       write(writer, item);
       position.lastKey = key;
       position.itemCount++;
-      // A tree verifies its digest when a scan reaches its end, which must happen before the last item is sent.
+      // Do not stop at the last item. A tree verifies its digest only when a scan reaches the end, and that check must
+      // pass before the last item is sent.
       return writer.length < BLOCK_BYTES || position.itemCount === store.size;
     });
     // Fail now if items are missing. Otherwise the user would find out only on trying to restore the backup.

@@ -55,9 +55,10 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   #stagedRules = 0;
 
   /**
-   * `createStores` returns the initial stores, and then empty stores for each staged snapshot. Default: in memory. If
-   * `memoryMode` is `shared`, keys and values are views of the log entries, and the stores must release them before the
-   * log does. If it is `copied`, they are copies, so that a small value does not keep a large message in memory.
+   * `createStores` returns the initial stores on its first call, and empty stores for each staged snapshot. By default
+   * the stores are in memory.
+   * With `memoryMode` set to `shared`, keys and values point into the log entries, so the stores must release them
+   * before the log does. With `copied`, they are copies, so that a small value does not keep a large message in memory.
    * `onCorruption` is called if taking a snapshot reveals that a store has lost keys.
    */
   constructor(
@@ -83,6 +84,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     };
   }
 
+  /** Tracks which version of the state machine's semantics is in effect (see rules.ts). */
   get rules(): Rules {
     return this.#rules;
   }
@@ -101,7 +103,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#store.revision;
   }
 
-  /** The versions that watches read. */
+  /** The multi-version store, from which watches read their events. */
   get versions(): VersionedStore {
     return this.#store;
   }
@@ -129,7 +131,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return checkPermission(this.#state, caller, request);
   }
 
-  /** Returns the size of leases and of the keys and values of all versions. The process uses more memory than that. */
+  /** Returns the total size of all leases, keys and values, including past versions. Actual memory use is higher. */
   sizeBytes(): number {
     return this.#store.sizeBytes + this.#leases.sizeBytes;
   }
@@ -152,7 +154,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return !this.#pendingDeletion.deletion.step();
   }
 
-  /** Whether a deletion has begun that `apply` has not finished. */
+  /** Whether `prepare` has started a deletion and `apply` has not yet finished it. */
   get isPreparing(): boolean {
     return this.#pendingDeletion !== null;
   }
@@ -210,7 +212,10 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return problem === null ? execute(this.#state, query, NO_ENTRY) : { type: 'error', code: problem };
   }
 
-  /** Like `query`, but for a long read returns a handle instead of a result. The caller must step it and close it. */
+  /**
+   * Like `query`, but a long read returns a handle instead of a result. The caller must run the handle step by step,
+   * and then close it.
+   */
   read(query: KvRequest): KvResult | LongRange | LongQuery {
     assert(isReadOnly(query), 'a query changes nothing');
     const problem = checkKvRequest(query, HIGHEST_LIMITS);
@@ -298,8 +303,8 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /**
-   * Saves everything except the stores' contents and the rules version. A durable store writes this record in the same
-   * transaction as its contents (zoo rule R29).
+   * Saves everything except the stores' contents and the rules version. A durable store writes this record and its
+   * contents in one transaction (zoo rule R29).
    */
   saveRecord(writer: ByteWriter): void {
     writer.varint(this.#appliedIndex);

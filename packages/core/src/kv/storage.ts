@@ -9,11 +9,14 @@ export interface Storage {
   /** Returns an open engine. */
   engine(name: string): Engine;
   /**
-   * Quarantines an engine: closes it if it is open, and durably frees its name. With `keepFile`, its file is renamed to
-   * `damaged-store`, replacing any earlier file of that name. A missing file is not an error. Without this method, a
-   * member shuts down when its store is damaged.
+   * Quarantines an engine: closes it if it is open, and durably frees its name. With `keepFile`, the engine's file is
+   * renamed to `damaged-store`, replacing any earlier file of that name. A missing file is not an error. If this method
+   * is not implemented, a member shuts down when its store is damaged.
    */
   setAside?(token: number, name: string, keepFile: boolean): void;
-  /** Closes and removes all other engines in the background. A failure only costs disk space until the next `open`. */
+  /**
+   * Closes and removes every engine except `name`, in the background. If this fails, disk space is wasted until the
+   * next `open`.
+   */
   keepOnly(name: string): void;
 }

@@ -7,7 +7,7 @@ import type { VersionsView } from './versioned-store.ts';
 
 export interface RangeResult {
   readonly versions: Version[];
-  /** Number of keys in the range, even beyond the limit. */
+  /** Total number of keys in the range, including those that the limit cut off. */
   readonly count: number;
 }
 
@@ -91,8 +91,8 @@ export class VersionReader {
     for (let generation = revisionToGeneration(revision + 1); generation <= lastGeneration; generation++) {
       const end = to === null ? generationPrefix(generation + 1) : pastKeyPrefix(generation, to);
       view.past.scan(pastKeyPrefix(generation, from), end, (_, version) => {
-        // Compacted versions add no cost, so that a read costs the same on all members, however far their compaction
-        // has progressed.
+        // Compacted versions add no cost. Members remove them at different times, but a read must cost the same on
+        // every member.
         if (isCompacted(version, view.compacted)) return true;
         this.#addScanCost(version);
         if (version.modRevision <= revision && version.endRevision > revision) found.push(version);

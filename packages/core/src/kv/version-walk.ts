@@ -1,4 +1,4 @@
-/** Iterates in bounded steps over the versions that were current in a key range at a given revision. */
+/** Iterates over the versions of a key range as of a given revision. Each step does a bounded amount of work. */
 import { compareBytes } from '../base/bytes.ts';
 import { isEmpty, type KeyRange, successor } from './bounds.ts';
 import { generationPrefix, pastKey, pastKeyPrefix, revisionToGeneration } from './past-key.ts';
@@ -146,7 +146,10 @@ export class VersionWalk {
     return stopKey;
   }
 
-  /** Adds the version of this key that was current at the revision, if it ended in this generation. */
+  /**
+   * Finds the version of `key` that was current at the walk's revision, and appends it to `found`. Only versions
+   * superseded in `generation` are considered.
+   */
   #findPast(view: VersionsView, generation: number, key: Uint8Array, found: Version[]): void {
     const to = pastKey(generation, key, this.#revision + 1, 0);
     view.past.scanBackward(pastKeyPrefix(generation, key), to, (_, version) => {

@@ -8,19 +8,19 @@ import { readPastKey } from './past-key.ts';
 
 export interface Version {
   readonly key: Uint8Array;
-  /** The revision that created the key. In a tombstone, this and `version` are 0. */
+  /** The revision that created the key. In a tombstone, both `createRevision` and `version` are 0. */
   readonly createRevision: number;
   readonly modRevision: number;
   /** The sub-revision. It orders the changes of one transaction, which share `modRevision`. */
   readonly sub: number;
   /**
-   * The revision that superseded or deleted this version, or 0 if it is current. A tombstone has its own revision here.
+   * The revision that superseded or deleted this version, or 0 if it is current. In a tombstone, equals `modRevision`.
    */
   readonly endRevision: number;
   readonly version: number;
   /** Null for a tombstone. */
   readonly value: Uint8Array | null;
-  /** The key's lease. `NO_LEASE` if it has none, and in a tombstone. */
+  /** The key's lease, or `NO_LEASE` if it has none. Always `NO_LEASE` in a tombstone. */
   readonly lease: LeaseId;
 }
 

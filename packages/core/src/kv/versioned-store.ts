@@ -14,7 +14,7 @@ import type { Version, VersionStores } from './version.ts';
 import { type RangeResult, VersionReader, versionSize } from './version-reader.ts';
 import type { RecentChanges } from './watch/recent-changes.ts';
 
-/** The versions at one moment, from which a snapshot is made. */
+/** A point-in-time view of the versions. Snapshots are made from such a view. */
 export interface VersionsView extends VersionStores {
   readonly revision: number;
   /** The compacted revision, or -1. */
@@ -53,7 +53,7 @@ export class VersionedStore implements VersionsView {
   readonly operations: OperationCounts = { range: 0, put: 0, deleteRange: 0, txn: 0 };
   /** Records every change for the watches. Null if there are no watches. */
   #recentChanges: RecentChanges | null = null;
-  /** In a fork, the changes that `join` will report to the watches. Otherwise null. */
+  /** Changes that `join` will report to the watches. Null unless this store is a fork. */
   #unreportedChanges: Version[] | null = null;
 
   /** `createStores` is called once for the initial stores, and once per `stage` call for a pair of empty stores. */
@@ -85,8 +85,8 @@ export class VersionedStore implements VersionsView {
   }
 
   /**
-   * Total bytes that `range` and `count` have scanned. Request limits depend on it, so the same request must add the
-   * same amount on all members.
+   * Total bytes that `range` and `count` have scanned. Request limits are checked against this counter, so a request
+   * must add the same amount on every member.
    */
   get lookedAtBytes(): number {
     return this.#reader.scannedBytes;
@@ -185,8 +185,8 @@ export class VersionedStore implements VersionsView {
   }
 
   /**
-   * Returns a copy in which keys can be deleted. If this store does not change meanwhile, `join` adopts the copy's
-   * changes.
+   * Returns a copy of the store in which keys can be deleted. Call `join` to adopt the copy's changes. The original
+   * must not change in the meantime.
    */
   fork(): VersionedStore {
     assert(this.#changeCount === 0, 'no fork inside a transaction');
@@ -245,7 +245,8 @@ export class VersionedStore implements VersionsView {
   }
 
   /**
-   * Returns a snapshot of the versions, which may still include some compacted ones. The caller must close its stores.
+   * Returns a point-in-time view, which may still include some compacted versions. The caller must close the view's
+   * stores.
    */
   view(): VersionsView {
     assert(this.#changeCount === 0, 'no snapshot inside a transaction');

@@ -18,7 +18,7 @@ const VERSION_OVERHEAD_BYTES = 64;
 /** Reused for every version. */
 const writer = new ByteWriter(4 * 1024);
 
-/** Whether a member has every version that the requested hash covers. Otherwise a mismatch would mean nothing. */
+/** Whether a member has every version that the requested hash covers. Hashes are comparable only if it does. */
 export function canHashAt(
   available: Pick<VersionsView, 'revision' | 'compacted'>,
   requested: Pick<VersionsView, 'revision' | 'compacted'>,
@@ -33,7 +33,7 @@ export class VersionsHash {
   #lastKey: Uint8Array = EMPTY_BYTES;
   /** Number of versions that were read in the section. */
   #versionCount = 0;
-  /** The checksum of the versions read so far, in 32 bits. */
+  /** The 32-bit checksum of the versions read so far. */
   value = 0;
 
   constructor(view: VersionsView, revision: number) {

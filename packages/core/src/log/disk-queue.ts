@@ -1,7 +1,7 @@
 /**
  * A queue of disk operations that must run in order. Each is submitted when the previous one has completed. The
- * exception is a sync, which is submitted together with the append before it: a disk keeps the order within a file, and
- * may combine the two.
+ * exception is a sync that follows an append to the same file. The two are submitted together, because the disk
+ * preserves their order and may combine them.
  */
 import { assert, defined } from '../base/assert.ts';
 import { Archivable, type Archive, bytes, list, type OfType, record, string, varint } from '../consensus/codecs.ts';
@@ -47,7 +47,7 @@ export class DiskQueue extends Archivable {
     return false;
   }
 
-  /** Drops the operations that have not been submitted. The others still complete. */
+  /** Drops the operations that have not been submitted. Submitted operations still complete. */
   cancelUnsubmitted(): void {
     this.#operations = this.#operations.slice(0, this.#inFlightTokens.length);
   }

@@ -1,7 +1,9 @@
 /**
- * The format of a log segment: a header, then batches. Each batch contains its own position, so that neither a
- * misdirected write nor a value that looks like a batch is mistaken for one. It also contains `synced`, the position up
- * to which the log was durable when the batch was written. This distinguishes corruption from a torn tail (SPEC.md L3).
+ * The format of a log segment: a header, followed by batches.
+ * Each batch records its own position. So recovery cannot be fooled by a misdirected write, or by a stored value that
+ * looks like a batch.
+ * Each batch also records how much of the log was already durable (`synced`). Recovery uses this to distinguish
+ * corruption from a torn tail (SPEC.md L3).
  */
 import { assert } from '../base/assert.ts';
 import { type ByteWriter, encodeShortLived } from '../base/bytes.ts';
@@ -13,10 +15,10 @@ const VERSION = 1;
 export const SEGMENT_HEADER_BYTES = 16;
 export const BATCH_HEADER_BYTES = 44;
 const HEADER_PLACEHOLDER = new Uint8Array(BATCH_HEADER_BYTES);
-/** Offsets have 32 bits. Batches are much smaller, because proposals have a size limit. */
+/** Keeps offsets within 32 bits. A batch is always far below this limit, because proposals are limited in size. */
 export const MAX_SEGMENT_BYTES = 0x40000000;
 
-/** A position in the log. Earlier segments come first. */
+/** A position in the log. Positions are ordered by segment, then by offset. */
 export interface Position {
   readonly segment: number;
   readonly offset: number;
@@ -58,7 +60,7 @@ export function encodeSegmentHeader(segment: number): Uint8Array {
   return bytes;
 }
 
-/** Validates a segment header. The result `version` means an intact header of an unknown format version. */
+/** Validates a segment header. Returns `'version'` if the header is intact but its format version is unknown. */
 export function checkSegmentHeader(bytes: Uint8Array, segment: number): 'good' | 'bad' | 'version' {
   if (bytes.length < SEGMENT_HEADER_BYTES) return 'bad';
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -99,8 +101,8 @@ export interface LogRules {
   /** Whether a batch is undamaged. */
   readonly checksumHolds: (stored: number, computed: number) => boolean;
   /**
-   * Whether the damage is corruption of durable bytes rather than a torn tail. `proofOffset` is the offset of a later
-   * batch that proves the bytes were durable, or null (SPEC.md L3).
+   * Whether the damage is corruption of durable bytes rather than a torn tail (SPEC.md L3). A later batch can prove
+   * that the damaged bytes were durable. `proofOffset` is that batch's offset, or null if there is no such batch.
    */
   readonly isCorruptMiddle: (proofOffset: number | null) => proofOffset is number;
 }
@@ -125,8 +127,9 @@ export function readBatch(bytes: Uint8Array, segment: number, offset: number, ru
 }
 
 /**
- * Searches for proof that `damagedOffset` had been synced: a later batch whose `synced` position is beyond it.
- * Returns that batch's offset, or null. Lengths after the damage cannot be trusted, so the search tries every byte.
+ * Looks for proof that the byte at `damagedOffset` had been synced. The proof is a later batch whose `synced` position
+ * lies beyond the damage. Returns that batch's offset, or null. Length fields after the damage cannot be trusted, so
+ * every offset is tried.
  */
 export function findDurabilityProof(bytes: Uint8Array, segment: number, damagedOffset: number): number | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

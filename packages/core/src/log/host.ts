@@ -32,7 +32,10 @@ type WorldInput =
   | { readonly type: 'disk'; readonly token: number; readonly result: DiskResult }
   | { readonly type: 'wake' };
 
-/** Events that every replica receives. */
+/**
+ * Events that every replica receives. `persisted` reports that all records up to write sequence number `mark` are
+ * durable.
+ */
 type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber };
 
 /**
@@ -97,7 +100,10 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
   protected abstract step(event: Event | CommonEvent): void;
   /** Returns the event for a frame, or null to ignore it. Throws a `PolderError` if the frame is malformed. */
   protected abstract decode(from: number, reader: ByteReader): Event | null;
-  /** Called in every phase, because each request needs a response. */
+  /**
+   * Handles a local request. Called even while the host is opening or has failed, because each request needs a
+   * response.
+   */
   protected abstract onRequest(request: Request): void;
   /** Ends an iteration. An implementation calls `drain` and writes the journal. */
   protected abstract endTurn(): void;

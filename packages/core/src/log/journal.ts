@@ -10,7 +10,7 @@ import type { LogRules } from './format.ts';
 import { Log } from './log.ts';
 import { logRecordCodec } from './records.ts';
 
-/** The recovery advice for when only the registers' log is damaged. */
+/** Recovery advice to show if only the registers' log is damaged. */
 export const REPLACE_JOURNAL_ADVICE =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
   'that directory and start the member. It fetches the data from the other members.';
@@ -26,7 +26,7 @@ export interface JournalOptions {
   readonly onDurable: (mark: WriteSequenceNumber) => void;
 }
 
-/** The term of all entries. Only Raft and Paxos need terms. */
+/** The fixed term written into every entry. Terms matter only to Raft and Paxos. */
 const TERM = 1;
 
 interface HeldFrame {
@@ -84,7 +84,7 @@ export class Journal extends Archivable {
   #persistedMark: WriteSequenceNumber = 0;
   #nextBatch: { records: LogRecord[]; mark: WriteSequenceNumber } = { records: [], mark: 0 };
   #hasBatchInFlight = false;
-  /** The index to compact through once the batch in flight is durable. */
+  /** Once the in-flight batch is durable, the log is compacted up to and including this index. */
   #compactThrough = 0;
   readonly #frames: FramesAwaitingSync;
 
@@ -134,7 +134,10 @@ export class Journal extends Archivable {
     this.#nextBatch.mark = mark;
   }
 
-  /** Permanently binds a member ID to a directory ID. The binding becomes durable with the next entry. */
+  /**
+   * Permanently binds a member ID to the ID of that member's data directory. The binding becomes durable with the next
+   * entry.
+   */
   bind(member: number, directory: number): void {
     this.#nextBatch.records.push({ type: 'directory', member, directory });
   }
@@ -149,7 +152,7 @@ export class Journal extends Archivable {
     if (this.#lastIndex > 1) this.compactThrough(this.#lastIndex - 1);
   }
 
-  /** Sends a frame as soon as the write sequence number `requiredMark` is durable. */
+  /** Sends a frame as soon as all records up to write sequence number `requiredSeq` are durable. */
   send(to: number, frame: Uint8Array, requiredMark: WriteSequenceNumber): void {
     this.#frames.send(to, frame, requiredMark, this.#persistedMark);
   }

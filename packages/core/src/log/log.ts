@@ -39,8 +39,8 @@ import { entryIndex, HardState, type StoredRecord, writeRecord } from './records
 import { corruptLogError, Recovery, SEGMENT, type Segment } from './recovery.ts';
 
 /**
- * The recovery advice for a member with damaged data. It cannot restart with an empty directory under its old name,
- * because it would have forgotten its votes (zoo rule R26).
+ * Recovery advice for a member with damaged data. The member must not simply restart under its old name with an empty
+ * directory, because it would have forgotten its votes (zoo rule R26).
  */
 export const REPLACE_MEMBER_ADVICE =
   'Keep a copy of its data directory and check the disk. Then start the member once with "polder serve --replace", or ' +
@@ -70,7 +70,7 @@ export interface LogOptions {
    * false.
    */
   readonly reusesMemory?: boolean;
-  /** Size at which a segment ends. The next batch starts a new one. Default: 16 MiB. */
+  /** The size at which a segment is full. The next batch then starts a new segment. Default: 16 MiB. */
   readonly segmentBytes?: number | undefined;
   /** The advice appended to errors about a damaged log. Default: how to replace the member. */
   readonly advice?: string;
@@ -98,14 +98,14 @@ export class Log extends Archivable {
   readonly #hardState = new HardState();
   /** All durable segments, oldest first. New batches go into the last one. */
   #segments: Segment[] = [];
-  /** The new segment that the current batch starts, or null if it appends to the last one. */
+  /** The segment being created for the current batch. Null if the batch goes into the last existing segment. */
   #pendingSegment: Segment | null = null;
   #lastBatchOrdinal = 0;
   #persistedMark: WriteSequenceNumber = 0;
   #pendingMark: WriteSequenceNumber = 0;
   #durableSnapshotIndex = 0;
   #compactThrough = 0;
-  /** The buffer that batches reuse, or null if each allocates its own. */
+  /** The encoding buffer shared by all batches. Null if each batch allocates its own. */
   #batchBuffer: ByteWriter | null;
   readonly #rules: LogRules;
   #recovery: Recovery;
@@ -194,8 +194,8 @@ export class Log extends Archivable {
   }
 
   /**
-   * Removes the oldest segments that have no entry above `throughIndex`, but never the last one. The log must have a
-   * durable snapshot record that covers `throughIndex`.
+   * Removes old segments whose entries are all at or below `throughIndex`. The newest segment is always kept. The log
+   * must have a durable snapshot record that covers `throughIndex`.
    */
   compact(throughIndex: number): void {
     assert(this.#state === 'open', 'only an open log compacts');
@@ -313,7 +313,10 @@ export class Log extends Archivable {
       this.#readNext();
   }
 
-  /** Truncates a torn tail and syncs the rest. If only the process crashed, valid data may not be durable yet. */
+  /**
+   * Truncates a torn tail and syncs the rest. The sync is needed because, after a process crash, valid data may still
+   * be only in the page cache.
+   */
   #repair(): void {
     const recovery = this.#recovery;
     if (!this.#tryOrFail(() => recovery.finish(0))) return;
@@ -396,8 +399,8 @@ export class Log extends Archivable {
   }
 
   /**
-   * Returns the buffer for the next batch. A buffer that the previous batch enlarged is replaced, to release the
-   * memory.
+   * Returns the buffer for the next batch. If the previous batch made the buffer grow, a new buffer is allocated to
+   * release that memory.
    */
   #reuseBuffer(): ByteWriter | null {
     if (this.#batchBuffer !== null && this.#batchBuffer.capacity > BATCH_BUFFER_BYTES)
@@ -437,7 +440,7 @@ export class Log extends Archivable {
     this.#removeOldest();
   }
 
-  /** Returns false, and fails the log, if the check throws. */
+  /** Runs `check`. If it throws, marks the log as failed and returns false. */
   #tryOrFail(check: () => void): boolean {
     try {
       check();

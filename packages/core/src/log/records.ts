@@ -6,7 +6,7 @@ import { Archivable, type Archive, bool, messages, sortedMap, string, varint } f
 import { acceptedCodec, entryCodec, readEntry, writeEntry } from '../consensus/entry-codec.ts';
 import type { Codec, LogRecord } from '../consensus/replica.ts';
 
-/** A replica's record, or the log's own record of a boot. */
+/** A record written by the replica, or a boot record, which the log itself writes at startup. */
 export type StoredRecord = LogRecord | { readonly type: 'boot'; readonly boot: number };
 
 /** A record's type tag is its position in this list, counted from 1. */
@@ -28,8 +28,7 @@ const RECORD_CODEC = messages<StoredRecord>(
   1,
 );
 
-// Writes a record. Entries, which are nearly all records, bypass the table-driven codec, which would take a third
-// longer.
+// Writes a record. Most records are entries, so entries get a fast path: the table-driven codec takes a third longer.
 
 export function writeRecord(writer: ByteWriter, record: StoredRecord): void {
   if (record.type !== 'entry') return RECORD_CODEC.encode(writer, record);
@@ -70,7 +69,7 @@ export class HardState extends Archivable {
   snapshotIndex = 0;
   snapshotTerm = 0;
   snapshotFile = '';
-  /** Whether the member may vote, because enough peers have recorded the ID of its data directory. */
+  /** Whether enough peers have recorded the ID of this member's data directory. Only then may the member vote. */
   isRegistered = false;
   /** The ID of each member's data directory, by member ID. */
   directories = new Map<number, number>();
@@ -109,7 +108,7 @@ export class HardState extends Archivable {
     return encodeToBytes((writer) => this.save(writer));
   }
 
-  /** These bytes are also the first batch of each segment, so their format cannot change. */
+  /** Serializes the hard state. Each segment stores the result as its first batch, so the format must not change. */
   archive(field: Archive): void {
     this.boot = field(varint, this.boot);
     this.term = field(varint, this.term);

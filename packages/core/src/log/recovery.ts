@@ -28,8 +28,8 @@ export interface Segment {
 export const SEGMENT = record<Segment>({ number: varint, sizeBytes: varint, lastIndex: varint });
 
 /**
- * What to do with the last segment before the log continues. `cut` truncates a torn tail at `offset`. `drop` removes a
- * segment whose first batch was incomplete at a crash.
+ * How to repair the last segment before writing resumes. `cut` truncates a torn tail at `offset`. `drop` removes the
+ * segment, because a crash left its first batch incomplete.
  */
 interface Repair {
   readonly type: 'none' | 'cut' | 'drop';
@@ -128,7 +128,7 @@ export class Recovery extends Archivable {
   }
 
   /**
-   * Handles bytes from `offset` on that are not a valid batch. They are a torn tail, unless they are known to have been
+   * Handles an invalid batch at `offset`. The bytes are treated as a torn tail, unless they are known to have been
    * durable.
    */
   #handleInvalidBytes(number: number, bytes: Uint8Array, offset: number, isLast: boolean): void {
@@ -227,9 +227,10 @@ export class Recovery extends Archivable {
   }
 
   /**
-   * Keeps the entries after a snapshot only if the log matches the snapshot's last entry (Raft §7). If the entry at
-   * `index` was removed with its segment, the log matches if the next entry's term is at least `term`: a leader of such
-   * a term had the committed entry at `index`, whereas an entry of an older term cannot follow that entry.
+   * Applies a snapshot record. Later entries are kept only if the log matches the snapshot's last entry (Raft §7).
+   * The entry at `index` may have been removed with its segment. In that case the log matches if the next entry's term
+   * is at least `term`. The leader of such a term must have had the committed entry at `index`. An entry with an older
+   * term cannot follow the committed entry.
    */
   #addSnapshot(index: number, term: number): void {
     const first = this.#entries[0];

@@ -40,18 +40,18 @@ interface Peer {
   /** Whether the peer has recorded the ID of this member's data directory. */
   bound: boolean;
   /**
-   * Whether the initial catch-up from the peer is complete. It covers everything that the peer held on learning of this
-   * member's directory and epoch.
+   * Whether the initial catch-up from the peer is complete. This member then has everything that the peer stored before
+   * the peer learned this member's directory ID and epoch.
    */
   fetched: boolean;
-  /** The peer's quorum participation at the time of that catch-up. */
+  /** The peer's quorum participation at the time of the initial catch-up. */
   fetchedAs: Participation;
   /** The peer's latest reported quorum participation. */
   joined: Participation;
   cursor: Cursor;
   /**
-   * The peer's last reported version vector. Null if it has reported none, or if its directory bindings differ from
-   * this member's.
+   * The peer's last reported version vector. Null if the peer has reported none, or if it disagrees with this member
+   * about some member's directory ID.
    */
   seen: VectorClock | null;
   /** When the last message arrived. */
@@ -60,8 +60,8 @@ interface Peer {
   lastCaughtUpUs: number;
   nextPullUs: number;
   /**
-   * A new directory that the peer announced, and the nonce that the peer must echo to prove that its `join` is not
-   * stale.
+   * A new directory ID that the peer has announced but not yet confirmed. The peer must echo the nonce `proof` to show
+   * that its `join` is not stale.
    */
   candidate: { readonly directory: number; readonly proof: number };
 }
@@ -72,10 +72,7 @@ const PEER = convertingCodec<Peer, [Omit<Peer, 'seen'>, VectorClock | null]>(
   ([peer, seen]) => ({ ...peer, seen }),
 );
 
-/**
- * Tombstones that every member has, and the version vector that all members must reach before the tombstones are
- * garbage-collected.
- */
+/** Tombstones that have reached every member. They are garbage-collected once all members reach `targetVector`. */
 interface PendingCollection {
   readonly targetVector: VectorClock;
   readonly tombstones: readonly CollectedTombstone[];
@@ -126,7 +123,8 @@ export class AntiEntropy extends Archivable {
           ...newPeer(),
           heardUs: now.monotonicUs,
         };
-        // Keep the cursor into the peer's feed only if this directory has already counted in quorums.
+        // Keep the cursor into the peer's feed only if this member has already taken part in quorums with its current
+        // data directory.
         return [
           id,
           { ...newPeer(), heardUs, lastCaughtUpUs, candidate, cursor: store.hasEverJoined ? cursor : FEED_START },
@@ -293,8 +291,9 @@ export class AntiEntropy extends Archivable {
   // ── directories ───────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Whether this member can recognize a stale version from the peer. A tombstone may have been collected before this
-   * member's directory existed, so the member must first catch up with the peer (zoo rule G13).
+   * Whether this member can recognize a stale version from the peer. A member with a new data directory cannot do so
+   * until it has caught up with the peer, because tombstones may have been collected before the directory existed (zoo
+   * rule G13).
    */
   canDetectStale(from: number): boolean {
     return this.#context.store.hasEverJoined || this.#peer(from).fetched;
@@ -368,7 +367,7 @@ export class AntiEntropy extends Archivable {
     if (this.#context.store.boundDirectory(from) !== 0) this.#pull(from, peer);
   }
 
-  /** Starts counting in quorums once this directory has every write acknowledged by its member or earlier voters. */
+  /** Starts voting once this member has all writes acknowledged by its earlier incarnations or earlier voters. */
   #maybeJoin(): void {
     const { store, rules, isChangingMembership, membership } = this.#context;
     if (store.countsInQuorum || this.#isJoining || isChangingMembership) return;
@@ -379,8 +378,8 @@ export class AntiEntropy extends Archivable {
   }
 
   /**
-   * Whether this directory has caught up from a set of voters that intersects every majority. SPEC.md explains why each
-   * of the three conditions suffices.
+   * Whether this member has caught up from enough voters to intersect every majority. SPEC.md explains why each of the
+   * three conditions suffices.
    */
   #hasFetchedEnough(): boolean {
     const { store, member, members, voters, peers, membership } = this.#context;
@@ -394,7 +393,7 @@ export class AntiEntropy extends Archivable {
       ids.filter((id) => participations.includes(getParticipation(id))).length;
     if (count(voters, ['now']) >= minBlockingSetSize(voters)) return true;
     const completeSources = count(before, ['now', 'before']);
-    // This member may have had an earlier directory, now lost, that counted in quorums in this epoch.
+    // This member may already have taken part in this epoch's quorums, with a data directory that has since been lost.
     const isReplaced = !store.hasEverJoined && voters.includes(member);
     const hasFetchedFromCurrentVoters =
       !isReplaced || count(voters, ['now', 'before', 'earlier']) >= minBlockingSetSize(voters);
@@ -433,9 +432,10 @@ export class AntiEntropy extends Archivable {
   }
 
   /**
-   * Garbage-collects tombstones in two phases (zoo rules G8, G13). Phase 1 waits until every member has the tombstone;
-   * from then on, nobody sends the versions that it replaced. Phase 2 waits until all members have seen every write
-   * that any member had seen at the end of phase 1; from then on, delayed messages with such versions have no effect.
+   * Garbage-collects tombstones in two phases (zoo rules G8, G13).
+   * Phase 1 waits until every member has the tombstone. After that, no member sends the deleted versions.
+   * Phase 2 merges all members' version vectors, and waits until every member has reached the merged vector. After
+   * that, a delayed message with a deleted version has no effect.
    */
   #collectGarbage(): void {
     const { store, rules } = this.#context;
@@ -468,9 +468,9 @@ export class AntiEntropy extends Archivable {
 }
 
 /**
- * Identifies the current numbering of this member's change feed. The boot number is not enough, because a log that lost
- * its tail yields the same boot number again. A peer would then resume at its old position, and treat versions that it
- * never received as seen.
+ * Identifies the current numbering of this member's change feed. The boot number alone is not enough, because it
+ * repeats if the log loses its tail. A peer would then resume at its old position, and skip versions that it never
+ * received.
  */
 function computeFeedId({ boot, startWallMs, store }: RegistersContext): number {
   return (

@@ -1,8 +1,9 @@
 /**
- * Finds differences between members that anti-entropy misses: weak (non-durable) versions, which version vectors do not
- * track, and versions that a damaged log has lost. Two members compare checksums of time ranges, and split the ranges
- * that differ until few versions are left (Meyer, "Range-based set reconciliation", 2023). Versions are partitioned by
- * timestamp rather than by key, because most differences are recent.
+ * Finds the differences between members that anti-entropy misses. There are two kinds: weak (non-durable) versions are
+ * not tracked by version vectors, and a damaged log may have lost versions.
+ * Two members compare checksums of time ranges. A range that differs is split until it holds only a few versions
+ * (Meyer, "Range-based set reconciliation", 2023). Versions are partitioned by timestamp rather than by key, because
+ * most differences are recent.
  */
 import { defined } from '../base/assert.ts';
 import { encodeToBytes } from '../base/bytes.ts';
@@ -16,7 +17,7 @@ import { COLLECTED_TOMBSTONE } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { compareTags, laterTag, PAGE_BYTES, sizeOfVersion, type Tag, type Version } from './version.ts';
 
-/** A range with at most this many versions is sent instead of divided. */
+/** A range with at most this many versions is not split further. Its versions are sent instead. */
 const MAX_LEAF_VERSIONS = 16;
 /** Number of parts into which a range is divided. */
 const FANOUT = 8;
@@ -26,7 +27,10 @@ export class Audit extends Archivable {
   readonly #onDurable: OnDurable;
   #nextAuditUs = 0;
   #peerIndex = 0;
-  /** For each local value, by key and tag, the peers that report it as deleted. Empty unless a log has lost data. */
+  /**
+   * The peers that have reported a local value as deleted, indexed by the value's key and tag. Empty unless a log has
+   * lost data.
+   */
   #deletionReporters = new Map<string, readonly number[]>();
 
   constructor(context: RegistersContext, onDurable: OnDurable) {
@@ -113,7 +117,7 @@ export class Audit extends Archivable {
     }
   }
 
-  /** Whether this is a durable value that was deleted here and whose tombstone has been collected. */
+  /** Whether this member has deleted the durable value `version` and already collected the tombstone. */
   #wasDeleted(version: Version): boolean {
     const { store, rules } = this.#context;
     const hasValue = version.siblings === null ? version.value !== null : version.siblings.values().length > 0;
@@ -157,8 +161,8 @@ export class Audit extends Archivable {
   }
 
   /**
-   * Whether a weak version from a peer may be stored. An old one may have been deleted here, so it is accepted only if
-   * the peer has collected tombstones at least as far as this member (zoo rule G13).
+   * Whether a weak version from a peer may be stored. An old version may already have been deleted here. It is accepted
+   * only if the peer's tombstone collection has progressed at least as far as this member's (zoo rule G13).
    */
   #mayAccept(version: Version, peerCollectedThrough: Tag | null): boolean {
     const { store, rules } = this.#context;

@@ -1,8 +1,8 @@
 /**
- * A client's causal context: a set of writes, and the time of the latest one. It travels between members as bytes, in
- * session tokens and in the contexts of sibling reads. The bytes may come back corrupted or forged, so their format and
- * size are validated. At worst, forged bytes can make a request wait, give a write a later tag, or change which
- * siblings it replaces.
+ * A client's causal context: the writes that it has seen, and the time of the latest one. Clients carry the encoded
+ * context from member to member, either as a session token or as the context returned by a sibling read.
+ * The bytes may come back corrupted or forged, so their format and size are validated. At worst, a forged context can
+ * make a request wait, give a write a later tag (timestamp), or change which siblings the write replaces.
  */
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
@@ -15,15 +15,18 @@ export interface CausalContext {
   /** The writes that the client has seen, as a version vector. */
   readonly dots: VectorClock;
   /**
-   * The timestamp of the latest write seen. The session's next write must get a later timestamp, which clocks alone
-   * cannot ensure because of skew between members.
+   * The timestamp of the latest write seen. The session's next write must get a later timestamp. Clocks alone cannot
+   * ensure this, because of skew between members.
    */
   readonly latest: HybridTime;
 }
 
 export const EMPTY_CAUSAL_CONTEXT: CausalContext = { dots: VectorClock.empty, latest: HYBRID_TIME_ZERO };
 
-/** Adds a version and its dependencies, which all have earlier times. */
+/**
+ * Adds a version and its dependencies to a context. The dependencies are older than the version, so they cannot affect
+ * `latest`.
+ */
 export function addToContext(seen: CausalContext, { dot, dependencies, tag }: Version): CausalContext {
   if (dot === null) return seen;
   const dots = seen.dots.merge(dependencies).merge(VectorClock.from([[dot.origin, dot.sequence]]));
@@ -89,8 +92,8 @@ export const MAX_CONTEXT_BYTES = 64 * 1_024;
 const CONTEXT = record({ format: varint, configuration: u32, key: u32, seen: CAUSAL_CONTEXT });
 
 /**
- * Encodes the context of a read. The client passes it to its next write, which then replaces exactly these siblings and
- * gets a later tag.
+ * Encodes the context of a sibling read. The client passes the context to its next write. That write replaces exactly
+ * the siblings that were read, and gets a later tag.
  */
 export function encodeContext(storeId: number, key: string, seen: CausalContext): Uint8Array {
   const context = { format: CONTEXT_FORMAT, configuration: storeId, key: crc32c(utf8(key)), seen };

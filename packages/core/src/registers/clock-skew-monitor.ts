@@ -11,7 +11,7 @@
 import { Archivable, type Archive, json, map, record, varint } from '../consensus/codecs.ts';
 import type { ClockReadings } from './effects.ts';
 
-/** Whether this member's wall clock is trusted for tags, or else the direction of its skew. */
+/** `trusted` if this member's wall clock may be used to timestamp writes. Otherwise the direction of its skew. */
 export type ClockState = 'trusted' | 'ahead' | 'behind';
 
 export interface ClockSkewOptions {
@@ -28,8 +28,8 @@ interface OffsetBounds {
 const MOMENT = record<ClockReadings>({ monotonicUs: varint, wallMs: varint });
 
 /**
- * Measures clock skew. Call `onRequestSent` when a request is sent. The request carries the current `wallMs`, which
- * `onResponse` uses to match the response to it.
+ * Measures clock skew. Call `onRequestSent` for each request. The response must echo the request's `wallMs`, so that
+ * `onResponse` can match the two.
  */
 export class ClockSkewMonitor extends Archivable {
   #options: ClockSkewOptions;
@@ -56,7 +56,10 @@ export class ClockSkewMonitor extends Archivable {
     if (this.#voters === null || this.#voters.includes(peer)) this.#probeSentAt.set(peer, now);
   }
 
-  /** Records a response: the peer's clock read `wallMs` while it handled the request sent at `requestWallMs`. */
+  /**
+   * Records a response. `requestWallMs` identifies the request, and `wallMs` is the peer's clock reading while handling
+   * it.
+   */
   onResponse(peer: number, requestWallMs: number, wallMs: number, now: ClockReadings): void {
     const sentAt = this.#probeSentAt.get(peer);
     if (sentAt?.wallMs !== requestWallMs) return;
@@ -76,7 +79,8 @@ export class ClockSkewMonitor extends Archivable {
   }
 
   /**
-   * Whether a majority, including this member, has been measured to be within the drift limit of this member's clock.
+   * Whether measurements show that a majority of clocks agree with this member's, within the drift limit. This member
+   * counts towards the majority.
    */
   isConfirmedAt(now: ClockReadings): boolean {
     const { majority, maxDriftMs } = this.#options;

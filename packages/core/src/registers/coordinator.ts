@@ -1,8 +1,8 @@
 /**
- * Coordinates client requests. The weaker levels are served locally. A strong request queries a quorum of the voters
- * and then writes to a quorum (ABD: Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems",
- * 1995). A strong read does read repair: it writes back until a majority agrees, because weaker writes may change the
- * same key (zoo rule G4).
+ * Coordinates client requests. Consistency levels below `strong` are served locally. A `strong` request queries a
+ * quorum, then writes to a quorum (ABD: Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing
+ * systems", 1995). A `strong` read performs read repair. It repeats the write-back until a majority agrees, because
+ * writes at weaker levels may change the key meanwhile (zoo rule G4).
  */
 import { assert, defined, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
@@ -40,7 +40,7 @@ import { dominatesOrEquals, laterTag, type Tag, type Version } from './version.t
 /** Operation IDs are never reused across boots, so a late reply cannot match a new operation. */
 const MAX_OPERATIONS_PER_BOOT = 2 ** 32;
 
-/** Call `onApplied` after every applied record, because requests may be waiting for its versions. */
+/** Call `onApplied` after applying each record, because requests may be waiting for the versions in it. */
 export class Coordinator extends Archivable {
   readonly #context: RegistersContext;
   readonly #antiEntropy: AntiEntropy;
@@ -135,7 +135,7 @@ export class Coordinator extends Archivable {
     for (const operation of this.#operations.values()) this.#abandon(operation, 'Failed');
   }
 
-  /** Retries the waiting requests, which the record just applied may have unblocked. */
+  /** Retries the waiting requests, in case the newly applied record has unblocked them. */
   onApplied(): void {
     for (const operation of this.#operations.values()) if (operation.stage === 'waiting') this.#start(operation);
   }
@@ -233,7 +233,7 @@ export class Coordinator extends Archivable {
     this.#context.respond(operation.id, { type: 'siblings', ...report, siblings: siblingValues(versions), context });
   }
 
-  /** Logs a version. `send` gets the write sequence number, so that its messages wait for durability (zoo rule G7). */
+  /** Logs a version. `send` must hold its messages until `writeSeq` is durable (zoo rule G7). */
   #log(operation: Operation, version: Version, send: (mark: number) => void): void {
     const { number, round } = operation;
     const record = { type: 'install', versions: [version], vector: null } as const;
@@ -365,7 +365,7 @@ export class Coordinator extends Archivable {
 
   // ── strong, second round: store a version at a majority ───────────────────────────────────────────────────
 
-  /** Returns the tag of the write that a request retries, or null if it is not a retry. */
+  /** If the request retries a write, returns the original write's tag. Otherwise returns null. */
   #tagToRetry(request: RegisterRequest): Tag | null {
     return this.#context.rules.keepsTag ? getRetryTag(request) : null;
   }
@@ -404,7 +404,7 @@ export class Coordinator extends Archivable {
     operation.round++;
     operation.replies = [];
     operation.isLogged = false;
-    // A strong read that returns a weak version makes it durable under the same tag.
+    // Before a `strong` read returns a weak version, it makes that version durable under the same tag.
     const version =
       candidate.dot === null ? this.#context.createVersion(candidate.key, candidate.tag, candidate.value) : candidate;
     operation.version = version;
@@ -423,9 +423,7 @@ export class Coordinator extends Archivable {
     this.#countStoreReplies(operation);
   }
 
-  /**
-   * A write completes when a majority has its version or a newer one. A read needs a majority with exactly its version.
-   */
+  /** A write needs its version or a newer one on a majority. A read needs exactly its version on a majority. */
   #countStoreReplies(operation: Operation): void {
     const { request, version, isLogged } = operation;
     const { rules, ownVote } = this.#context;
@@ -541,7 +539,7 @@ export class Coordinator extends Archivable {
     this.#context.respond(operation.id, rejectionOutcome(operation.request, code, reached));
   }
 
-  /** Drops the strong reads of single keys that a range has started. */
+  /** Drops the per-key reads that a `strong` range read has started. */
   #dropKeyReads({ number }: Operation): void {
     for (const other of this.#operations.values()) {
       if (other.parent === number) this.#operations.delete(other.number);
@@ -594,7 +592,7 @@ export class Coordinator extends Archivable {
   }
 }
 
-/** Returns when a strong request falls back to `degradeTo`. A write first waits until its local copy is durable. */
+/** Returns the time at which to fall back to `degradeTo`. A write cannot fall back until it is durable locally. */
 function degradeTimeUs({ degradeAtUs, request, stage, isLogged }: Operation): number {
   return request.type === 'write' && stage === 'storing' && !isLogged ? Number.POSITIVE_INFINITY : degradeAtUs;
 }

@@ -1,4 +1,7 @@
-/** The events that a replica receives and the effects that it emits. It performs no I/O itself. */
+/**
+ * The events that a replica receives and the effects that it emits. The replica performs no I/O itself. In both types,
+ * `mark` is the write sequence number of a log record.
+ */
 
 import type { Membership } from '../consensus/epochs.ts';
 import type { WriteSequenceNumber } from '../consensus/replica.ts';
@@ -9,23 +12,25 @@ import type { RegisterOutcome, RegisterRequest } from './request.ts';
 export interface ClockReadings {
   /** Monotonic time, which never decreases. Used for timeouts. */
   readonly monotonicUs: number;
-  /** Wall-clock time, which may jump. Used for tags, within the drift limit. */
+  /** Wall-clock time, which may jump. Used to timestamp writes, as long as the clock stays within the drift limit. */
   readonly wallMs: number;
 }
 
 export type RegisterEvent =
   /**
-   * `boot`: how many times the member has started on this data directory, including now. `records`: the contents of its
-   * log.
+   * Starts the replica. `boot` counts the member's starts on this data directory, including this one. `records` is the
+   * contents of its log.
    */
   | { readonly type: 'start'; readonly boot: number; readonly records: readonly RegisterRecord[] }
-  /** `directory`: the sender's data directory ID. `addressee`: the receiver's directory ID, as the sender knows it. */
+  /** A message has arrived from a peer. */
   | {
       readonly type: 'receive';
       readonly from: number;
       /** The sender's epoch. */
       readonly epoch: number;
+      /** The ID of the sender's data directory. */
       readonly directory: number;
+      /** The ID of the receiver's data directory, as far as the sender knows. */
       readonly addressee: number;
       readonly message: RegisterMessage;
     }
@@ -33,19 +38,20 @@ export type RegisterEvent =
   /** Cancels a request. The caller still gets a response, immediately. */
   | { readonly type: 'cancel'; readonly id: number }
   | { readonly type: 'tick' }
-  /** The cluster has committed a new membership. */
+  /** A membership change: the cluster has committed `membership`. */
   | { readonly type: 'move'; readonly membership: Membership }
   /** The log has failed permanently. Every request in flight fails as `NotApplied` or `Unknown`. */
   | { readonly type: 'failed' }
   | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber };
 
 export type RegisterEffect =
-  /** `addressee`: the only data directory that may process the message, or 0 for any. */
+  /** Sends a message to member `to`. */
   | {
       readonly type: 'send';
       readonly to: number;
       /** The sender's epoch. */
       readonly epoch: number;
+      /** The receiver processes the message only if its data directory has this ID. 0 matches any directory. */
       readonly addressee: number;
       readonly message: RegisterMessage;
       /** The write sequence number that must be durable before the message is sent. */
@@ -56,6 +62,7 @@ export type RegisterEffect =
       readonly type: 'answer';
       readonly id: number;
       readonly outcome: RegisterOutcome;
+      /** The write sequence number that must be durable before the response is sent. */
       readonly after: WriteSequenceNumber;
     };
 

@@ -1,6 +1,6 @@
 /**
- * The keys of a store in the order of their last change. Peers read it page by page to fetch the versions that they
- * missed, and a checkpoint reads it to write the whole store.
+ * The change feed: a store's keys in the order of their last change. Peers read the feed page by page to fetch the
+ * versions that they missed. Checkpoints use it to iterate over the whole store.
  */
 import { defined } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
@@ -18,7 +18,7 @@ export interface FeedPage {
   readonly isLast: boolean;
 }
 
-/** Number of stale positions, beyond one per key, that are tolerated before the feed is compacted. */
+/** The feed is compacted once it has more than `2 * keyCount + COMPACT_SLACK` positions. */
 const COMPACT_SLACK = 64;
 
 export class Feed extends Archivable {
@@ -65,7 +65,10 @@ export class Feed extends Archivable {
     this.#epoch++;
   }
 
-  /** Returns the versions at or after `from` that `seen` does not cover, up to about `limit` or `PAGE_BYTES`. */
+  /**
+   * Returns a page that starts at position `from`, skipping versions covered by `seen`. The page ends at about `limit`
+   * versions or `PAGE_BYTES`.
+   */
   page(from: number, seen: VectorClock, limit: number): FeedPage {
     const versions: Version[] = [];
     let sizeBytes = 0;
@@ -86,7 +89,10 @@ export class Feed extends Archivable {
   }
 }
 
-/** Returns a slot's versions, the causally visible ones first, because a peer can make those visible immediately. */
+/**
+ * Returns a slot's versions. Causally visible versions come first, because the receiving peer can expose them
+ * immediately.
+ */
 function slotVersions(slot: Slot | null): Version[] {
   if (slot === null) return [];
   const { newest, visible, siblings, visibleSiblings } = slot;
@@ -109,7 +115,7 @@ export interface CheckpointPiece {
   readonly held: readonly KeyState[];
 }
 
-/** Nominal cost of reading a feed position, which bounds the work for a piece whose positions are mostly stale. */
+/** Nominal cost of reading one feed position. It bounds the work per piece even if most positions are stale. */
 const POSITION_COST_BYTES = 8;
 
 /**
@@ -125,8 +131,9 @@ export class Checkpoint extends Archivable {
   #awaitingIndex = 0;
   /** The old contents of keys that changed before the checkpoint read them. */
   #preimages: KeyState[] = [];
-  /** The next position to read, and the position where the feed ended when the checkpoint started. */
+  /** The next feed position to read. */
   #position = 0;
+  /** The length of the feed when the checkpoint started. */
   #end: number;
 
   constructor(metadata: StoreMetadata | null, awaitingDependencies: readonly Version[], end: number) {

@@ -58,9 +58,9 @@ const MAX_EPOCHS = 2 ** 16;
 const CHECKPOINT = record({ at: varint, count: varint });
 
 /**
- * Runs one member's registers without a server. Call `start`, then `request` and `turn`. Each response is passed to
- * `onAnswer` with its request's id. `options.directory` is a random ID that the caller generates once and stores in the
- * data directory.
+ * Runs one member's registers without a server. Call `start` once. Then queue requests with `request`, and call `turn`
+ * to process them. Each response is passed to `onAnswer` with its request's id. `options.directory` is a random ID that
+ * the caller generates once and stores in the data directory.
  */
 export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Request> {
   readonly #options: RegistersHostOptions;
@@ -86,7 +86,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     this.inbox.push({ type: 'cancel', id });
   }
 
-  /** Passes a committed membership to the replica. A membership that it already knows is ignored. */
+  /** Notifies the replica of a committed membership change. Duplicate notifications are ignored. */
   move(membership: Membership): void {
     this.inbox.push({ type: 'move', membership });
   }
@@ -126,7 +126,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     return this.#replica.digest();
   }
 
-  /** Returns the highest known tag that the key has or had at this member. */
+  /** Returns the highest tag (version timestamp) that this member has seen for the key. */
   highestTag(key: string): Tag | null {
     return this.#replica.highestTag(key);
   }
@@ -242,10 +242,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
 export interface CheckpointOptions {
   /** Minimum growth of the log before a new checkpoint starts. Default: 16 MiB. */
   readonly growthBytesMin?: number;
-  /**
-   * Approximate size of a piece of a checkpoint. Each iteration writes one piece together with its other records.
-   * Default: 256 KiB.
-   */
+  /** A checkpoint is written in pieces of about this size, one piece per batch of log records. Default: 256 KiB. */
   readonly pieceBytes?: number;
 }
 
@@ -253,9 +250,9 @@ const DEFAULT_MIN_GROWTH_BYTES = 16 * 1_024 * 1_024;
 const DEFAULT_PIECE_BYTES = 256 * 1_024;
 
 /**
- * Schedules a checkpoint when the log has grown by the size of the previous checkpoint, and by at least
- * `growthBytesMin`. So checkpoints at most double the bytes written, and recovery reads at most about twice the state,
- * or the state plus `growthBytesMin`.
+ * Schedules a checkpoint once the log has grown by `max(previous checkpoint size, growthBytesMin)`. Checkpoints
+ * therefore at most double the bytes written. Recovery reads at most about `state size + max(state size,
+ * growthBytesMin)`.
  */
 class CheckpointScheduler extends Archivable {
   readonly pieceBytes: number;
@@ -266,7 +263,7 @@ class CheckpointScheduler extends Archivable {
   #growthBytes = 0;
   /** Bytes written so far for the checkpoint in progress. */
   #inProgressBytes = 0;
-  /** Bytes logged after the position that the checkpoint in progress covers. */
+  /** Bytes of log records that are too recent to be part of the checkpoint in progress. */
   #bytesSinceCheckpointStart = 0;
 
   constructor({ growthBytesMin = DEFAULT_MIN_GROWTH_BYTES, pieceBytes = DEFAULT_PIECE_BYTES }: CheckpointOptions) {

@@ -37,9 +37,9 @@ export interface RangeSum extends TimeRange {
 }
 
 /**
- * The sender's quorum participation: it counts in the current epoch (`now`), last counted in the previous epoch
- * (`before`), last counted in an older epoch (`earlier`), or has never counted (`never`). On the wire, `never` and
- * `now` match the boolean sent by releases with fixed membership.
+ * The last membership epoch in which the sender counted towards quorums: the current epoch (`now`), the previous one
+ * (`before`), an older one (`earlier`), or none (`never`). Releases with fixed membership sent a boolean here, so
+ * `never` and `now` are encoded like false and true.
  */
 const PARTICIPATIONS = ['never', 'now', 'before', 'earlier'] as const;
 export type Participation = (typeof PARTICIPATIONS)[number];
@@ -51,8 +51,8 @@ export type RegisterMessage =
    */
   | { readonly type: 'join'; readonly initial: number; readonly proof: number }
   /**
-   * Challenges the receiver to resend its `join` with this nonce, because the sender has a different directory on
-   * record for it.
+   * Asks the receiver to resend its `join` with the nonce `proof`. Sent if the `join` named a different data directory
+   * from the one on record.
    */
   | { readonly type: 'prove'; readonly proof: number }
   | { readonly type: 'bound'; readonly joined: Participation }
@@ -70,7 +70,7 @@ export type RegisterMessage =
       /** The data directory ID of each member, as the sender knows it. */
       readonly bindings: readonly number[];
     }
-  /** Requests a page with the newest version of each key greater than `after`. */
+  /** Requests the next page of keys after the key `after`, each with its newest version. */
   | {
       readonly type: 'list';
       readonly operation: number;
@@ -93,7 +93,7 @@ export type RegisterMessage =
       readonly type: 'stored';
       readonly operation: number;
       readonly round: number;
-      /** The newest durable version, if it is newer than the one to store. */
+      /** The sender's newest durable version. Null unless it is newer than the version in the `store` request. */
       readonly newer: Version | null;
       /** Whether the sender counts in the current epoch's quorums. */
       readonly votes: boolean;
@@ -131,8 +131,8 @@ export type RegisterMessage =
     }
   | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeSum[] }
   /**
-   * All versions in a range whose checksums differ. If `wants` is set, the receiver responds with any newer versions
-   * that it has.
+   * Sent when the checksums of a range differ. Contains all of the sender's versions in that range. If `wants` is set,
+   * the receiver responds with any newer versions that it has.
    */
   | {
       readonly type: 'repair';
@@ -141,7 +141,7 @@ export type RegisterMessage =
       readonly wants: boolean;
       readonly versions: readonly Version[];
     }
-  /** Response to a `repair` that contained a deleted value whose tombstone this sender has collected. */
+  /** A response to `repair`: the sender has deleted this value, and has already collected its tombstone. */
   | { readonly type: 'deleted'; readonly key: string; readonly tag: Tag };
 
 export const REGISTER_MESSAGE_TYPES = [

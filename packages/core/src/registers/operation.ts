@@ -12,28 +12,29 @@ const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const
  *   waiting ──caught up with session token───► asking ──a majority of tags──► storing ──a majority agrees──► answered
  *      └──── eventual, causal ───────────────► logging ──durable here──► answered
  *
- * A strong range queries page by page. It is `gathering` while some keys of the page are read by separate strong reads.
+ * A `strong` range read proceeds page by page. In `gathering`, it waits for separate reads of the disputed keys.
  */
 export type Stage = (typeof STAGES)[number];
 
 export interface Reply {
   readonly member: number;
+  /** The ID of the replying member's data directory. */
   readonly directory: number;
   readonly countsInQuorum: boolean;
   /** The data directory ID of each member, as known to the replying member. */
   readonly bindings: readonly number[];
   /**
-   * After a query: the member's newest version. After a store: a newer version that the member has, or null if it has
-   * none.
+   * In a reply to `query`: the member's newest version. In a reply to `store`: the member's own version if that is
+   * newer, otherwise null.
    */
   readonly version: Version | null;
-  /** After a query: the tag that a new write must exceed. */
+  /** In a reply to `query`: the tag that a new write must exceed. */
   readonly floor: Tag | null;
-  /** The member's page of a range. */
+  /** In a reply to `list`: one page of keys. */
   readonly page: KeyPage | null;
 }
 
-/** The state of a strong range in progress. */
+/** The progress of a range read at the `strong` consistency level. */
 export interface RangeScan {
   /** The last key read so far, or null at the start. */
   afterKey: string | null;
@@ -67,7 +68,10 @@ export interface Operation {
   /** Whether this member's own copy is durable. */
   isLogged: boolean;
   replies: Reply[];
-  /** Whether the request has had to wait for its session token, so that the wait is counted only once. */
+  /**
+   * Whether the request has waited for this member to catch up with its session token. Prevents counting the wait
+   * twice.
+   */
   hasWaited: boolean;
   rangeScan: RangeScan | null;
 }
@@ -114,8 +118,8 @@ export const OPERATION = record<Operation>({
 });
 
 /**
- * Returns the replies that count towards a quorum. A reply does not count if the local bindings or another reply show
- * that its directory has been replaced (zoo rule G6).
+ * Returns the replies that count towards a quorum. A reply is excluded if its sender's data directory has since been
+ * replaced, according to this member or to any other reply (zoo rule G6).
  */
 export function countableReplies(context: RegistersContext, { replies }: Operation): readonly Reply[] {
   const { rules, members, voters } = context;

@@ -4,13 +4,16 @@ import type { InitialData } from './record.ts';
 import type { RegisterRules } from './rules.ts';
 
 export interface RegisterTiming {
-  /** Interval between two anti-entropy rounds with the same peer. */
+  /** The anti-entropy interval: how often this member exchanges missed writes with each peer. */
   readonly exchangeUs: number;
   /** Timeout after which an unanswered request or an unacknowledged write is retransmitted. */
   readonly retryUs: number;
-  /** Time between two audits. Each audit compares this member with the next peer. */
+  /**
+   * The interval between audits. An audit compares checksums of this member's data with one peer's, in round-robin
+   * order.
+   */
   readonly auditUs: number;
-  /** Time without messages after which a peer is suspected to be down. */
+  /** The suspicion timeout. A peer that has been silent for this long is considered away (down). */
   readonly awayUs: number;
 }
 
@@ -25,9 +28,10 @@ export const REGISTER_TIMING: RegisterTiming = {
 export interface Bucket {
   readonly prefix: string;
   /**
-   * The bucket's policy. `strong`: weaker writes are rejected, so strong reads see every acknowledged write.
-   * `siblings`: all concurrent values of a key are kept, and only sibling requests are served. The set of keys that
-   * keep siblings is fixed when the store is created, and must be the same on all members.
+   * Which requests the bucket admits.
+   * `strong`: writes at weaker levels are rejected, so `strong` reads see every acknowledged write.
+   * `siblings`: a key keeps all its concurrent values, and must be accessed with `readSiblings` and `writeSibling`. The
+   * `siblings` buckets are fixed when the store is created, and must be the same on all members.
    */
   readonly admits: 'any' | 'strong' | 'siblings';
 }
@@ -35,14 +39,18 @@ export interface Bucket {
 export interface RegisterLimits {
   /** Maximum number of requests in progress at one member. */
   readonly requests: number;
-  /** Maximum number of hints (unacknowledged writes) kept for one peer. The peer gets any others by anti-entropy. */
+  /**
+   * Maximum number of hints (unacknowledged writes) kept for one peer. Anti-entropy delivers the writes beyond this
+   * limit.
+   */
   readonly hints: number;
   /** Maximum number of versions in one anti-entropy message. */
   readonly pageVersions: number;
-  /** Maximum number of keys in one message of a strong range. */
+  /** Maximum number of keys in one page of a range read at the `strong` level. */
   readonly pageKeys: number;
   /**
-   * Maximum number of rounds of a strong read that keeps finding newer versions; after that it fails with `Contended`.
+   * Maximum number of rounds per `strong` read. The read starts another round whenever it finds a newer version, and
+   * fails with `Contended` at this limit.
    */
   readonly rounds: number;
   /** Maximum number of concurrent values of one key at one member. Further writes must replace some of them. */
@@ -96,8 +104,8 @@ export function majoritySize({ length }: readonly number[]): number {
 }
 
 /**
- * Returns the store id: a checksum of the initial members and the sibling buckets. Messages, tokens and contexts with
- * another id are rejected.
+ * Computes a checksum of the store's fixed configuration: its initial members and its `siblings` buckets. The checksum
+ * serves as the store ID. Messages, tokens and contexts with a different ID are rejected.
  */
 export function configurationId(initialMembers: readonly number[], buckets: readonly Bucket[] = []): number {
   const siblingBuckets = buckets.filter(({ admits }) => admits === 'siblings');

@@ -88,7 +88,7 @@ export function mergePages(
   return { lastCoveredKey, agreed, disputed };
 }
 
-// ── strong ranges ─────────────────────────────────────────────────────────────────────────────────────────
+// ── strong range reads ────────────────────────────────────────────────────────────────────────────────────
 
 type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 
@@ -108,8 +108,9 @@ export interface CoordinatorCallbacks {
 }
 
 /**
- * Serves strong ranges, page by page. A key on which a majority agrees is returned directly; every other key gets its
- * own strong read. The next page is requested when all keys of the current page have been read.
+ * Serves range reads at the `strong` consistency level, page by page. If a majority agrees on a key's version, that
+ * version is returned directly. Every other key gets its own quorum read. The next page is requested once all keys of
+ * the current page have been read.
  */
 export class StrongRanges {
   readonly #context: RegistersContext;
@@ -176,5 +177,5 @@ export class StrongRanges {
 }
 
 function requireScan({ rangeScan }: Operation): RangeScan {
-  return defined(rangeScan ?? undefined, 'a strong range has a scan in progress');
+  return defined(rangeScan ?? undefined, 'a strong range read has a scan in progress');
 }

@@ -29,17 +29,19 @@ export type RegisterRecord =
   /** `member` now uses this data directory. Its previous directory is permanently retired. */
   | { readonly type: 'bind'; readonly member: number; readonly directory: number }
   /**
-   * This directory has fetched every write that its member may have acknowledged, and now counts in quorums.
-   * `collected`: the highest tag of the tombstones that the peers had collected by then.
+   * This member has caught up and now counts towards quorums. It has fetched every write that it may have acknowledged
+   * with an earlier data directory. `collected` is the highest tombstone tag that the peers had garbage-collected by
+   * then.
    */
   | { readonly type: 'joined'; readonly collected: Tag | null }
   /** Garbage-collects tombstones. */
   | { readonly type: 'collect'; readonly tombstones: readonly CollectedTombstone[] }
-  /** A new membership. This directory counts in the new quorums only after another `joined` record. */
+  /** A membership change. This member counts towards the new quorums only after another `joined` record. */
   | { readonly type: 'move'; readonly membership: Membership }
   /**
-   * A piece of a checkpoint: the store as of log entry `at`. The first piece has the metadata (`standing`). `uncovered`
-   * lists versions that still wait for their causal dependencies, and `held` the state of each key.
+   * One piece of a checkpoint, which captures the store as of log entry `at`. `standing` is the store's metadata, set
+   * only in the first piece. `uncovered` lists the versions that are still waiting for their causal dependencies.
+   * `held` contains the state of each key.
    */
   | {
       readonly type: 'checkpoint';
@@ -58,9 +60,9 @@ export interface CollectedTombstone {
 export interface StoreMetadata {
   /** The version vector of causally visible versions: those whose predecessors and dependencies have all arrived. */
   vector: VectorClock;
-  /** The current data directory of each member. */
+  /** The ID of each member's current data directory. */
   readonly bindings: Map<number, number>;
-  /** Data directories that have been replaced. */
+  /** The IDs of data directories that have been replaced. */
   readonly gone: Set<number>;
   /** The id and keys of the initial data. The id is 0 if there is no initial data. */
   initial: { readonly id: number; readonly keys: ReadonlySet<string> };
@@ -68,7 +70,7 @@ export interface StoreMetadata {
   collectedThrough: Tag | null;
   /** The current membership, or null while it is still the initial one. */
   membership: Membership | null;
-  /** The last epoch in which this directory counted in quorums, or null if it never has. */
+  /** The last epoch in which this member counted towards quorums. Null if it never has with this data directory. */
   joinedIn: number | null;
 }
 
@@ -77,7 +79,7 @@ export interface StoreMetadata {
 export interface KeyState {
   /** The version with the highest tag; null if the key keeps siblings. */
   readonly newest: Version | null;
-  /** The newest version whose dependencies have arrived, which causal reads return. */
+  /** The version that causal reads return: the newest one whose dependencies have arrived. */
   readonly visible: Version | null;
   /** The versions that no other version subsumes, if the key keeps siblings. */
   readonly siblings: Siblings;
@@ -102,7 +104,10 @@ export function findKey({ newest, visible, siblings, visibleSiblings }: KeyState
   return (newest ?? visible ?? siblings[0] ?? visibleSiblings[0])?.key ?? null;
 }
 
-/** Interns a version: returns the element of `versions` with the same dot, if any, so that `===` works on versions. */
+/**
+ * Returns the element of `versions` that has the same dot (write ID) as `version`, or else `version` itself. This lets
+ * callers compare versions with `===`.
+ */
 export function internVersion(versions: readonly (Version | null)[], version: Version): Version {
   return versions.find((other) => other !== null && formatDot(other) === formatDot(version)) ?? version;
 }
@@ -141,7 +146,7 @@ export const KEY_STATE: Codec<KeyState> = {
   },
 };
 
-// ── record encoding ──── ──────────────────────────────────────────────────────────────────────────────────
+// ── record encoding ───────────────────────────────────────────────────────────────────────────────────────
 
 /** Values of the metadata's last field. Releases with fixed membership know only the first two. */
 const NEVER_JOINED = 0;
@@ -217,10 +222,13 @@ export function decodeRegisterRecord(bytes: Uint8Array): RegisterRecord {
 
 // ── initial data ──────────────────────────────────────────────────────────────────────────────────────────
 
-/** Initial values by key. Every new data directory of every member must be given the same ones. */
+/** Initial values by key. Every member must be given the same values whenever it starts with a new data directory. */
 export type InitialData = ReadonlyMap<string, Uint8Array>;
 
-/** The initial data is limited because it is a single log record and its keys' tombstones are never collected. */
+/**
+ * The initial data is limited in size for two reasons: it must fit in one log record, and tombstones of its keys are
+ * never collected.
+ */
 export const MAX_INITIAL_KEYS = 10_000;
 export const MAX_INITIAL_BYTES = 4 * 1_024 * 1_024;
 

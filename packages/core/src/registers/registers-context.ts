@@ -84,8 +84,9 @@ const PENDING = record<PendingRecord>({ mark: varint, record: REGISTER_RECORD, c
 
 export class RegistersContext extends Archivable {
   readonly member: number;
+  /** The ID of this member's data directory. */
   readonly directory: number;
-  /** This member and its data directory, as named in dots (write IDs). */
+  /** Identifies this member and its data directory in write IDs (dots). */
   readonly origin: string;
   readonly timing: RegisterTiming;
   readonly limits: RegisterLimits;
@@ -99,7 +100,7 @@ export class RegistersContext extends Archivable {
   /** The other members, in ascending order. */
   #peers: readonly number[] = [];
   #storeId = 0;
-  /** The newest epoch whose record this member has logged, durable or not. */
+  /** The newest membership epoch written to the log. Its record may not be durable yet. */
   #loggedEpoch = 0;
   readonly #initialRecord: InitialRecord | null;
   readonly #buckets: readonly Bucket[];
@@ -112,7 +113,7 @@ export class RegistersContext extends Archivable {
   #lastWriteSequence: WriteSequenceNumber = 0;
   #pendingRecords: PendingRecord[] = [];
   #lastDotSequence = 0;
-  /** For each key with a version that is not durable yet, the latest tag time issued. */
+  /** The latest timestamp issued for each key. An entry is removed once its version is durable. */
   #issuedTimes = new Map<string, HybridTime>();
 
   constructor(options: RegistersOptions, outbox: RegisterOutbox) {
@@ -153,7 +154,7 @@ export class RegistersContext extends Archivable {
     return this.membership.voters;
   }
 
-  /** Whether this data directory counts in the current epoch's quorums. */
+  /** Whether this member counts towards quorums in the current membership epoch. */
   get countsInQuorum(): boolean {
     return this.store.countsInQuorum || !this.rules.joinsFirst;
   }
@@ -206,7 +207,8 @@ export class RegistersContext extends Archivable {
   }
 
   /**
-   * Recovers from the log. Initial data is applied before it is durable, because a restart recreates it identically.
+   * Recovers from the log. Initial data can safely be applied before it is durable, because a restart would recreate
+   * the same data.
    */
   start(boot: number, records: readonly RegisterRecord[], onDurable: OnDurable): void {
     this.boot = boot;
@@ -230,8 +232,8 @@ export class RegistersContext extends Archivable {
   }
 
   /**
-   * Sends a message once the write sequence number `requiredMark` is durable. The message is addressed to the peer's
-   * current data directory, so that a later incarnation of the peer ignores it.
+   * Sends a message once the log is durable up to write sequence number `requiredSeq`. The message is addressed to the
+   * peer's current data directory ID, so that a later incarnation of the peer ignores it.
    */
   send(
     to: number,
@@ -284,7 +286,7 @@ export class RegistersContext extends Archivable {
     }
   }
 
-  /** Creates a version with the next dot of this member. It must be logged before it is used. */
+  /** Creates a version with this member's next dot. The version must be logged before it is used. */
   createVersion(key: string, tag: Tag, value: Uint8Array | null, dependencies = VectorClock.empty): Version {
     const dot = { origin: this.origin, sequence: ++this.#lastDotSequence };
     return { key, tag, dot, dependencies, value, siblings: null };
@@ -308,9 +310,9 @@ export class RegistersContext extends Archivable {
   }
 
   /**
-   * Returns a tag above `dependencyTime`, `floor` and every locally known tag of the key, or null if the clock is untrusted. If
-   * `floor` comes from a majority, an untrusted clock does not matter, because the floor's successor is a correct tag
-   * (zoo rule G14).
+   * Returns a tag (version timestamp) that is later than `dependencyTime`, `floor` and every locally known tag of the
+   * key. Returns null if the clock is untrusted, unless `floor` comes from a majority. In that case the successor of
+   * `floor` is a correct tag, so no clock is needed (zoo rule G14).
    */
   newTag(key: string, dependencyTime: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
     const highestTag = this.rules.compare(floor, this.store.tagFloor(key)) >= 0 ? floor : this.store.tagFloor(key);

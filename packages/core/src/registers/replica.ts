@@ -29,7 +29,7 @@ export interface RegistersStatus {
   readonly voting: readonly number[];
   /** Whether this member counts in quorums. */
   readonly joined: boolean;
-  /** Whether every peer knows this data directory. */
+  /** Whether every peer has recorded the ID of this member's data directory. */
   readonly bound: boolean;
   /** Number of keys, including those with only a tombstone. */
   readonly records: number;
@@ -46,7 +46,8 @@ export interface RegistersStatus {
   readonly underway: number;
   readonly stalenessMs: number | null;
   /**
-   * `ahead` or `behind` if the wall clock differs from a majority's by more than the limit. Tags then do not use it.
+   * `ahead` or `behind` if this member's wall clock differs from a majority of clocks by more than the drift limit. The
+   * clock is then not used to timestamp writes.
    */
   readonly clock: ClockState;
   /** Members suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
@@ -113,7 +114,7 @@ export class Registers extends Archivable {
     }
   }
 
-  /** Returns when the replica needs the next tick, by the monotonic clock. */
+  /** Returns the monotonic time at which the replica needs its next tick. */
   deadlineUs(): number {
     if (!this.#isStarted) return Number.POSITIVE_INFINITY;
     return Math.min(this.#antiEntropy.deadlineUs(), this.#coordinator.deadlineUs(), this.#audit.deadlineUs());
@@ -146,7 +147,7 @@ export class Registers extends Archivable {
     };
   }
 
-  /** Returns the highest known tag that the key has or had at this member. */
+  /** Returns the highest tag (version timestamp) that this member has seen for the key. */
   highestTag(key: string): Tag | null {
     const { store } = this.#context;
     // A deleted key may have had a later tombstone that has since been collected.
@@ -199,7 +200,7 @@ export class Registers extends Archivable {
     if (!peers.includes(from)) return;
     if (rules.knowsGoneDirectories && store.isRetired(directory)) return;
     if (message.type === 'join') return this.#antiEntropy.onJoin(from, directory, addressee, message);
-    // A peer can send its nonce before this member knows the peer's directory.
+    // Handle `prove` before the next check: it can arrive before this member knows the peer's directory ID.
     if (message.type === 'prove') return this.#antiEntropy.sendJoin(from, message.proof);
     if (rules.knowsGoneDirectories && store.boundDirectory(from) !== directory) return;
     const hasVersion = message.type === 'push' || message.type === 'store';

@@ -16,7 +16,7 @@ const MAX_TIMEOUT_US = 86_400_000_000;
 /** The options that every request has. */
 export interface RegisterRequestOptions {
   readonly level: Level;
-  /** The fallback level of a strong request if no majority responds, or null for no fallback. */
+  /** The level that a `strong` request falls back to if no majority responds. Null disables the fallback. */
   readonly degradeTo: Exclude<Level, 'strong'> | null;
   readonly timeoutUs: number;
   /** The session token. An empty token starts a session, and null means no session. */
@@ -24,8 +24,8 @@ export interface RegisterRequestOptions {
 }
 
 /**
- * The options of requests for keys with siblings. Such keys have no newest value, so the requests cannot be strong and
- * cannot degrade.
+ * Request options for keys that keep siblings (concurrent values). Such keys have no single newest value, so they
+ * support neither the `strong` level nor `degradeTo`.
  */
 export type SiblingRequestOptions = Omit<RegisterRequestOptions, 'level' | 'degradeTo'> & { readonly degradeTo: null };
 
@@ -39,8 +39,8 @@ export type RegisterRequest =
     })
   | (RegisterRequestOptions & { readonly type: 'read'; readonly key: string })
   /**
-   * Writes to a key that keeps siblings. A null `value` only deletes. `context` comes from a read and identifies the
-   * siblings to replace; an empty context replaces none.
+   * Writes to a key that keeps siblings. `context` comes from a read and identifies the siblings to replace; an empty
+   * context replaces none. A null `value` removes those siblings without adding one.
    */
   | (SiblingRequestOptions & {
       readonly type: 'writeSibling';
@@ -55,8 +55,8 @@ export type RegisterRequest =
       readonly key: string;
     })
   /**
-   * Reads all keys that start with `prefix`, in order. Each sibling is an entry, latest first. A strong range is
-   * linearizable per key, but is not a snapshot.
+   * Reads all keys that start with `prefix`, in order. A key with siblings yields one entry per sibling, latest first.
+   * At the `strong` level, the read is linearizable per key, but is not a snapshot.
    */
   | (RegisterRequestOptions & { readonly type: 'range'; readonly prefix: string; readonly limit: number });
 
@@ -67,8 +67,8 @@ export interface ServiceReport {
   /** The members that took part in the request. */
   readonly reached: readonly number[];
   /**
-   * The response reflects all writes older than this many milliseconds. 0 at level `strong`; null if this member has not caught up with
-   * every peer since it started.
+   * A staleness bound: the response reflects all writes older than this many milliseconds. It is 0 at the `strong`
+   * level. It is null until this member has caught up with every peer after starting.
    */
   readonly stalenessMs: number | null;
   /** The new session token, or null if the request had none. */
@@ -116,7 +116,9 @@ export type FailureCode =
 
 export type RegisterOutcome =
   | (ServiceReport & { readonly type: 'written'; readonly tag: Tag })
-  /** `value` is null if the key does not exist. `tag` is that of the version, or of the tombstone if there is one. */
+  /**
+   * `value` is null if the key does not exist. `tag` identifies the version that was read, which may be a tombstone.
+   */
   | (ServiceReport & { readonly type: 'read'; readonly tag: Tag | null; readonly value: Uint8Array | null })
   /** All concurrent values, latest first. A write with this `context` replaces them. */
   | (ServiceReport & { readonly type: 'siblings'; readonly siblings: readonly Sibling[]; readonly context: Uint8Array })

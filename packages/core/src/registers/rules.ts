@@ -1,6 +1,7 @@
 /**
- * The rules on which the registers' guarantees depend, each with the failure that it prevents. The zoo (the collection
- * of injected bugs) breaks one rule at a time to demonstrate that failure. Codes such as G1 refer to the zoo's README.
+ * The rules behind the registers' guarantees. Each rule's comment names the failure that it prevents. The zoo (the
+ * collection of injected bugs) breaks one rule at a time to demonstrate that failure. Codes such as G1 refer to the
+ * zoo's README.
  */
 import { compareTags, type Tag, type Version } from './version.ts';
 
@@ -23,8 +24,8 @@ export interface RegisterRules {
    */
   readonly countsHints: boolean;
   /**
-   * A new data directory counts in quorums only after it has fetched every write that its member may have acknowledged.
-   * Otherwise a quorum could miss those writes (G6).
+   * A member with a new data directory must first fetch every write that it may have acknowledged earlier. Only then
+   * does it count towards quorums. Otherwise a quorum could miss those writes (G6).
    */
   readonly joinsFirst: boolean;
   /**
@@ -50,15 +51,20 @@ export interface RegisterRules {
   /** A retried write keeps its tag. With a new tag it would undo later writes (G5). */
   readonly keepsTag: boolean;
   /**
-   * A read writes a version back to a majority before returning it. Otherwise the next read could return an older
-   * version (G2, S5).
+   * A read must store a version on a majority (write-back) before returning it. Otherwise the next read could return an
+   * older version (G2, S5).
    */
   readonly writesBack: boolean;
-  /** A range writes back too: each key on which no majority agrees gets its own strong read (G2, S5). */
+  /**
+   * Range reads also perform write-back. If no majority agrees on a key, that key gets its own `strong` read (G2, S5).
+   */
   readonly confirmsRanges: boolean;
   /** A write-back that finds a newer version restarts with that version, until a majority agrees (G4). */
   readonly confirms: boolean;
-  /** Pages are compared only up to the end of the shortest one. Keys beyond it are unknown, not absent. */
+  /**
+   * A range read compares the members' pages only up to the end of the shortest page. Keys beyond that point are
+   * unknown, not absent.
+   */
   readonly pagesEnd: boolean;
   /**
    * An unfinished write that some member may hold is reported as `Unknown`, because later reads may return it (G5, S3).
@@ -81,8 +87,8 @@ export interface RegisterRules {
   // ── the disk ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * A record is applied, and messages that depend on it are sent, only once it is durable. Otherwise its dots could be
-   * reused for other writes after a power cut (G7).
+   * A record must be durable before it is applied and before any dependent message is sent. Otherwise its dots (write
+   * IDs) could be reused for other writes after a power cut (G7).
    */
   readonly logsFirst: boolean;
   /**
@@ -126,11 +132,14 @@ export interface RegisterRules {
   /** A write replaces only the siblings that its client has seen. The others are concurrent and must stay (G9). */
   readonly replacesOnlySeen: boolean;
   /**
-   * A new dot (write ID) is also higher than the dots that are not durable yet. Otherwise two values would share a dot,
-   * and one would be lost (G6, G9).
+   * A new dot must exceed all earlier dots, including those that are not durable yet. Otherwise two values would share
+   * a dot, and one would be lost (G6, G9).
    */
   readonly givesDotsOnce: boolean;
-  /** Dots belong to a data directory. A wiped member would otherwise reuse the dots of its earlier values (G6). */
+  /**
+   * Each dot includes the ID of the writer's data directory. Otherwise a wiped member would reuse the dots of its
+   * earlier values (G6).
+   */
   readonly dotsOfIncarnation: boolean;
   /**
    * A key's dots keep increasing after its tombstone is collected. Otherwise an old context would cover the new value

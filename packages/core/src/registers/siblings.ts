@@ -87,7 +87,7 @@ export class SiblingWriter extends Archivable {
     this.#context = context;
   }
 
-  /** Whether the context can be genuine: it contains no local dot that has not been issued yet. */
+  /** Returns false if the context must be forged, because it contains a dot that this member has not yet issued. */
   isPlausible({ dots }: CausalContext): boolean {
     return dots.get(this.#replicaId) <= this.#context.lastDotSequence;
   }
@@ -108,7 +108,7 @@ export class SiblingWriter extends Archivable {
     return rules.dotsOfIncarnation ? origin : `${member}`;
   }
 
-  /** Returns a version, which must be logged before it is used, or the reason why nothing is written. */
+  /** Returns the new version, or a failure code. The version must be logged before it is used. */
   write({ key, value, replaces, seen }: SiblingWrite): Version | FailureCode {
     const { rules } = this.#context;
     const base = this.#baseVersions(key);
@@ -144,9 +144,9 @@ export class SiblingWriter extends Archivable {
   }
 
   /**
-   * Returns the versions on which a new version builds: the causally visible versions, and the version that is being
-   * logged. A peer exposes all of a version's values once it has that version's dependencies, so the new version may
-   * contain only values that are visible here.
+   * Returns the versions that a new version builds on: those that are causally visible, plus the one being logged.
+   * Other versions must be left out, because a peer exposes all values in a version as soon as it has the version's
+   * dependencies.
    */
   #baseVersions(key: string): Siblings {
     const visible = this.#context.store.siblings(key, true);
@@ -155,9 +155,10 @@ export class SiblingWriter extends Archivable {
   }
 
   /**
-   * Returns the dots that the new dot must exceed. If none of this member's values remains, tombstones with later dots
-   * may have been collected while old contexts and copies still refer to them. In that case the new dot starts after
-   * the member's last sequence number, which no dot of the key can exceed.
+   * Returns the dots that the new dot must exceed.
+   * There is a special case if the key has no value left that this member wrote. Tombstones with later dots may then
+   * have been collected, although old contexts and copies still refer to those dots. To be safe, the new dot starts
+   * after the member's last sequence number, which is an upper bound for all its dots.
    */
   #dotFloor(remaining: SiblingSet, replaced: VectorClock): VectorClock {
     const { lastDotSequence, rules } = this.#context;

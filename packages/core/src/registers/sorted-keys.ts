@@ -16,7 +16,8 @@ export class SortedKeys {
     const position = lowerBound(chunk, key);
     chunk.splice(position, 0, key);
     if (chunk.length <= MAX_CHUNK_KEYS) return;
-    // After an insertion at the end only the new key moves, so that adding keys in order creates full chunks.
+    // Split the chunk in half. But if the key was added at the end, split off only that key, so that adding keys in
+    // order creates full chunks.
     this.#chunks.splice(index + 1, 0, chunk.splice(position === MAX_CHUNK_KEYS ? position : MAX_CHUNK_KEYS / 2));
   }
 

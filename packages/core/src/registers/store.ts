@@ -51,7 +51,7 @@ import {
 /** A summary of the state that must survive a restart. */
 export interface DurableSummary {
   readonly vector: VectorClock;
-  /** Whether this directory has ever counted in quorums. */
+  /** Whether this member has ever counted towards quorums with its current data directory. */
   readonly joined: boolean;
   readonly collectedThrough: Tag | null;
   /**
@@ -75,7 +75,7 @@ const SLOT: Codec<Slot> = {
   }),
 };
 
-/** The durable part changes only in `apply`, which gets the records in the log's order. */
+/** The durable state changes only in `apply`, which must be called in log order. */
 export class Store extends Archivable {
   readonly #rules: RegisterRules;
   readonly #slots = new Map<string, Slot>();
@@ -150,17 +150,17 @@ export class Store extends Archivable {
     return this.#metadata.membership?.epoch ?? 0;
   }
 
-  /** Whether this directory counts in the current epoch's quorums. */
+  /** Whether this member counts towards quorums in the current membership epoch. */
   get countsInQuorum(): boolean {
     return this.#metadata.joinedIn === this.#epoch;
   }
 
-  /** Whether this directory has ever counted in quorums. If not, it is new. */
+  /** Whether this member has ever counted towards quorums. False for a new data directory. */
   get hasEverJoined(): boolean {
     return this.#metadata.joinedIn !== null;
   }
 
-  /** The epoch in which this directory last counted in quorums, relative to the current epoch. */
+  /** The epoch in which this member last counted towards quorums, relative to the current epoch. */
   get participation(): Participation {
     if (this.#metadata.joinedIn === null) return 'never';
     if (this.countsInQuorum) return 'now';
@@ -212,7 +212,7 @@ export class Store extends Archivable {
     return latestTag(siblings) ?? this.newestVersion(key)?.tag ?? this.#metadata.collectedThrough;
   }
 
-  /** Whether this member knows a data directory, from a binding or from one of its writes. */
+  /** Whether this member knows a writer, either from its recorded directory ID or from one of its writes. */
   knowsOrigin(origin: string): boolean {
     if (this.#metadata.vector.get(origin) > 0) return true;
     const matchesOrigin = (member: number, directory: number) => formatOrigin(member, directory) === origin;
@@ -251,18 +251,18 @@ export class Store extends Archivable {
   }
 
   /**
-   * Whether a version is missing and no collected tombstone can explain its absence. It is then new even if its dot is
-   * known, because a member that lost its log's tail can reuse a dot. Always false for a new directory, which may not
-   * know yet what was collected.
+   * Whether a version is missing and is newer than every collected tombstone. Such a version is new even if its dot
+   * (write ID) is known: a member that lost its log's tail can reuse a dot. Always false before this member has joined,
+   * because it may not know yet what was collected.
    */
   #isCertainlyNew(version: Version): boolean {
     return this.hasEverJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#isMissing(version);
   }
 
   /**
-   * Whether the version was deleted and its tombstone collected, so that a message carrying it is stale. If the vector
-   * covers a version, the store has it or a newer one, unless the tombstone was collected. Weak versions have no dot:
-   * they are stale if the key has no durable version and their tag is at most `collectedThrough`.
+   * Whether the version was deleted and its tombstone collected. If so, any message that carries it is stale. A durable
+   * version was collected if the vector covers it, yet the store has neither it nor a newer one. A weak version has no
+   * dot. It counts as collected if the key has no durable version and `tag <= collectedThrough`.
    */
   wasCollected(version: Version): boolean {
     const { key, tag, dot } = version;
@@ -370,7 +370,7 @@ export class Store extends Archivable {
     this.#metadata.collectedThrough = laterTag(this.#metadata.collectedThrough, tag);
   }
 
-  /** Returns about `limit` versions that changed at or after the position `from` and that `seen` does not cover. */
+  /** Returns about `limit` versions from the change feed, starting at `from`. Skips those covered by `seen`. */
   page(from: number, seen: VectorClock, limit: number): FeedPage {
     return this.#feed.page(from, seen, limit);
   }
@@ -409,8 +409,8 @@ export class Store extends Archivable {
   }
 
   /**
-   * Advances the vector over each version that is next in its origin's sequence and whose dependencies are covered, and
-   * makes that version visible.
+   * Makes all causally ready versions visible, and advances the vector over them. A version is ready if it is next in
+   * its origin's sequence and its dependencies have arrived.
    */
   #advanceVector(): void {
     for (let hasAdvanced = this.#awaitingDependencies.size > 0; hasAdvanced; ) {
@@ -563,7 +563,7 @@ export class Store extends Archivable {
     }
   }
 
-  /** Returns the sequence number of the directory's last logged write. The next one must be higher. */
+  /** Returns the sequence number of this incarnation's last logged write. The next write needs a higher one. */
   lastSequence(member: number, incarnation: number): number {
     const origin = formatOrigin(member, incarnation);
     let last = this.#metadata.vector.get(origin);

@@ -30,7 +30,10 @@ export interface Tag {
   readonly member: number;
   /** The id of the member's data directory. A wiped member gets a new one (zoo rule G6). */
   readonly incarnation: number;
-  /** The boot count of that directory. Weak writes are not logged, so this keeps their tags unique across restarts. */
+  /**
+   * How many times the member has started on its data directory. Weak writes are not logged, so only this field keeps
+   * their tags unique across restarts.
+   */
   readonly boot: number;
 }
 
@@ -68,7 +71,7 @@ export function sizeOfVersion({ key, value, dependencies, siblings }: Version): 
   return sizeBytes;
 }
 
-/** Returns the id of a data directory in version vectors. */
+/** Returns the string that identifies a member's data directory in version vectors. */
 export function formatOrigin(member: number, incarnation: number): string {
   return `${member}#${incarnation}`;
 }
@@ -105,8 +108,8 @@ function hasSuccessor({ time }: Tag): boolean {
 }
 
 /**
- * Whether a client may supply this time in a token, a context or a retried write. Only the lower half of the time range
- * is allowed, so that successors never overflow.
+ * Whether a client may supply this timestamp in a token, a context or a retried write. Only the lower half of the
+ * timestamp range is allowed, so that incrementing a timestamp never overflows.
  */
 export function isAcceptableTime({ physicalMs }: HybridTime): boolean {
   return physicalMs < MAX_PHYSICAL_MS / 2;

@@ -1,7 +1,7 @@
 /**
- * An in-memory index of the changes that were evicted from `RecentChanges`, in revision order. With it, a resumed watch
- * over many keys reads only what has changed, instead of every version of its keys. The index holds no values, and is
- * empty after a restart.
+ * An in-memory index of the changes that were evicted from `RecentChanges`, in revision order. When a watch on many
+ * keys resumes, the index lets it read only what has changed, instead of every version of those keys. The index holds
+ * no values, and is empty after a restart.
  */
 import type { KeyRange } from '../bounds.ts';
 import { isWithin } from '../bounds.ts';
@@ -38,7 +38,9 @@ export class ChangeHistory {
     this.#subRevisions = new Uint32Array(changes);
   }
 
-  /** Appends all changes of revisions [from, through]. After a gap in the revisions, the older changes are dropped. */
+  /**
+   * Appends all changes in revisions [from, through]. If this would leave a gap, the older changes are dropped first.
+   */
   add(versions: readonly Version[], from: number, through: number): void {
     if (from !== this.#throughRevision + 1) this.#restart(from);
     for (const version of versions) this.#append(version);
@@ -67,7 +69,8 @@ export class ChangeHistory {
 
   /**
    * Scans the next `maxCount` changes up to revision `through`, and visits those within `keys`. Returns the sequence
-   * number at which to continue, `done` if there are no more, or `lost` if they have been evicted.
+   * number at which to continue. Returns `done` if no changes remain, and `lost` if the change at `sequence` has been
+   * evicted.
    */
   read(
     sequence: number,

@@ -1,4 +1,6 @@
-/** Locates a version in the store. Its value may be large and is read only when the event is sent. */
+/**
+ * A reference to a version in the store. The version's value may be large, so it is read only when the event is sent.
+ */
 export interface FoundChange {
   /** The key is `bytes` from `start` to `end`. A separate array for each key would take several times the memory. */
   readonly bytes: Uint8Array;
@@ -8,8 +10,8 @@ export interface FoundChange {
   /** The change's position within its revision. */
   readonly sub: number;
   /**
-   * The generation (a block of revisions, see past-key.ts) that holds the version. A version that was current when it
-   * was found may have been superseded since, and is then in this generation or a later one.
+   * The generation (a block of revisions, see past-key.ts) that holds the version. If the version was still current
+   * when the search found it, this is a lower bound: it may since have moved to this generation or a later one.
    */
   readonly generation: number;
 }
@@ -25,14 +27,14 @@ interface Block {
 }
 
 /**
- * The results of a search of the store for past changes. They arrive in any order, some of them twice, and several
- * watches read them in revision order. They are kept in blocks of revisions, each sorted when it is first read, so that
- * no single step takes long.
+ * The past changes that a search of the store has found. Changes are added in any order, possibly twice, but watches
+ * must read them in revision order. To avoid one long sort, the changes are grouped into blocks of revisions, and each
+ * block is sorted when it is first read.
  */
 export class FoundChanges {
   /** Blocks by their first revision. */
   readonly #blocks = new Map<number, Block>();
-  /** The first revisions of all blocks, sorted; null when that must be recomputed. */
+  /** The first revision of each block, in ascending order. Null if the array must be recomputed. */
   #sortedStarts: Float64Array | null = null;
   #size = 0;
   /** The buffer for new keys, which is filled up to `#writeOffset`. */

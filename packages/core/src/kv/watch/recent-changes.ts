@@ -24,7 +24,7 @@ export class RecentChanges {
     this.#onEvicted = onEvicted;
   }
 
-  /** The first revision from which all changes are available. */
+  /** The oldest revision whose changes are all still in the buffer. */
   get first(): number {
     return this.#firstRevision;
   }
@@ -37,8 +37,8 @@ export class RecentChanges {
   }
 
   /**
-   * Adds the changes of one revision. A very large revision is skipped because adding it is slow; watches find it by
-   * searching the store.
+   * Adds the changes of one revision. A very large revision is skipped, because adding it would be slow. Watches then
+   * have to scan the store for its changes.
    */
   addAll(versions: readonly Version[]): void {
     const last = versions.at(-1);
@@ -58,7 +58,7 @@ export class RecentChanges {
     this.#firstRevision = revision + 1;
   }
 
-  /** Yields the changes from `revision` on, which must not be before `first`. */
+  /** Yields the changes at or after `revision`. Requires `revision >= first`. */
   *since(revision: number): Generator<Version> {
     let low = 0;
     let high = this.#versions.length;

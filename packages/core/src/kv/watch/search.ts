@@ -1,5 +1,5 @@
 /**
- * Finds the changes of a range of keys in revisions that are no longer recent. If `ChangeHistory` covers them, the search
+ * Finds the older changes that a lagging watch has missed. If `ChangeHistory` covers them, the search
  * reads only the history. Otherwise it reads every version of these keys, because the store is ordered by key, not by time. It
  * works in small steps, and writes continue between them.
  *
@@ -45,8 +45,8 @@ export class Search {
   readers = 0;
 
   /**
-   * `historyCursor` is where these changes start in the history. It is null if the history lacks them, or scanning the
-   * store is faster.
+   * `historyCursor` is the position of the first requested change in the history. Pass null to scan the store instead,
+   * either because the history lacks the changes or because the scan is faster.
    */
   constructor(
     keys: KeyRange,
@@ -163,7 +163,7 @@ export class Search {
   }
 }
 
-/** Reads the version of a change that is not compacted. */
+/** Reads the version that `found` refers to. The version must not have been compacted. */
 export function loadVersion({ current, past }: VersionStores, found: FoundChange): Version {
   const { revision, sub, generation } = found;
   const key = found.bytes.subarray(found.start, found.end);

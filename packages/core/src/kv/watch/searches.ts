@@ -1,4 +1,7 @@
-/** The searches for older changes. Watches of the same keys share a search, so that each change is found only once. */
+/**
+ * Manages catch-up scans (`Search`), which find the older changes that a lagging watch has missed. Watches on the same
+ * keys share one scan, so that each change is looked up only once.
+ */
 import type { KeyRange } from '../bounds.ts';
 import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
@@ -8,8 +11,8 @@ import { VersionCache } from './version-cache.ts';
 import type { WatchedRange } from './watched-ranges.ts';
 
 /**
- * A watch joins an unfinished search only if the search starts at most this many revisions before the watch. Otherwise
- * truncation might drop the revisions that the watch needs.
+ * Maximum number of revisions between the start of an unfinished search and the start of a watch that joins it. With a
+ * larger gap, the search might be truncated before the revisions that the watch needs.
  */
 const MAX_JOIN_DISTANCE = 16_384;
 /**
@@ -32,15 +35,15 @@ export class Searches {
   /** The change history, or null if it is not enabled. */
   history: ChangeHistory | null = null;
 
-  /** `cacheLimits` bounds the cache through which watches share the versions that they load. */
+  /** `cacheLimits` bounds the cache of loaded versions, which all watches share. */
   constructor(limits: SearchLimits, cacheLimits: RecentLimits) {
     this.#limits = limits;
     this.#versionCache = new VersionCache(cacheLimits);
   }
 
   /**
-   * Returns a search, possibly shared with other watches, for the changes to this range from `fromRevision` on. The
-   * caller must release the search with `leave`.
+   * Returns a search that finds the changes to `range` at or after `fromRevision`. The search may be shared with other
+   * watches. The caller must release it with `leave`.
    */
   join(range: WatchedRange, fromRevision: number, throughRevision: number, stores: VersionStores): Search {
     for (const search of range.searches) {
@@ -103,8 +106,8 @@ export class Searches {
   }
 
   /**
-   * Appends evicted changes to the searches that end just before them. Otherwise a watch over many keys would never
-   * catch up with frequent writes: by the end of each search, more changes would have been evicted.
+   * Appends evicted changes to every search that ends at revision `from - 1`. Without this, a watch on many keys could
+   * never catch up under frequent writes: by the end of each search, more changes would have been evicted.
    */
   onEvicted(versions: readonly Version[], from: number, through: number): void {
     this.history?.add(versions, from, through);

@@ -9,7 +9,7 @@ import type { WatchedRange } from './watched-ranges.ts';
 
 export interface WatchOptions {
   readonly keys: KeyRange;
-  /** The first revision to report, which may be a future one. Default: the next. */
+  /** The first revision to report. It may be in the future. Default: the store's next revision. */
   readonly fromRevision?: number;
   /** Whether events contain the previous key-value pair. */
   readonly withPrevious?: boolean;
@@ -37,7 +37,7 @@ export interface ReadLimits {
   readonly events: number;
   /** Maximum size of the events' keys and values. */
   readonly sizeBytes: number;
-  /** Maximum number of versions that a search reads. */
+  /** Maximum number of versions to read while scanning the store for older changes. */
   readonly searched: number;
 }
 
@@ -50,8 +50,8 @@ export interface SharedEvents {
   /** The store's compacted revision, which determines whether previous key-value pairs are available. */
   readonly compacted: number;
   /**
-   * The store's revision at the time of the read. Null if the read hit a limit, in which case later changes do not
-   * affect it.
+   * The store's revision at the time of the read. Null if the read stopped at a limit, because the result then stays
+   * valid after later changes.
    */
   readonly revision: number | null;
   readonly events: readonly WatchEvent[];
@@ -119,7 +119,10 @@ export class Watch {
     return this.#isWaiting;
   }
 
-  /** Whether catching up will take several reads or a search. If so, the caller should serve other watches first. */
+  /**
+   * Whether catching up will take several reads or a scan of the store. If so, the caller should serve other watches
+   * first.
+   */
   get isBehind(): boolean {
     return this.#hasMore || this.#nextRevision < Math.min(this.#feed.recent.first, this.#feed.store().revision + 1);
   }
@@ -150,7 +153,10 @@ export class Watch {
     return { type: 'compacted', from: compacted };
   }
 
-  /** Wakes the watch, because one of its keys changed. No change up to `reportedRevision` concerns it. */
+  /**
+   * Wakes the watch after one of its keys has changed. The caller guarantees that the watch has no undelivered events
+   * up to `reportedRevision`.
+   */
   wake(reportedRevision: number): void {
     this.#isWaiting = false;
     this.range.waiting.delete(this);
@@ -171,7 +177,7 @@ export class Watch {
   #readPast(next: number): WatchBatch {
     const { recent, searches, limits } = this.#feed;
     const { stores } = this.#feed.store();
-    // The search may have been truncated before this watch's position, in which case another one is needed.
+    // If the search was truncated before this watch's position, the watch needs a new search.
     if (this.#search !== null && this.#search.through < next) this.#leaveSearch();
     this.#search ??= searches.join(this.range, next, recent.first - 1, stores);
     const search = this.#search;

@@ -1,22 +1,22 @@
 /**
- * The ranges of keys that are watched, as an interval tree: finding the ranges that contain a key takes about as long
- * as finding a key in a sorted list, however many other ranges there are.
- *
- * The tree is a treap (Seidel and Aragon, "Randomized search trees", 1996): ordered by the start of the ranges, and
- * balanced by a random priority for each node.
+ * An interval tree of the watched key ranges. Finding the ranges that contain a key costs about as much as a binary
+ * search.
+ * The tree is a treap (Seidel and Aragon, "Randomized search trees", 1996). Nodes are ordered by range start and
+ * balanced by random priorities.
  */
 import { compareBytes } from '../../base/bytes.ts';
 import type { KeyRange } from '../bounds.ts';
 import type { Search } from './search.ts';
 import type { Watch } from './watch.ts';
 
-/** The watches of one key range. A change notifies all of them, and they share searches for older changes. */
+/** The watches on one key range. All of them are notified of each change. */
 export interface WatchedRange {
   readonly keys: KeyRange;
   /** Number of watches of this range. */
   readonly watches: number;
-  /** The watches that have reported everything and wait for a change. */
+  /** The watches that have delivered all events and are waiting for a change. */
   readonly waiting: Set<Watch>;
+  /** Scans for older changes. Lagging watches share these scans to catch up. */
   readonly searches: Set<Search>;
 }
 
@@ -25,7 +25,7 @@ interface Node extends Omit<WatchedRange, 'watches'> {
   watches: number;
   left: Node | null;
   right: Node | null;
-  /** The highest end of all ranges in this subtree, or null if one of them has no end. */
+  /** The highest range end in this subtree, or null if some range is unbounded. */
   maxEnd: Uint8Array | null;
 }
 
@@ -113,7 +113,7 @@ function remove(root: Node | null, node: Node): Node | null {
   return updateMaxEnd(root);
 }
 
-/** Returns the trees of the ranges before `keys` and after them. */
+/** Splits a tree in two: the ranges that sort before `keys`, and the rest. */
 function split(root: Node | null, keys: KeyRange): [Node | null, Node | null] {
   if (root === null) return [null, null];
   if (compareRanges(root.keys, keys) < 0) {
@@ -126,7 +126,7 @@ function split(root: Node | null, keys: KeyRange): [Node | null, Node | null] {
   return [before, updateMaxEnd(root)];
 }
 
-/** All ranges of `before` must come before those of `after`. */
+/** Joins two trees. Every range in `before` must sort before every range in `after`. */
 function merge(before: Node | null, after: Node | null): Node | null {
   if (before === null || after === null) return before ?? after;
   if (before.priority > after.priority) {

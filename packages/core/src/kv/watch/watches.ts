@@ -19,11 +19,11 @@ export interface Watchable {
 }
 
 export interface WatchLimits {
-  /** How many recent changes are kept in memory. A reader that is further behind needs a search of the store. */
+  /** How many recent changes are kept in memory. A watch that lags further behind must scan the store. */
   readonly recent: RecentLimits;
   /** Limits for one call of `Watch.read`. */
   readonly piece: ReadLimits;
-  /** Limits on the number of changes that searches hold in memory. */
+  /** Limits on the number of changes that catch-up scans hold in memory. */
   readonly places: SearchLimits;
 }
 
@@ -33,14 +33,14 @@ export const WATCH_LIMITS: WatchLimits = {
   places: { all: 262_144, each: 250 },
 };
 
-/** The default history limits, which bound its memory at 13 MB. */
+/** The default limits of the change history. They cap its memory use at 13 MB. */
 const HISTORY_LIMITS: HistoryLimits = { changes: 262_144, keysBytes: 8 * 1024 * 1024 };
 
 /** Only tests replace these rules, to inject bugs. */
 export interface WatchRules {
   /**
-   * Whether revisions are missing from the recent changes, as happens after a peer's snapshot or a very large
-   * transaction.
+   * Whether revisions are missing from the recent changes. This happens after a peer's snapshot is installed, or after
+   * a very large transaction.
    */
   readonly hasGap: (firstRecent: number, seen: number) => boolean;
 }
@@ -101,8 +101,8 @@ export class Watches {
   }
 
   /**
-   * Opens a watch; the machine must have started. Call `read` first. After `read` has reported that there are no more
-   * events, `observe` calls `onNews` at the next change.
+   * Opens a watch. The state machine must have started. Call the watch's `read` until it reports no more events. From
+   * then on, `observe` calls `onNews` at the next change.
    */
   open(options: WatchOptions, onNews: () => void): Watch {
     if (this.#watches.size === 0) this.#seenRevision = this.#currentStore().revision;
@@ -111,7 +111,10 @@ export class Watches {
     return watch;
   }
 
-  /** Must be called after entries were applied or a snapshot was adopted. Does nothing without watches or a history. */
+  /**
+   * Must be called after entries are applied or a snapshot is adopted. Does nothing if there are no watches and no
+   * change history.
+   */
   observe(): void {
     if (this.#isIdle) return;
     const { revision } = this.#currentStore();

@@ -87,8 +87,9 @@ export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
 };
 
 /**
- * Returns the operations invoked in the first `length` events, each with the event range it spans. An operation still
- * open at that point is optional, but must agree with its eventual outcome.
+ * Returns the operations invoked in the first `length` events, each with the event range it spans. If an operation is
+ * still open at that point, a linearization may omit it. If it is included, it must produce the result that it later
+ * returned.
  */
 export function toSpans(events: readonly HistoryEvent[], length = events.length): OperationSpan[] {
   const spans: OperationSpan[] = [];
@@ -135,8 +136,8 @@ export interface OperationTemplate {
 }
 
 /**
- * Builds a history from an interleaving, in which each operation's number appears twice: for its invocation, and then
- * for its completion. Each operation has its own process.
+ * Builds a history from an interleaving. The interleaving lists each operation's number twice: first for the
+ * invocation, then for the completion. Each operation has its own process.
  */
 export function buildHistory(interleaving: readonly number[], templates: readonly OperationTemplate[]): HistoryEvent[] {
   const invokedProcesses = new Set<number>();

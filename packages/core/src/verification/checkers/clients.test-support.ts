@@ -23,8 +23,8 @@ interface InFlightOperation {
 const MEAN_ATTEMPTS = 12;
 
 /**
- * Functions that get unique arguments, so that results reveal their order. With few distinct values, hardly any order
- * could be ruled out.
+ * These operations get unique arguments, so that later results reveal the order in which they ran. With few distinct
+ * values, a checker could hardly rule out any order.
  */
 const UNIQUE_ARGUMENT_FUNCTIONS: readonly string[] = ['enqueue', 'append'];
 

@@ -38,8 +38,8 @@ export interface Operation {
   readonly processName?: string;
   readonly outcome: Outcome;
   /**
-   * The value that a `read` returned. For other functions, the value of the `ok`, or that of the invocation if the `ok`
-   * has none.
+   * For a `read`, the value returned. For other functions, the value of the `ok` event, falling back to the value of
+   * the invocation.
    */
   readonly value: unknown;
   readonly invokeIndex: number;

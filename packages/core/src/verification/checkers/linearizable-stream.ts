@@ -27,13 +27,13 @@ import type { Model } from './models/model.ts';
 /** Options of `LinearizabilityChecker`. */
 export interface StreamOptions extends InitialValues {
   /**
-   * The maximum number of configurations to explore when one operation returns. Beyond it, the key's result is
-   * `unknown`. Default: 100,000.
+   * The maximum number of search states to explore each time an operation returns. If the limit is exceeded, the key's
+   * result is `unknown`. Default: 100,000.
    */
   readonly maxStates?: number;
   /**
-   * Maximum number of other operations on the same key that may return while one operation is pending. Beyond it, the
-   * checker ignores the pending operation's result, so the verdict is `unknown` at best. The limit bounds memory,
+   * Limits how long an operation may stay pending, measured in returns of other operations on the same key. After that,
+   * the checker ignores the pending operation's result, so the verdict is `unknown` at best. The limit bounds memory,
    * because the checker retains state while a result is pending. Default: 100,000.
    */
   readonly maxOpenReturns?: number;
@@ -53,12 +53,10 @@ const DEFAULT_MAX_STATES = 100_000;
 const DEFAULT_MAX_OPEN_RETURNS = 100_000;
 
 /**
- * An online linearizability checker, which consumes a history event by event. It discards settled state, so its memory
- * grows with the in-flight operations, the indeterminate operations and the number of keys, but not with the length of
- * the history.
- *
- * The verdict is for the history so far. A violation is reported at the first event after which no continuation could
- * explain the responses. That event can be a `fail` whose effect was observed earlier.
+ * An online linearizability checker, which consumes a history event by event. Its memory use does not depend on the
+ * length of the history. It grows only with the number of keys, in-flight operations and indeterminate operations.
+ * The verdict covers the history so far. A violation is reported as soon as no future events could explain the
+ * responses. Even a `fail` event can trigger one, if the failed operation's effect was already observed.
  */
 export class LinearizabilityChecker {
   readonly #maxStates: number;
@@ -79,8 +77,8 @@ export class LinearizabilityChecker {
   #violation: Violation | null = null;
 
   /**
-   * `model` is a model, its name, or null to infer it from the first operations. Name the model `text` explicitly,
-   * because its first operations look like those of a register or a log. Throws `UnknownModel`.
+   * `model` is a model, a model's name, or null to infer the model from the first operations. The `text` model must be
+   * passed explicitly, because its first operations look like those of a register or a log. Throws `UnknownModel`.
    */
   constructor(model: Model | string | null = null, options: StreamOptions = {}) {
     const usage = "new LinearizabilityChecker('register', { maxStates: 100_000 })";
@@ -96,7 +94,8 @@ export class LinearizabilityChecker {
   }
 
   /**
-   * Adds an event. Returns the violation once there is one; later events are only counted. Throws `MalformedHistory`.
+   * Adds an event. Returns the violation if one has been found, otherwise null. After a violation, further events are
+   * counted but not checked. Throws `MalformedHistory`.
    */
   add(event: HistoryEvent): Violation | null {
     const position = this.#position + this.#bufferedEvents.length;
@@ -140,7 +139,7 @@ export class LinearizabilityChecker {
     return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
   }
 
-  /** The number of configuration records that the checker retains, as a machine-independent measure of memory. */
+  /** The number of search states that the checker retains. This is a machine-independent measure of memory use. */
   get retainedCount(): number {
     let retainedCount = 0;
     for (const stream of this.#streamsByKey.values()) retainedCount += stream.retainedConfigurations;

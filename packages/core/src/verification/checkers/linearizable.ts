@@ -53,9 +53,9 @@ export interface Verdict {
   readonly states: number;
   readonly violation?: Violation;
   /**
-   * The initial value that was assumed for the violation's key, as a phrase such as `key "x" held no value at first`.
-   * It is set if no initial value was given and no earlier response reveals it, because a different initial value might explain
-   * the history.
+   * The initial value assumed for the violation's key, as a phrase such as `key "x" held no value at first`. It warns
+   * that a different initial value might explain the history. Set only if the initial value was neither given nor
+   * revealed by an earlier response.
    */
   readonly assumed?: string;
 }
@@ -71,8 +71,8 @@ export interface Violation {
   /** The first operation that cannot be linearized. */
   readonly operation: Operation;
   /**
-   * A linearization of the key's operations that explains every response before that operation. Empty if finding it
-   * would have taken more than `maxStates`.
+   * A linearization of the key's operations that explains every response before the violation. Empty if the search for
+   * it exceeded `maxStates`.
    */
   readonly order: readonly Operation[];
   /** A human-readable description of the violation. */
@@ -85,9 +85,9 @@ const DEFAULT_MAX_STATES = 1_000_000;
 const DEFAULT_STATES_PER_EVENT = 10;
 
 /**
- * Checks whether a history is linearizable (Herlihy and Wing, 1990): some order of the operations, each between its
- * invocation and its return, must explain every response. Keys are checked separately if the model says that they are
- * independent (section 3.3). Throws `MalformedHistory` and `UnknownModel`.
+ * Checks whether a history is linearizable (Herlihy and Wing, 1990). Each operation must appear to take effect at one
+ * instant between its invocation and its return, and the resulting order must explain every response. Keys are checked
+ * separately if the model says that they are independent (section 3.3). Throws `MalformedHistory` and `UnknownModel`.
  */
 export function checkLinearizable(rawHistory: readonly HistoryEvent[], options: CheckOptions = {}): Verdict {
   checkEvents(rawHistory, USAGE);

@@ -95,7 +95,10 @@ export function getWrittenValue({ f, value }: RecordedOperation): unknown {
   return f === 'cas' ? (value as unknown[])[1] : value;
 }
 
-/** Explains why the values do not identify the write that each read saw, or returns null if they do. */
+/**
+ * The checkers need each value to identify a unique write. Returns why that does not hold for this history, or null if
+ * it does.
+ */
 export function whyAmbiguous(operations: readonly RecordedOperation[]): string | null {
   const writers = new Map<string, RecordedOperation>();
   for (const operation of operations) {

@@ -1,5 +1,6 @@
 /**
- * Options and result of `Scenario.explore`, the model checker, which tries every order of events within small bounds.
+ * The options and the result of the model checker, `Scenario.explore`. It tries every order of events, within small
+ * bounds.
  */
 
 import { omitUndefined } from '../simulation/optional-fields.ts';
@@ -9,11 +10,11 @@ import type { Model } from './model.ts';
 
 /** Limits of an exploration. */
 export interface ExplorationBounds {
-  /** Maximum number of actions on one path. Default: until nothing new is found. */
+  /** Maximum number of actions on one path. By default, the exploration continues until it finds no new state. */
   readonly depth?: number;
-  /** Maximum number of states. Default: 1,000,000 for participants, none for Raft. */
+  /** Maximum number of states. Default: 1,000,000 for scenarios built with `participants`, and no limit for Raft. */
   readonly maxStates?: number;
-  /** Maximum number of timers and deadlines that expire, over all members. Default: 2. */
+  /** Maximum number of timeouts that fire, counted across all members. Default: 2. */
   readonly timeouts?: number;
   /** Maximum number of crashes. A crashed member loses what is not durable and restarts immediately. Default: 0. */
   readonly crashes?: number;
@@ -50,7 +51,10 @@ export interface ExplorationReport {
 /** Number of states between two calls of `onProgress`. */
 const PROGRESS_INTERVAL = 256;
 
-/** Explores a model. `omissions` collects descriptions of what the model itself omits. */
+/**
+ * Explores a model. `omissions` describes any behaviour that the model itself leaves out, and is included in the
+ * report.
+ */
 export function exploreModel<State, Action>(
   model: Model<State, Action>,
   { depth, maxStates, onProgress }: ExplorationBounds,

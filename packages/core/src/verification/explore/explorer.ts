@@ -56,7 +56,7 @@ export interface GoalWitness<State, Action> extends Walk<State, Action> {
 export interface Exploration<State, Action> {
   /** Number of distinct states. With symmetry reduction, states that differ only by a renaming count once. */
   readonly states: number;
-  /** Number of tried actions that led to a state, known or new. */
+  /** Number of transitions taken, including those that led to a known state. */
   readonly transitions: number;
   /** The largest distance from an initial state to any state found, in actions. */
   readonly depth: number;
@@ -65,7 +65,7 @@ export interface Exploration<State, Action> {
   /** Why the exploration is incomplete, or null. */
   readonly stoppedBy: 'violation' | 'maxStates' | 'maxDepth' | 'onProgress' | null;
   readonly violation: Violation<State, Action> | null;
-  /** The shortest walk to each goal that was reached, in the model's order. */
+  /** The shortest walk to each goal that was reached, in the order of `model.sometimes`. */
   readonly reached: readonly GoalWitness<State, Action>[];
   /** The goals that were not reached. If the exploration is complete, they are unreachable. */
   readonly unreached: readonly string[];

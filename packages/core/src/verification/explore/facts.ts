@@ -1,5 +1,5 @@
 /**
- * Collects facts about a run's history, such as who led a term or which entry was committed, from the members' states.
+ * Derives facts about a run's history from the members' states, such as who led a term or which entry was committed.
  * Each set of facts is interned and referred to by its id.
  */
 import { unreachable } from '../../base/assert.ts';
@@ -21,8 +21,8 @@ export class Facts {
   }
 
   /**
-   * Adds the facts in `view` to set `setId` and returns the id of the resulting set. `view` describes the local state
-   * `localStateId`. The empty set has id 0.
+   * Adds the facts from one member's state to the set `setId`, and returns the id of the resulting set. `view` is that
+   * state, and `localStateId` is its id. The empty set has id 0.
    */
   extend(setId: number, localStateId: number, view: MemberView): number {
     const key = localStateId * 0x4000000 + setId;

@@ -1,9 +1,9 @@
 import type { Encoding } from './model.ts';
 
 /**
- * Computes a 64-bit fingerprint of an encoding, in two 32-bit halves that are independent until the last step. It
- * protects against accidental collisions, not against an attacker. Each mixing step is a bijection, so two encodings of
- * the same length that differ in one element never collide.
+ * Computes a 64-bit fingerprint of an encoded state. Its two 32-bit halves are computed independently and mixed at the
+ * end. The hash is not cryptographic. Each mixing step is a bijection, so two encodings of equal length never collide
+ * if they differ in only one element.
  */
 export class Fingerprint {
   low = 0;

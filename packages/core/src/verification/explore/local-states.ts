@@ -1,7 +1,7 @@
 /**
- * Computes the states of single members, and the steps between them. A system has far fewer local states than global
- * ones, and a replica's next state follows from its current state and the event. So each local state is stored once,
- * and each step is computed once.
+ * Computes local states (the states of individual members) and the steps between them. A system has far fewer local
+ * states than global ones, and a replica's next state depends only on its current state and the event. So each local
+ * state is stored once, and each step is computed once.
  */
 
 import { AssertionError, assert, defined, unreachable } from '../../base/assert.ts';
@@ -41,7 +41,7 @@ interface LocalState {
   readonly durableWriteSeq: WriteSequenceNumber;
   /** Envelope ids of the messages that wait for a write to become durable. */
   readonly heldMessages: readonly { readonly envelope: number; readonly after: WriteSequenceNumber }[];
-  /** Committed entries that may be applied once write `after` is durable. */
+  /** Committed entries that wait to be applied. `after` is the write sequence number that must first be durable. */
   readonly heldEntries: readonly { readonly entry: Entry; readonly after: WriteSequenceNumber }[];
   readonly view: MemberView;
 }
@@ -179,8 +179,8 @@ export class LocalStates<Message> {
   }
 
   /**
-   * Handles one event and the flush that ends its batch. With immediate persists, the records become durable
-   * synchronously and the replica is notified.
+   * Handles one event, followed by a flush. If `bounds.persists` is `immediate`, new records become durable in the same
+   * step and the replica is notified.
    */
   #run(from: LocalState, event: ReplicaEvent<Message>): LocalStep {
     const sentEnvelopes: number[] = [];
@@ -323,7 +323,8 @@ function makeDurable(local: LocalState, mark: WriteSequenceNumber): LocalState {
 }
 
 /**
- * The key omits the log and the status, because they follow from the disk, the pending records and the replica's state.
+ * Returns the key under which a local state is interned. It omits the log and the status, because those can be derived
+ * from the other fields.
  */
 function localStateKey(local: LocalState): string {
   const writer = new ByteWriter(512);

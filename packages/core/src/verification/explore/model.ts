@@ -1,7 +1,7 @@
 /** The model that the explorer checks: initial states, the actions enabled in each state, and the properties. */
 
 /**
- * A state as a string or as 32-bit integers (a byte array counts, too). Two encodings are equal if and only if their
+ * A state encoded as a string or as an array of 32-bit integers or bytes. Two encodings are equal if and only if their
  * states are.
  */
 export type Encoding = string | ArrayLike<number>;
@@ -47,8 +47,8 @@ export interface Model<State, Action> {
   /** Goals, each of which must be reached in some state. */
   readonly sometimes?: readonly Goal<State>[];
   /**
-   * Properties that must hold in every terminal state: one from which no action leads to another state (up to
-   * symmetry). The explorer does not look for infinite cycles.
+   * Properties that must hold in every terminal state. A state is terminal if no action leads to a different state (up
+   * to symmetry). The explorer does not look for infinite cycles.
    */
   readonly atEnd?: readonly Property<State>[];
 }

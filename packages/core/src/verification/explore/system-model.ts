@@ -28,7 +28,8 @@ export interface SystemState {
   /** How much of each bound the path to this state has used. */
   readonly spent: Readonly<Record<Budget, number>>;
   /**
-   * How many members have acted or received something. Only symmetric systems count this, to decide who may act next.
+   * The number of members that have acted or received a message so far. Symmetry reduction uses it to decide who may
+   * act next. Without symmetry, it is always the cluster size.
    */
   readonly touched: number;
 }

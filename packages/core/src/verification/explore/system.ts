@@ -3,13 +3,12 @@ import type { Codec, Entry, Outbox, RecoveredState, Replica, ReplicaStatus } fro
 import type { Goal, Property } from './model.ts';
 
 /**
- * A system whose members are pure state machines with `save` and `load`. The explorer plays their driver, network and
- * disk: it steps a replica, keeps what the replica persists, sends and applies, and tries every order of these actions.
- *
- * Equal states must give equal saved bytes; otherwise the explorer visits the same state twice. If the saved bytes
- * contain times, set all timeouts and random draws to 0. Then every timer is always due, no clock moves, and the
- * explorer tries every schedule of the timers. With other timeouts, each member has its own clock, which only its own
- * timeouts advance.
+ * A system whose members are pure state machines with `save` and `load`. The explorer acts as their driver, network and
+ * disk. It steps each replica, captures the replica's effects, and tries every order of the resulting actions.
+ * Equal states must serialize to equal bytes, or the explorer visits the same state twice. If the saved state contains
+ * times, make all timeouts and random values 0. Every timer is then always due and no clock advances, so the explorer
+ * tries every schedule of the timers. With non-zero timeouts, each member has its own clock, which advances only when
+ * that member times out.
  */
 export interface ExplorableSystem<Message> {
   readonly members: readonly number[];
@@ -24,21 +23,22 @@ export interface ExplorableSystem<Message> {
   /** Returns what the member's disk holds before its first start. */
   disk(member: number): RecoveredState;
   /**
-   * Whether the network carries this message; default: yes. Messages that it does not carry are always lost, which
-   * bounds the exploration.
+   * Whether the network carries this message. Default: true. Return false to drop a message and so keep the state space
+   * bounded.
    */
   carries?(message: Message): boolean;
   /**
    * Whether the member will always ignore this message from now on, even after a crash. Such messages are removed from
-   * the network, so that states which differ only in them count as one.
+   * the network, so that they do not make otherwise equal states distinct.
    */
   ignores?(member: MemberView, message: Message): boolean;
   /** Whether clients propose commands to a member with this status; default: yes. */
   takesProposals?(status: ReplicaStatus): boolean;
   /**
-   * Whether the members are interchangeable: no rule orders them, all start in the same state, and a member picks
-   * recipients only based on what it has received. The explorer then follows only paths in which the members take their
-   * first actions in the order of `members`. Every other path is a renaming of one of these.
+   * Whether the members are interchangeable. That requires that the protocol does not rank them, that all start in the
+   * same state, and that each picks recipients based only on what it has received. The explorer then follows only paths
+   * in which the members take their first actions in the order of `members`. Every other path is a renaming of one of
+   * these.
    */
   readonly symmetric: boolean;
   describe(message: Message): string;
@@ -52,8 +52,8 @@ export interface SystemBounds {
   readonly timeouts: number;
   readonly proposals: number;
   /**
-   * Maximum number of crashes. A crashed member loses everything that is not durable and restarts immediately, because
-   * a member that is down behaves like one that receives nothing.
+   * Maximum number of crashes. A crashed member loses everything that is not durable and restarts immediately. Downtime
+   * need not be modelled, because it is equivalent to receiving no messages.
    */
   readonly crashes: number;
   /** Maximum number of messages that are delivered and stay in flight, to be delivered again. */
@@ -63,7 +63,7 @@ export interface SystemBounds {
    * add states but no new behaviour of the members.
    */
   readonly drops: number;
-  /** With `delayed`, the records of each step become durable in a separate action, and a crash before it loses them. */
+  /** When records become durable. With `delayed`, that takes a separate action, so a crash can lose the records. */
   readonly persists: 'immediate' | 'delayed';
 }
 

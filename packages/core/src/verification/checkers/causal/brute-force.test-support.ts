@@ -10,7 +10,8 @@ import type { CausalModel } from './index.ts';
 type Order = readonly number[];
 
 /**
- * Checks a small read/write history. Returns true if some subset of the indeterminate writes makes the history causal.
+ * Checks a small read/write history. Indeterminate writes may or may not have taken effect, so every subset of them is
+ * tried.
  */
 export function isCausal(history: readonly RecordedOperation[], model: CausalModel): boolean {
   const successful = history.filter(({ outcome }) => outcome === 'ok');

@@ -10,7 +10,10 @@ import { findCausalPatterns, findCyclicConflict, findThinAirReads } from './patt
 /** Options of `checkCausal`. */
 export interface CausalOptions {
   readonly model?: CausalModel;
-  /** Maximum number of vector clock entries to compute, at 4 bytes each. For CM, some are computed more than once. */
+  /**
+   * Maximum number of vector clock entries to compute, at 4 bytes each. The causal memory (CM) check computes some
+   * entries more than once.
+   */
   readonly maxCells?: number;
 }
 
@@ -19,10 +22,10 @@ const OPTIONS = /* @__PURE__ */ fields<CausalOptions>({ model: oneOf('CC', 'CCv'
 const DEFAULT_MAX_CELLS = 100_000_000;
 
 /**
- * Checks whether a history of registers is causally consistent, using the bad patterns of Bouajjani, Enea, Guerraoui
- * and Hamza (POPL 2017). Each process counts as a session. Every value must be written at most once per key, and must
- * not be null, which is the initial value; otherwise the result is `unknown`. A cas counts as a read followed by a
- * write, and its atomicity is not checked. Throws `MalformedHistory`.
+ * Checks whether a register history is causally consistent, by searching for the "bad patterns" of Bouajjani, Enea,
+ * Guerraoui and Hamza (POPL 2017). Each process counts as a session.
+ * The result is `unknown` if a value is written twice to the same key, or if null (the initial value) is written. A
+ * `cas` counts as a read followed by a write, and its atomicity is not checked. Throws `MalformedHistory`.
  */
 export function checkCausal(operations: readonly RecordedOperation[], options: CausalOptions = {}): CausalVerdict {
   checkOperations(operations, USAGE);

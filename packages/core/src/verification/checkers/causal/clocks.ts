@@ -4,8 +4,9 @@ import type { Access, CausalHistory } from './history.ts';
 const NO_EDGES: ReadonlyMap<number, readonly number[]> = new Map();
 
 /**
- * Vector clocks. An *access* is a read or write, and a *chain* is a session's accesses in program order. The clock of
- * an access holds, for each chain, the number of accesses that causally precede or equal it.
+ * Vector clocks. An *access* is a read or write, and a *chain* is a session's accesses in program order. Each access
+ * has a clock with one entry per chain. The entry counts that chain's accesses in the causal past, including the access
+ * itself.
  */
 export class Clocks {
   readonly #chainCount: number;
@@ -17,8 +18,8 @@ export class Clocks {
   }
 
   /**
-   * Computes the clocks for the graph's edges in `mask`, plus the adjacency lists in `extraEdges`. Returns null if they
-   * form a cycle.
+   * Computes the clocks from the edges whose label matches `mask`, plus those in `extraEdges`. Returns null if these
+   * edges form a cycle.
    */
   static compute(
     graph: Digraph,
@@ -67,7 +68,7 @@ export class Clocks {
     return this.countInPast(after, before.chain) > before.position;
   }
 
-  /** Returns the last of the writes that comes before the access, or null. All writes must belong to one chain. */
+  /** Returns the latest write that causally precedes `access`, or null. All `writes` must belong to one chain. */
   findLatestWrite(access: Access, writes: readonly Access[]): Access | null {
     const first = writes[0];
     if (first === undefined) return null;

@@ -9,7 +9,10 @@ export function describeAccess({ operation }: Access): string {
   return describeOperation(operation);
 }
 
-/** Returns the shortest path from one access to another along edges in the mask. Empty if there is none. */
+/**
+ * Returns the shortest path between two accesses (reads or writes), using only edges whose label matches `mask`.
+ * Returns an empty array if there is no path.
+ */
 export function findShortestPath(graph: Digraph, from: number, to: number, mask: number): Edge[] {
   const incomingEdges = new Map<number, Edge>();
   let layer = [from];

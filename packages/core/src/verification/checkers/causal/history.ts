@@ -24,10 +24,10 @@ export interface Access {
 }
 
 /**
- * The accesses of a history, partitioned into totally ordered chains, one per process. An indeterminate write that was
- * read gets a separate chain: it follows its process's earlier accesses, but precedes none of the later ones, because
- * it may have taken effect at any later time (rule D6 in zoo/README.md). An indeterminate write that was never read is
- * omitted.
+ * The accesses of a history, partitioned into totally ordered chains, one per process.
+ * An indeterminate write is omitted if nobody read its value. Otherwise it gets a chain of its own, because it may have
+ * taken effect at any later time (rule D6 in zoo/README.md). It is ordered after its process's earlier accesses, but
+ * not before the later ones.
  */
 export class CausalHistory {
   readonly accesses: Access[] = [];
@@ -41,7 +41,7 @@ export class CausalHistory {
   readonly #writeByKeyAndValue = new Map<string, Map<unknown, Access>>();
   /** The writes of each key, by chain and in order of position. */
   readonly #writesByKeyAndChain = new Map<string, Map<number, Access[]>>();
-  /** Edges from a process's last access to the chain of its indeterminate write. */
+  /** Edges that link the chain of each indeterminate write to the previous access of the same process. */
   readonly #branchEdges: (readonly [number, number])[] = [];
   /** The reason why the history is too ambiguous to check, or null. */
   readonly ambiguityReason: string | null;
@@ -75,7 +75,8 @@ export class CausalHistory {
   }
 
   /**
-   * Returns the write that a read reads from, null for the initial value, or undefined if no possible write matches.
+   * Returns the write whose value `read` observed. Returns null for the initial value, and undefined if no write
+   * matches.
    */
   sourceWrite(read: Access): Access | null | undefined {
     return this.#readsFrom.get(read.id);
@@ -139,8 +140,8 @@ export class CausalHistory {
 }
 
 /**
- * Returns the indeterminate writes that certainly took effect because their value was read, possibly by a cas whose own
- * outcome is unknown.
+ * Returns the indeterminate writes that must have taken effect, because their value was read. The reader may itself be
+ * an indeterminate `cas` whose value was read in turn.
  */
 function findObservedWrites(operations: readonly RecordedOperation[]): ReadonlySet<RecordedOperation> {
   const writers = new Map<string, RecordedOperation>();

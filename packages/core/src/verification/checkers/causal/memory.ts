@@ -9,7 +9,7 @@ export type CausalMemoryResult =
   | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }
   | { readonly type: 'gave-up' };
 
-/** An ordering of two writes that a read implies. */
+/** An edge between two writes. The result of `read` implies that `from` precedes `to`. */
 interface ForcedEdge {
   readonly from: number;
   readonly to: number;
@@ -19,11 +19,11 @@ interface ForcedEdge {
 const ALL_EDGES = CAUSAL_EDGES | ORDER.happenedBefore;
 
 /**
- * Checks causal memory for each process: a single serialization must explain all of the process's reads. If a read
- * returns write w, every other write to that key that precedes the read must also precede w. Those edges can put more
- * writes before reads, so they are added until a fixed point is reached. This is HB_o from section 5.3 of Bouajjani et
- * al. (POPL 2017); it suffices to compute it for the last operation of each process. `maxCells` limits the number of
- * vector clock entries computed.
+ * Checks causal memory for each process: a single serialization must explain all of the process's reads.
+ * Suppose that read r returns write w. Any other write to that key that precedes r must then also precede w, so an edge
+ * is added. New edges can imply further edges, so this repeats until a fixed point is reached. The result is HB_o from
+ * section 5.3 of Bouajjani et al. (POPL 2017). It suffices to compute it for the last operation of each process.
+ * `maxCells` limits the number of vector clock entries computed.
  */
 export function checkCausalMemory(history: CausalHistory, maxCells: number): CausalMemoryResult {
   const readsByChain = new Map<number, Access[]>();

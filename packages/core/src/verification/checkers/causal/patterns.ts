@@ -10,7 +10,7 @@ import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL_EDGES, type CausalPattern, type CausalViolation, ORDER } from './model.ts';
 
 const MAX_VISITS = 5_000_000;
-/** Maximum number of violations of each pattern that are described. */
+/** Maximum number of violations reported per pattern. */
 const MAX_PER_PATTERN = 8;
 
 /** Finds reads of values that no operation can have written. */
@@ -31,8 +31,8 @@ export function findThinAirReads(
 }
 
 /**
- * Finds the remaining bad patterns of causal consistency (see `CausalPattern`), using the causal order's vector clocks.
- * `clocks` is null if that order has a cycle.
+ * Finds the bad patterns `CyclicCO`, `WriteCOInitRead` and `WriteCORead`. `clocks` holds the vector clocks of the
+ * causal order, or is null if that order has a cycle.
  */
 export function findCausalPatterns(history: CausalHistory, graph: Digraph, clocks: Clocks | null): CausalViolation[] {
   if (clocks === null) return [findCycleViolation('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL_EDGES)];
@@ -85,7 +85,9 @@ function staleReadViolation(
   );
 }
 
-/** Checks causal convergence: the conflict order that reads imply between concurrent writes must be acyclic. */
+/**
+ * Checks causal convergence. Reads imply an order between concurrent writes, and this conflict order must be acyclic.
+ */
 export function findCyclicConflict(history: CausalHistory, clocks: Clocks): CausalViolation[] {
   const builder = history.causalGraph();
   for (const read of history.reads()) {

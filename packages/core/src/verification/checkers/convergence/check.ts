@@ -23,7 +23,10 @@ import { type ConvergenceViolation, findDifference } from './differences.ts';
 export interface ConvergenceOptions {
   /** The position in the history after which nothing was written. Default: the end of the last write. */
   readonly quietFrom?: number;
-  /** Whether indeterminate writes can no longer take effect, so that they cannot explain a difference. Default: false. */
+  /**
+   * Set this if writes of unknown outcome can no longer take effect. A difference between final reads is then always a
+   * violation. Default: false.
+   */
   readonly settled?: boolean;
 }
 
@@ -48,8 +51,9 @@ const OPTIONS = /* @__PURE__ */ fields<ConvergenceOptions>({
 /**
  * Checks that, for each key, all processes read the same final value after the writes have ended. This is the safety
  * part of eventual consistency (Shapiro, Preguiça, Baquero and Zawirski, "Conflict-free replicated data types", 2011).
- * A process stands for the replica that it talks to. An indeterminate write may take effect between two final reads and
- * so explain a difference; the result is then `unknown`, unless `settled` is set.
+ * Each process represents the replica that it talks to.
+ * Two final reads may differ because a write of unknown outcome took effect between them. The result is then `unknown`,
+ * unless `settled` is set.
  */
 export function checkConvergence(
   operations: readonly RecordedOperation[],
@@ -89,7 +93,9 @@ export function checkConvergence(
   return { ...buildVerdict(violations, getUnknownReason(keys, hasNonEmptyRead, inconclusiveKeys)), keys };
 }
 
-/** Checks that replicas have the same state, key by key. A key that a replica does not have counts as a difference. */
+/**
+ * Checks that replicas have the same state, key by key. A key that is missing from some replica counts as a difference.
+ */
 export function checkReplicaStates(replicas: readonly ReplicaState[]): ConvergenceVerdict {
   const usage = "checkReplicaStates([{ name: 'a', entries: new Map([['x', 1]]) }, …])";
   checkArgument(listOf(objectWith('an object with name and entries', 'name', 'entries')), replicas, 'replicas', usage);
@@ -122,8 +128,8 @@ function isIndeterminateWrite({ f, outcome }: RecordedOperation): boolean {
 }
 
 /**
- * Whether indeterminate writes could explain a difference: ignoring the values that they wrote leaves at most one
- * distinct value.
+ * Whether indeterminate writes could explain a difference. They could if all reads agree, apart from those that
+ * returned the value of such a write.
  */
 function mayExplainDifference(
   indeterminateWrites: readonly RecordedOperation[],

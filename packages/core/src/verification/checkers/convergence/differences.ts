@@ -37,7 +37,7 @@ export function findDifference(
   return { key, groups, sentence: `At ${quoteKey(key)}, ${majorityClause}, but ${minorityClauses.join('; ')}.` };
 }
 
-/** Names the parts that differ, for lists and objects. */
+/** Describes which list elements or object entries differ. Returns an empty string for other types. */
 function describeDifference(value: unknown, majorityValue: unknown): string {
   if (Array.isArray(value) && Array.isArray(majorityValue)) {
     const [missing, extra] = [subtract(majorityValue, value), subtract(value, majorityValue)];

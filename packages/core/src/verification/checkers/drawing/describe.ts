@@ -127,7 +127,7 @@ export function formatDuration(us: number): string {
   return `${formatDecimal(us / 1_000_000, 2)} s`;
 }
 
-/** Returns a time such as `2117.4 ms`, which shows the order of events that are close together. */
+/** Formats a time such as `2117.4 ms`. This is precise enough to show the order of closely spaced events. */
 export function formatMilliseconds(us: number): string {
   return `${(us / 1_000).toFixed(1)} ms`;
 }

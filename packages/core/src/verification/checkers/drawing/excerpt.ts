@@ -1,4 +1,4 @@
-/** Selects and orders the parts of a history that are drawn. The text and HTML renderers share it. */
+/** Selects and orders the parts of a history to draw. Used by both the text and the HTML renderer. */
 import { assert, defined } from '../../../base/assert.ts';
 import { canonicalJson } from '../history.ts';
 import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
@@ -6,7 +6,7 @@ import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './hi
 export interface Excerpt {
   /** The rows in invocation order. A gap stands for omitted operations. */
   readonly rows: readonly Row[];
-  /** The number of operations on keys other than the violation's, all of which are omitted. */
+  /** The number of operations omitted because their key is not the violation's key. */
   readonly otherKeyOperationCount: number;
   readonly faults: readonly FaultSpan[];
   readonly leaders: readonly LeaderSpan[];
@@ -20,10 +20,11 @@ export type Row =
 
 const MAX_SPANS = 16;
 /**
- * Limits for a truncated drawing: how many older writes of the value seen by the violating operation are kept, and how
- * many operations after the violation.
+ * A truncated drawing still shows where the violating operation's value came from: it keeps up to this many older
+ * writes of that value.
  */
 const MAX_OLDER_WRITES = 4;
+/** Maximum number of operations that a truncated drawing shows after the violation. */
 const MAX_AFTER_VIOLATION = 3;
 
 export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): Excerpt {
@@ -164,8 +165,8 @@ function mergeAxisPoints(
 }
 
 /**
- * The time axis, with equal steps between events. Only the order matters, and on a linear axis one timeout would
- * squeeze everything else into one column.
+ * The time axis. Events are spaced evenly, because only their order matters. On a linear axis, one timeout would
+ * squeeze everything else into a single column.
  */
 export class Axis {
   readonly #points: readonly AxisPoint[];

@@ -19,8 +19,8 @@ export interface DrawnOperation {
 /** The violation to highlight in a drawing. */
 export interface DrawnViolation {
   /**
-   * The first operation that cannot be linearized. It must be one of the drawing's operations, and is matched by its
-   * invocation.
+   * The first operation that cannot be linearized. It must be one of the drawing's operations, and is identified by
+   * `invokedAt`.
    */
   readonly operation: DrawnOperation;
   /** A human-readable description of the violation. */
@@ -29,19 +29,19 @@ export interface DrawnViolation {
   readonly longestOrder?: readonly DrawnOperation[];
 }
 
-/** What a fault does to its members. This decides how their lanes look. */
+/** The effect of a fault. It determines how the lanes of the affected members are drawn. */
 export type FaultKind = 'down' | 'paused' | 'partitioned' | 'network' | 'disk' | 'clock' | 'other';
 
 /**
- * A fault from `fromUs` to `toUs`, in microseconds of any clock. If both are equal, it is instantaneous. If `toUs` is
- * null, it lasts to the end.
+ * A fault that lasts from `fromUs` to `toUs`, in microseconds on any clock. Equal times mean an instantaneous fault. A
+ * null `toUs` means that the fault never ends.
  */
 export interface FaultSpan {
   /** A short label, such as `partition {1,2}|{3}` or `crash m2`. */
   readonly label: string;
   readonly fromUs: number;
   readonly toUs: number | null;
-  /** The members that the fault affects. If empty, it affects all of them, like packet loss. */
+  /** The members that the fault affects. An empty list means all members, as with packet loss. */
   readonly members: readonly number[];
   readonly kind: FaultKind;
 }
@@ -68,14 +68,20 @@ export interface DrawnStory {
 export interface HistoryDrawing {
   readonly operations: readonly DrawnOperation[];
   readonly violation?: DrawnViolation | undefined;
-  /** The time of each event of the history by position, on the clock of the faults. Required with faults or leaders. */
+  /**
+   * The time of each history event, indexed by position. Required if `faults` or `leaders` is set, and must use the
+   * same clock.
+   */
   readonly timesUs?: readonly number[];
   readonly faults?: readonly FaultSpan[];
   readonly leaders?: readonly LeaderSpan[];
-  /** HTML pages show the story before the history, under its own title. */
+  /** A narrative failure report. HTML pages show it above the history, under its own title. */
   readonly story?: DrawnStory | undefined;
   /** Sentences below the picture, such as the seed and the command that replays it. */
   readonly notes?: readonly string[];
-  /** Maximum number of operations to draw. Beyond it, those least relevant to the violation are omitted and counted. */
+  /**
+   * Maximum number of operations to draw. The operations least relevant to the violation are omitted first, and the
+   * drawing says how many are missing.
+   */
   readonly maxOperations?: number;
 }

@@ -109,7 +109,9 @@ const TONES: { readonly [outcome in DrawnOperation['outcome']]: ChartTone } = {
   info: 'unknown',
 };
 
-/** Returns a chart with one row per start or end of an operation or span, and the times of the rows. */
+/**
+ * Returns the chart and the time of each row. Every operation or span gets one row for its start and one for its end.
+ */
 function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerpt): { chart: Chart; times: string[] } {
   const operations = rows.flatMap((row) => (row.type === 'operation' ? row.operation : []));
   const spans: Span[] = [
@@ -151,7 +153,7 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
     const lanes = span.members.length === 0 ? [0] : span.members.map((member) => laneNames.indexOf(`m${member}`));
     addSpan(builder, span, lanes, getRows(span), endpoints.length);
   }
-  // A process continues after an operation of unknown outcome, so the operation's bar ends before the next one.
+  // An operation of unknown outcome never completes, so its bar ends just before the process's next operation.
   const nextRows = new Map<number, number>();
   for (const operation of operations.toReversed()) {
     const { process, invokedAt, outcome } = operation;
@@ -202,8 +204,8 @@ function describeOperation(
 }
 
 /**
- * Adds the client lanes, and returns them by process number. Labels cannot identify lanes, because a client may be
- * named like a member.
+ * Adds the client lanes, and returns them by process number. Labels cannot identify lanes, because a client may have
+ * the same name as a member.
  */
 function addClientLanes(builder: ChartBuilder, operations: readonly DrawnOperation[]): Map<number, number> {
   const lanes = new Map<number, number>();

@@ -24,7 +24,7 @@ export interface DrawnMessage {
 export interface MemberChange {
   readonly member: number;
   readonly atUs: number;
-  /** How the member's lane looks from here on. Every lane begins as a follower's. */
+  /** The member's new state. Every member starts as a follower. */
   readonly state: MemberState;
   readonly label: string;
 }
@@ -35,7 +35,10 @@ export interface SpaceTimeDrawing {
   readonly members: readonly number[];
   readonly messages: readonly DrawnMessage[];
   readonly changes: readonly MemberChange[];
-  /** The maximum number of arrivals, losses and state changes to draw. Earlier ones are omitted and counted. */
+  /**
+   * The maximum number of events (arrivals, losses and state changes) to draw. The oldest are omitted, and the drawing
+   * says how many are missing.
+   */
   readonly maxMoments?: number;
 }
 
@@ -64,8 +67,9 @@ const ASCII: Glyphs = {
 const DEFAULT_MAX_MOMENTS = { text: 60, svg: 200 } as const;
 
 /**
- * Draws messages for a terminal. Time runs down, with a column for each member and a line for each arrival, loss and
- * change. A lane is `│` for a follower, `┊` for a candidate, `║` for a leader, `·` while paused, and blank while down.
+ * Draws messages for a terminal. Time runs from top to bottom. Each member has a lane, and each arrival, loss or state
+ * change has a line. A lane is `│` for a follower, `┊` for a candidate, `║` for a leader, `·` while paused, and blank
+ * while down.
  */
 export function drawSpaceTimeText(drawing: SpaceTimeText): string {
   checkDrawing(drawing, 'drawSpaceTimeText');
@@ -97,8 +101,8 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
 }
 
 /**
- * Draws the messages of a run as a self-contained SVG image. Time runs down in even steps. Each member has a lane, and
- * each message is an arrow from sender to receiver.
+ * Draws the messages of a run as a self-contained SVG image. Time runs from top to bottom, and events are spaced
+ * evenly. Each member has a lane, and each message is an arrow from sender to receiver.
  */
 export function drawSpaceTimeSvg(drawing: SpaceTimeDrawing): string {
   checkDrawing(drawing, 'drawSpaceTimeSvg');
@@ -133,7 +137,7 @@ const STATE_STYLES: { readonly [state in MemberState]: readonly [ChartSpan['type
   paused: ['paused', 'fault'],
 };
 
-/** Returns a chart of the last `maxMoments` arrivals, losses and state changes, and the time of each row. */
+/** Returns a chart of the last `maxEvents` arrivals, losses and state changes, and the time of each row. */
 function layOut(
   drawing: SpaceTimeDrawing,
   maxMoments: number,
@@ -192,7 +196,10 @@ class RowBuilder {
     this.#addMark(member, this.#addRow(atUs), label, `${label}, at ${formatDuration(atUs)}`, STATE_STYLES[state][1]);
   }
 
-  /** Returns the unlabelled mark at which a message begins. Messages that a member sends simultaneously share it. */
+  /**
+   * Returns the unlabelled marker at the start of a message's arrow. Messages sent by one member at the same time share
+   * a marker.
+   */
   addSend({ from, sentUs }: DrawnMessage): number {
     const sendKey = `${from} ${sentUs}`;
     const mark =

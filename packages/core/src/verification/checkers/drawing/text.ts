@@ -80,7 +80,7 @@ export function drawText(drawing: TextDrawing): string {
     ...renderer.renderRemarks(),
   ];
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
-  // Strings that were truncated after the conversion to ASCII end with "…".
+  // Truncation can add a "…" after the conversion to ASCII, so replace that character here.
   return drawing.ascii === true ? text.replaceAll('…', '~') : text;
 }
 
@@ -92,7 +92,10 @@ class TextRenderer {
   readonly #processColumns: number;
   readonly #labelColumns: number;
   readonly #barColumns: number;
-  /** The axis rank of the last column. It is one past the last event if an operation or span is still open. */
+  /**
+   * The index of the axis point shown in the last column. It is one past the last event if an operation or span is
+   * still open.
+   */
   readonly #lastRank: number;
 
   constructor(drawing: TextDrawing, excerpt: Excerpt, widthColumns: number) {

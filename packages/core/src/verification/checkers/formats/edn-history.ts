@@ -43,8 +43,8 @@ function appendsStrings(events: readonly HistoryEvent[]): boolean {
 }
 
 /**
- * Removes the quotes that distinguish a string from other EDN values. Otherwise the appended strings would not add up
- * to the value that a read returns.
+ * Removes the quotes that distinguish a string from other EDN values. Otherwise concatenating the appended strings
+ * would not give the value that a read returns.
  */
 function unquoteValue(event: HistoryEvent): HistoryEvent {
   return { ...event, value: decodeString(event.value) ?? event.value };

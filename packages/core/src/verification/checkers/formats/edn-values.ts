@@ -1,7 +1,7 @@
 /**
- * Converts EDN values to JSON, such that the results are equal if and only if the EDN values are. Values that JSON
- * lacks become strings in EDN notation: `:keyword`, `'symbol`, `\c`, `1/2`, `2.50M`, `##Inf`. An EDN string that looks
- * like one of these keeps its quotes.
+ * Converts EDN values to JSON in a way that preserves equality. Values with no JSON equivalent become strings in EDN
+ * notation: `:keyword`, `'symbol`, `\c`, `1/2`, `2.50M`, `##Inf`. An EDN string that looks like one of these keeps its
+ * quotes.
  */
 
 import { parseExactInteger } from '../../../base/exact-json.ts';

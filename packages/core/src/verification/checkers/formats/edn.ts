@@ -1,6 +1,6 @@
 import { encodeAtom, encodeCharacter, encodeSet, encodeString, encodeTagged, toPropertyName } from './edn-values.ts';
 
-/** An error in an EDN text, with its line. */
+/** An EDN syntax error, with its line number. */
 export class EdnError extends Error {
   readonly line: number;
 
@@ -34,7 +34,7 @@ export class EdnReader {
     this.#text = text;
   }
 
-  /** The current line: that of the last form read, or of the next form once whitespace has been skipped. */
+  /** The line number at the current read position. */
   get line(): number {
     for (
       let newlineIndex = this.#text.indexOf('\n', this.#countedUpTo);
@@ -134,7 +134,7 @@ export class EdnReader {
     }
   }
 
-  /** `namespace` applies to keywords without one, as in `#:person{:name "Ann"}`. */
+  /** Reads a map. `namespace` is added to unqualified keyword keys, as in `#:person{:name "Ann"}`. */
   #readMap(depth: number, namespace: string): unknown {
     const { line } = this;
     const items = this.#readItems('}', depth);

@@ -33,8 +33,8 @@ export function parseEventType(name: string): HistoryEvent['type'] | undefined {
 }
 
 /**
- * Whether this is Jepsen's nemesis, which injects faults. It is not a client, so its events are irrelevant to the
- * object.
+ * Whether the process is Jepsen's nemesis, which injects faults. The nemesis is not a client, so its events are not
+ * checked.
  */
 export function isNemesis(process: unknown): boolean {
   return process === ':nemesis' || process === 'nemesis';
@@ -69,7 +69,7 @@ export class EventCollector {
   }
 
   /**
-   * Returns the process for a client's number or name. Some programs write all numbers as strings, so "1" is 1. A name
+   * Maps a client's number or name to a process number. Some programs quote all numbers, so "1" is treated as 1. A name
    * gets a provisional number until `finish` knows which numbers are free. Throws `MalformedHistory`.
    */
   resolveProcess(client: unknown, line: number): number {
@@ -123,8 +123,8 @@ export class EventCollector {
   }
 
   /**
-   * Infers a missing `f`, or returns undefined. Elle's histories omit it: a value with micro-operations implies `txn`,
-   * and a completion has the `f` of its process's last invocation.
+   * Infers a missing `f`, or returns undefined. Elle's histories omit this field. A value that lists micro-operations
+   * implies `txn`. Otherwise a completion inherits the `f` of its process's last invocation.
    */
   inferFunction(process: unknown, type: unknown, value: unknown): string | undefined {
     if (hasSteps(value)) return 'txn';
@@ -141,8 +141,8 @@ export class EventCollector {
   }
 
   /**
-   * Checks that invocations and completions pair up, and throws `MalformedHistory` with the line if not. `translate`
-   * converts each event first.
+   * Applies `translate` to each event and returns the history. Throws `MalformedHistory`, with a line number, if
+   * invocations and completions do not pair up.
    */
   finish(translate?: (event: HistoryEvent) => HistoryEvent): RecordedHistory {
     const lines = this.#lines;
@@ -183,8 +183,8 @@ export class EventCollector {
 }
 
 /**
- * Converts sets in results to lists, which the models expect. If sets are also written as values, they stay distinct
- * from lists.
+ * Converts results from sets to lists, because the models expect lists. The conversion is skipped if the history also
+ * writes sets as values, because sets and lists must then stay distinct.
  */
 function convertSetsToLists(events: HistoryEvent[]): HistoryEvent[] {
   const isSet = ({ value }: HistoryEvent): boolean => getSetElements(value) !== undefined;

@@ -6,9 +6,9 @@ import type { EventCollector } from './events.ts';
 const PART_OF_EVENT = /[{}[\]]|"\s*:|(?:^|\s):\w|^\s*(?:[;,]|\)\s*$)/;
 
 /**
- * Removes the lines before the first event and after the last one, such as a title, while preserving line numbers.
- * `eventPattern` matches the start of a line with an event. Lines that may belong to a damaged event are kept, so that
- * the parser reports the damage.
+ * Removes any text, such as a title, before the first event or after the last. Line numbers are preserved.
+ * `eventPattern` matches the start of an event's line. Lines that may belong to a damaged event are kept, so that the
+ * parser reports the damage.
  */
 export function stripHeaderAndFooter(text: string, eventPattern: RegExp, collector: EventCollector): string {
   const start = Math.max(0, text.search(eventPattern));

@@ -5,8 +5,8 @@ import { EventCollector, isNemesis, parseEventType } from './events.ts';
 import type { RecordedHistory } from './recorded-history.ts';
 
 /**
- * Matches an operation such as `0<tab>:invoke<tab>:cas<tab>[0 1]`, with spaces or tabs between the columns, after any
- * prefix.
+ * Matches an operation such as `0<tab>:invoke<tab>:cas<tab>[0 1]`. Columns may be separated by spaces or tabs, and the
+ * line may have any prefix.
  */
 const OPERATION = /(?:^|\s)("[^"]+"|[^\s"]+)\s+:(invoke|ok|fail|info)\s+:([^\s]+)(?:\s+(.*))?$/;
 /** Matches lines that look like a damaged operation. */
@@ -81,8 +81,8 @@ function unquoteCells(line: string): string {
 }
 
 /**
- * Parses the value column, ignoring anything after it, such as an error. Returns null for `fail` and `info`, where the
- * column holds a reason.
+ * Parses the value column and ignores any further columns. Returns null for `fail` and `info` events, because their
+ * value column holds an error reason.
  */
 function parseValue(rest: string, type: string, line: number): unknown {
   if (type === 'fail' || type === 'info') return null;

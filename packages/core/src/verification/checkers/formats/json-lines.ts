@@ -20,9 +20,7 @@ export function parseHistory(jsonl: string): HistoryEvent[] {
   return parseJsonLines(decodeText(jsonl)).events;
 }
 
-/**
- * Parses JSON events. A missing key defaults to the empty string, and a missing index or time to the event's position.
- */
+/** Parses JSON events. `key` defaults to the empty string. `index` and `time` default to the event's position. */
 export function parseJsonLines(text: string): RecordedHistory {
   const collector = new EventCollector();
   let isFromMaelstrom = false;

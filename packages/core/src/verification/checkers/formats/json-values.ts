@@ -15,8 +15,8 @@ const SEPARATORS = /[\s,]*/y;
 const PRIMITIVE = /[^\s,[\]{}"]+/y;
 
 /**
- * Yields the JSON values in a string: one per line, pretty-printed over several lines, or the elements of one array.
- * Throws `MalformedHistory` with the line number of a value that cannot be parsed.
+ * Yields the JSON values in a string. The values may be written one per line, pretty-printed over several lines, or
+ * wrapped in one array. Throws `MalformedHistory`, with a line number, if a value cannot be parsed.
  */
 export function* parseJsonValues(text: string): Generator<JsonValue, void> {
   let [position, line, arrayStartLine] = [0, 1, 0];
@@ -76,7 +76,10 @@ function tryParse(json: string, isRetry = false): unknown {
   }
 }
 
-/** Returns the position after the value that begins at `start`. A value that is never closed ends with its line. */
+/**
+ * Returns the position after the value that begins at `start`. If the value is never closed, returns the end of its
+ * first line.
+ */
 function findValueEnd(text: string, start: number): number {
   PRIMITIVE.lastIndex = start;
   if (PRIMITIVE.test(text)) return PRIMITIVE.lastIndex;

@@ -1,12 +1,15 @@
 /**
- * Reads histories that `polder maelstrom --log-dir` writes. Their completions echo the request in `value` and have the
- * response in `result`. Requests to `lin-kv` contain their key in the value.
+ * Reads the histories written by `polder maelstrom --log-dir`. In these, a completion echoes the request in `value` and
+ * holds the response in `result`. For the `lin-kv` workload, the key is nested inside `value`.
  */
 import { type HistoryEvent, malformedHistoryError } from '../history.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Other workloads guarantee less than linearizability and have their own checkers. */
+/**
+ * Only these functions are checked here. The other Maelstrom workloads promise less than linearizability, and have
+ * their own checkers.
+ */
 const SUPPORTED_FUNCTIONS: readonly unknown[] = ['read', 'write', 'cas', 'txn'];
 
 /** Whether an event is a completion in Maelstrom format. The format cannot be detected from invocations. */

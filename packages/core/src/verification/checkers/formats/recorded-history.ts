@@ -16,8 +16,7 @@ export interface RecordedHistory {
   /** The lines that the parser skipped, by category. */
   readonly leftOut: readonly SkippedLines[];
   /**
-   * A reason to distrust any verdict on these events, or null. For example, a line that may be an event could not be
-   * parsed.
+   * A reason to distrust any verdict on these events, or null. For example, an unparsable line may have been an event.
    */
   readonly doubt: string | null;
 }

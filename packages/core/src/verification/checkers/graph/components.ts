@@ -2,18 +2,19 @@ import type { Digraph } from './digraph.ts';
 
 export interface Components {
   /**
-   * The component ID of each node, or -1 if its component has fewer than two plain nodes. Plain nodes exclude the
-   * auxiliary junction nodes (see `Digraph`).
+   * The component ID of each node, or -1 if its component has fewer than two plain nodes. A plain node is any node
+   * other than an auxiliary junction (see `Digraph`).
    */
   readonly componentOf: Int32Array;
-  /** The plain nodes of each component that has at least two of them, in ascending order. */
+  /** The components with at least two plain nodes. Each is a list of its plain nodes, in ascending order. */
   readonly cyclicComponents: readonly (readonly number[])[];
 }
 
 /**
- * Finds the strongly connected components along edges whose label is in `mask` (Tarjan, 1972). It is iterative, so long
- * paths cannot overflow the stack. Pass the component IDs of a larger mask as `enclosingComponents` to search only
- * within those components.
+ * Finds the strongly connected components, using only edges whose label is in `mask` (Tarjan, 1972). The implementation
+ * is iterative, so long paths cannot overflow the stack.
+ * `enclosingComponents` is the `componentOf` result of an earlier call with a larger mask. If it is given, only those
+ * components are searched.
  */
 export function findComponents(graph: Digraph, mask: number, enclosingComponents?: Int32Array): Components {
   const componentOf = new Int32Array(graph.nodeCount).fill(-1);
@@ -70,8 +71,8 @@ export function findComponents(graph: Digraph, mask: number, enclosingComponents
 }
 
 /**
- * Returns the length of the longest path to each node along edges in `mask`, or -1 for nodes on or downstream of a
- * cycle. Paths lead from lower to higher levels, which lets a search skip most of the graph.
+ * Returns each node's level: the length of the longest path to it, using only edges in `mask`. Nodes on a cycle, or
+ * reachable from one, get -1. Paths always lead to higher levels, so a search can skip most of the graph.
  */
 export function computeLevels(graph: Digraph, mask: number): Int32Array {
   const inDegrees = new Int32Array(graph.nodeCount);

@@ -11,9 +11,10 @@ export interface CycleShape {
 }
 
 /**
- * Finds shortest cycles of a given shape, with breadth-first searches that share their buffers. One edge of a cycle
- * leads from one plain node to another, possibly through junctions (see `Digraph`). Each search prunes paths that are
- * as long as the best cycle so far, and nodes whose level shows that they cannot reach the start.
+ * Finds shortest cycles of a given shape, by repeated breadth-first search with reused buffers. A path through
+ * auxiliary junction nodes (see `Digraph`) counts as a single edge.
+ * A path is pruned once it is as long as the best cycle so far. A node is pruned if its topological level shows that it
+ * cannot reach the start.
  */
 export class CycleSearch {
   readonly #graph: Digraph;
@@ -33,14 +34,18 @@ export class CycleSearch {
     this.#parentEdges = new Int32Array(2 * graph.nodeCount);
   }
 
-  /** Whether the visit budget sufficed. If false, the search may have missed a cycle or a shorter one. */
+  /**
+   * Whether the search stayed within `maxVisits`. If not, it may have missed a cycle, or returned a cycle that is not
+   * the shortest.
+   */
   get isExhaustive(): boolean {
     return this.#remainingVisits > 0;
   }
 
   /**
-   * Returns the topological levels (see `computeLevels`) that prune the search for a shape, or null. They help only if
-   * `otherLabels` and `requiredLabels` are disjoint, because the graph of the other edges is then mostly acyclic.
+   * Returns topological levels (see `computeLevels`) for pruning the search, or null if they would not help. They help
+   * only if `otherLabels` and `requiredLabels` are disjoint, because the `otherLabels` edges then form a mostly acyclic
+   * graph.
    */
   pruningLevels(shape: CycleShape): Int32Array | null {
     return (shape.otherLabels & shape.requiredLabels) === 0 ? computeLevels(this.#graph, shape.otherLabels) : null;
@@ -112,7 +117,7 @@ export class CycleSearch {
       for (let outgoingEdge = graph.firstEdge(node); outgoingEdge < graph.firstEdge(node + 1); outgoingEdge++) {
         const label = graph.label(outgoingEdge);
         const nonAdjacentFlag = (label & nonAdjacentLabels) === 0 ? 0 : 1;
-        // Edges that leave the junction at the start of the cycle still belong to its first edge.
+        // If the cycle starts by entering a junction, the edge out of that junction is part of the cycle's first edge.
         if ((label & otherLabels) === 0 && !(isJunction && state === first && label === graph.label(edge))) continue;
         if (nonAdjacentFlag === 1 && flag === 1 && !isJunction) continue;
         const target = graph.target(outgoingEdge);

@@ -13,8 +13,8 @@ import { Zones } from './zones.ts';
 const FIRST_PASS_STATES = 1_000;
 const GROWTH_FACTOR = 4;
 /**
- * Once a violation is known, the search for an earlier one may explore as many states as were explored so far, and at
- * least this many.
+ * After a violation is found, the search for an earlier one gets a budget of `max(states, MIN_EXTRA_STATES)` further
+ * states.
  */
 const MIN_EXTRA_STATES = 10_000;
 
@@ -25,8 +25,8 @@ interface UnfinishedSearch {
 }
 
 /**
- * Checks all keys round-robin with growing limits (iterative deepening), so that an obvious violation on one key does
- * not wait for the searches of difficult keys.
+ * Checks all keys round-robin with growing limits (iterative deepening). That way, a key that is hard to check cannot
+ * delay finding an obvious violation on another key.
  */
 export class AllKeysSearch {
   /** The earliest violation found: its key, and the operation that cannot be linearized. */

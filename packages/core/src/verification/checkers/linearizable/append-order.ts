@@ -3,15 +3,15 @@ import type { Call } from '../models/model.ts';
 import { toMapKey } from '../recorded.ts';
 import { type ColumnarHistory, FAIL, OK } from './columns.ts';
 
-/** The result assigned to a read that no append order explains. No operation writes this value. */
+/** The result given to a read that is inconsistent with every order of the appends. No operation writes this value. */
 const IMPOSSIBLE_VALUE = 'impossible';
 const NO_PREDECESSOR = -1;
 
 /**
- * Reduces a log whose values are each appended once to a register that holds the last appended value. Reads reveal each
- * value's predecessor, so the value's append becomes a `cas` from that predecessor. An append that no read contains
- * comes after all others, and becomes a plain write. This leaves the search few choices.
- *
+ * Translates the history of an append-only log into a register history, which is much cheaper to check. The register
+ * holds the last appended value. Returns null if some value is appended twice.
+ * Reads reveal each value's predecessor, so an append becomes a `cas` from that predecessor. If no read contains a
+ * value, its append must follow all observed appends, and becomes a plain write.
  * Only reads that returned before `endPosition` are used, so that a later read cannot make an earlier read look wrong.
  */
 export function translateAppendsToCas(

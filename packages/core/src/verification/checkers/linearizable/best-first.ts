@@ -3,25 +3,25 @@ import { type Configurations, PLACED, SUPERSEDED } from './configurations.ts';
 import type { FrontierSearch, PendingOp, Round } from './frontier-search.ts';
 
 /**
- * `lost` means that no path was found, but rounds that were evicted from memory may have held one. `full` means that
- * the memory limit was reached.
+ * The outcome of a search. `lost` is inconclusive: no linearization was found, but part of the search had been evicted
+ * from memory. `full` means that the memory limit was reached.
  */
 export type BestFirstResult = 'possible' | 'impossible' | 'lost' | 'full' | 'interrupted';
 
 /**
- * The priority penalty for linearizing an operation before its return, in units of explained returns. With a low value,
- * the search tries every order of a few operations before it backtracks. With a high value, it backtracks far at each
- * dead end.
+ * The priority penalty for linearizing an operation before it returns. For comparison, a path gains 1 for each return
+ * that it explains. With a low penalty, the search tries every order of a few operations before it backtracks. With a
+ * high penalty, it backtracks far at each dead end.
  */
 const EARLY_PENALTY = 10;
-/** An offset that keeps priorities positive in the first rounds. */
+/** Added to every priority, so that priorities stay positive at the start of the search. */
 const BASE_PRIORITY = 100;
-/** Fixed memory overhead of a round, in records. */
+/** Fixed memory overhead of a `Round`, measured in configuration records. */
 const RECORDS_PER_ROUND = 10;
 
 /**
- * A round (the search for one operation's return), with the number of its `visited` and `results` records that have
- * been enqueued.
+ * A round is the part of the search that explains one operation's return. The counters say how many of the round's
+ * `visited` and `results` records have been enqueued.
  */
 interface TrackedRound {
   readonly round: Round;
@@ -30,12 +30,12 @@ interface TrackedRound {
 }
 
 /**
- * A best-first search, for histories that allow many orders at each return. It follows the most promising path first:
- * one that has explained many returns and has linearized few operations early. Most histories are linearizable, so one
- * path to the end is usually enough. No configuration is expanded twice.
- *
- * The search for one operation's return is a *round*. A long history has more rounds than fit in memory, so the oldest
- * are evicted. A path to the end is still a proof, but a search that finds none may have missed one.
+ * A best-first search, for histories with many possible orders. It prefers paths that have explained many returns and
+ * have linearized few operations early. Most histories are linearizable, so one path to the end is usually enough. No
+ * configuration is expanded twice.
+ * The search has one *round* per returning operation. A long history has more rounds than fit in memory, so the oldest
+ * are evicted. After an eviction, a path to the end still proves linearizability, but failing to find a path proves
+ * nothing.
  */
 export class BestFirstSearch {
   readonly #search: FrontierSearch;
@@ -48,8 +48,8 @@ export class BestFirstSearch {
   /** The memory that these rounds take, in records. */
   #recordCount = 0;
   /**
-   * A bucket queue indexed by priority. Each bucket holds pairs of a round index and a record index, which is bitwise
-   * negated for a record of `results`.
+   * A bucket queue indexed by priority. Each bucket is a flat list of (round index, record index) pairs. An index into
+   * `visited` is stored as is, and an index into `results` as `~index`.
    */
   #queue: number[][] = [];
 

@@ -15,18 +15,18 @@ export type SlotActions = readonly number[];
 
 /**
  * When an operation returns, the search must linearize it. This class chooses the other operations that are worth
- * linearizing first. A *topic* is something, such as a register value, that one operation produces and another consumes
- * (see `Model.gives`). The candidates produce a topic that is consumed, directly or transitively, by the returning
- * operation or by one that cannot be deferred. A *kind* is a group of equal operations whose outcome is unknown.
+ * linearizing first.
+ * Operations depend on each other through *topics*, such as register values: one operation produces a topic and another
+ * consumes it (see `Model.gives`). The choice starts from the returning operation and all operations that cannot be
+ * postponed. Everything that these depend on, directly or transitively, is a candidate.
+ * A *kind* is a group of identical operations whose outcome is unknown.
  */
 export class Candidates {
   readonly slots: number[] = [];
   readonly kinds: number[] = [];
-  /**
-   * The last round in which each topic was consumed. `#lastChosenRound` has the last round in which each slot was
-   * chosen.
-   */
+  /** For each topic, the last round (call of `choose`) in which it was consumed. */
   readonly #lastConsumedRound: number[] = [];
+  /** For each slot, the last round in which it was chosen. */
   readonly #lastChosenRound: number[] = [];
   #round = 0;
 

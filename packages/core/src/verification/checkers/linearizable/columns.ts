@@ -17,7 +17,7 @@ export interface ColumnarHistory {
   readonly completedAt: Int32Array;
   readonly outcome: Uint8Array;
   readonly keys: readonly string[];
-  /** For each key, its events in order. An event is the operation's number, or ~operation for the completion. */
+  /** For each key, its events in order. The invocation of operation n is stored as `n`, and its completion as `~n`. */
   readonly eventsByKey: readonly Int32Array[];
   /** Number of operations, by function and outcome. */
   readonly counts: ReadonlyMap<string, number[]>;

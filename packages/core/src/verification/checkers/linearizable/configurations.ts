@@ -7,7 +7,7 @@ export const USED_SET = 1;
 export const TRACE = 2;
 export const PLACED = 3;
 
-/** Sentinel stored in the state field of a record that another record dominates. */
+/** Stored in a record's state field to mark the record as dominated (see `Configurations`). */
 export const SUPERSEDED = -1;
 
 /** Up to this many records are scanned linearly, without hash buckets. */
@@ -18,12 +18,13 @@ const EMPTY = new Int32Array(0);
 
 /**
  * The set of configurations that an object may have reached, stored as flat integer records in insertion order. A
- * configuration consists of the state, the in-flight operations that are *placed* (already linearized), those that are
- * *covered* (they could have been linearized earlier without changing anything), and the indeterminate operations that
- * were used.
- *
- * Dominated configurations are dropped. Given two configurations with the same state and the same placed operations, A
- * dominates B if A has used a subset of B's indeterminate operations and covers a superset of B's covered ones.
+ * configuration consists of:
+ * - the model's state;
+ * - the *placed* operations, which are still in flight but already linearized;
+ * - the *covered* operations, which could have been linearized earlier without changing anything;
+ * - the *used* operations, which are the indeterminate operations linearized so far.
+ * Dominated configurations are dropped. A dominates B if both have the same state and the same placed operations,
+ * used(A) ⊆ used(B), and covered(A) ⊇ covered(B).
  */
 export class Configurations {
   /** Number of 32-bit words in each bitmask. */
@@ -33,11 +34,14 @@ export class Configurations {
   /** Number of records, including superseded ones. */
   count = 0;
   #supersededCount = 0;
-  /** The mask of slots whose operations are never covered, or an empty array if there are none. */
+  /**
+   * A bitmask of the operations that can never be covered, with one bit per slot (in-flight operation). Empty if there
+   * are none.
+   */
   #neverCovered: Int32Array = EMPTY;
   /**
-   * Hash buckets, keyed by the state and the placed slots that are never covered. `#heads` has each bucket's last
-   * record, and `#next` each record's predecessor.
+   * A chained hash index. The hash key is the state plus `placed & neverCovered`. `#heads` holds the newest record of
+   * each bucket, and `#next` links each record to the next older one.
    */
   #bucketCount = 0;
   #heads: Int32Array = EMPTY;
@@ -62,8 +66,8 @@ export class Configurations {
   }
 
   /**
-   * Sets the mask of slots whose operations are never covered. One record can dominate another only if they agree on
-   * which of these slots are placed, so other pairs need not be compared.
+   * Sets the mask of operations that can never be covered. One record can dominate another only if both have the same
+   * `placed & neverCovered`, so other pairs need not be compared.
    */
   setNeverCovered(neverCovered: Int32Array): void {
     this.#neverCovered = neverCovered;
@@ -148,8 +152,8 @@ export class Configurations {
   }
 
   /**
-   * Returns false if record i dominates the new record. Marks record i as superseded if the new one dominates it. A
-   * covered operation matches both a placed and an unplaced one.
+   * Returns false if record `i` dominates the new record. Marks record `i` as superseded if the new record dominates
+   * it. If one record covers an operation, it does not matter whether the other has placed it.
    */
   #survivesComparison(i: number, record: Int32Array, used: UsedSets): boolean {
     const { data, maskWords } = this;

@@ -26,8 +26,8 @@ export function explainGenerically(operation: Operation): string {
 const ADVICE = 'use more keys or fewer concurrent clients';
 
 /**
- * Returns the reason for an `unknown` result, or null if the result is conclusive. `limit` describes the state limit,
- * or is null if memory ran out.
+ * Returns the reason for an `unknown` result, or null if the result is conclusive. `limit` describes the limit on
+ * search states that was hit, or is null if memory ran out.
  */
 export function explainUnknownResult(
   undecidedKeys: readonly string[],
@@ -45,8 +45,8 @@ export function explainUnknownResult(
 }
 
 /**
- * Explains why an earlier violation may exist, or returns null. `uncheckedKeys` lists the keys not checked up to the
- * violation.
+ * Explains why an earlier violation may exist, or returns null. `uncheckedKeys` are the keys whose check stopped before
+ * it reached the reported violation.
  */
 export function explainIncompleteSearch(uncheckedKeys: readonly string[]): string | null {
   if (uncheckedKeys.length === 0) return null;

@@ -18,8 +18,8 @@ export interface PendingOp {
 }
 
 /**
- * The resumable search for the configurations that are possible after one operation, `target`, returns. A configuration
- * is a model state plus the set of operations that are already linearized ("placed") in it.
+ * A resumable search that handles the return of one operation, `target`. It finds all configurations possible after
+ * that return. A configuration is a model state plus the operations linearized ("placed") so far.
  */
 export interface Round {
   target: PendingOp;
@@ -45,17 +45,14 @@ export interface Round {
 }
 
 const NO_CALL: Call = { f: '', key: '', argument: undefined, result: undefined };
-/**
- * The tables are garbage-collected when they exceed both this many records and `GC_GROWTH_FACTOR` times their size
- * after the last collection.
- */
+/** The tables are garbage-collected above `max(MIN_GC_THRESHOLD, GC_GROWTH_FACTOR * size after the last GC)`. */
 const MIN_GC_THRESHOLD = 8192;
 const GC_GROWTH_FACTOR = 4;
 /** Memory limit of a search, counted in small records. This many records take a few hundred megabytes. */
 export const MAX_RECORDS = 3_000_000;
 /**
- * Step budget per allowed configuration. Most configurations take a few dozen steps. But each configuration is compared
- * with all others that have the same state, and with many indeterminate operations there can be thousands.
+ * Converts a limit on configurations into a limit on steps. Most configurations take a few dozen steps. With many
+ * indeterminate operations, however, each may be compared with thousands of others that have the same state.
  */
 export const STEPS_PER_STATE = 1_000;
 
@@ -65,11 +62,11 @@ export const STEPS_PER_STATE = 1_000;
  * then the search tries the orders of operations in progress that end with the returning operation.
  *
  * Three reductions speed up the search without changing the verdict:
- * - A read that is possible in the current state, or a write hidden by the write being placed, is *covered*: when it
- *   returns, it may count as placed at this moment. It is not placed eagerly, because its effect may still be needed.
+ * - A read is *covered* if it is legal in the current state, and a write if the write being placed would hide it.
+ *   On return, a covered operation may count as placed here. It is not placed eagerly: its effect may be needed later.
  * - If the model allows it, operations are placed early only if others depend on their effect (`candidates.ts`).
- * - Operations of unknown outcome with equal calls count as one kind. If two configurations differ only in what they
- *   used or cover, only the dominant one is kept (`configurations.ts`).
+ * - Identical operations of unknown outcome are grouped into one *kind*. If two configurations differ only in their
+ *   indeterminate or covered operations, only the dominant one is kept (`configurations.ts`).
  */
 export class FrontierSearch {
   /** Number of configurations explored. */
@@ -115,10 +112,7 @@ export class FrontierSearch {
     return this.#usedSets.steps;
   }
 
-  /**
-   * The measure that limits apply to: the number of configurations explored, or the equivalent in steps if that is
-   * higher.
-   */
+  /** Work done so far, measured in configurations. Limits are checked against this value. */
   get effort(): number {
     return Math.max(this.states, this.steps / STEPS_PER_STATE);
   }
@@ -153,16 +147,14 @@ export class FrontierSearch {
     return pending;
   }
 
-  /** Supplies the response of an operation that was opened with `awaitsResponse`, that is, before its response was known. */
+  /** Supplies the response of an operation that was opened with `awaitsResponse`. */
   setResponse(pending: PendingOp, call: Call): void {
     pending.call = call;
     pending.action = this.#machine.internAction(call);
     this.#actions[pending.slot] = pending.action;
   }
 
-  /**
-   * Whether the operation is a read that is possible in every configuration. Do not use this in a search with a trace.
-   */
+  /** Whether the operation is a read that is legal in every configuration. Must not be used while tracing. */
   isReadValidEverywhere({ action }: PendingOp): boolean {
     const { data, stride, count } = this.#frontier;
     if (!this.#machine.isReadOnly(action)) return false;

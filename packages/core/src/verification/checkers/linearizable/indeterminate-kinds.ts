@@ -17,7 +17,7 @@ export class IndeterminateKinds {
   #kinds: IndeterminateKind[] = [];
   readonly #kindByAction = new Map<number, number>();
   readonly #producersByTopic = new Map<number, number[]>();
-  /** Kinds whose produced topics are unknown. */
+  /** Kinds for which the model does not say what they produce (see `Model.gives`). */
   readonly #kindsWithUnknownTopics: number[] = [];
 
   get size(): number {
@@ -53,16 +53,16 @@ export class IndeterminateKinds {
   }
 
   /**
-   * Returns the nth operation of a kind, from 0. It does not matter which of them is used, but each may be used only
-   * once.
+   * Returns the nth operation of a kind, counting from 0. A kind's operations are interchangeable, but each may be
+   * linearized only once.
    */
   nthOperation(kind: number, n: number): number {
     return defined(this.getKind(kind).operations[n], 'a kind is used no more often than it was invoked');
   }
 
   /**
-   * Rebuilds the kinds for another machine. Operations that all `liveConfigurations` have already linearized are
-   * removed, and a kind with no unused operation left is dropped.
+   * Rebuilds the kinds for another `Machine`. An operation is removed if it is already linearized in all
+   * `liveConfigurations`. A kind is removed if it has no operations left.
    */
   compact(
     liveConfigurations: Iterable<Configurations>,
@@ -94,6 +94,7 @@ export class IndeterminateKinds {
     return { kinds, used: newUsedSets, translate };
   }
 
+  /** Returns the kinds that produce a topic: a value, for example, that other operations depend on. */
   producersOf(topic: number): readonly number[] {
     return this.#producersByTopic.get(topic) ?? [];
   }

@@ -29,7 +29,7 @@ export class KeyHistory {
     this.maxStates = maxStates;
   }
 
-  /** Creates a search that may use every response before the given position of the history. */
+  /** Creates a search that uses only the responses before `endPosition`. */
   createSearch(endPosition = Number.POSITIVE_INFINITY, trace: Trace | null = null): KeySearch {
     const [history, columns, events] = [this.#history, this.#columns, this.#events];
     const getCall = this.#translateToCas(endPosition);
@@ -44,9 +44,9 @@ export class KeyHistory {
   }
 
   /**
-   * Returns the first operation that cannot be linearized, given the one that a full search blamed. That search may
-   * have used later responses and blamed an operation too early, so this method bisects. Returns null if it needs too
-   * many configurations.
+   * Returns the first operation that cannot be linearized. `blamedOperation` is where the search of the full history
+   * failed. That search may have failed too early, because it also used later responses. So this method bisects to find
+   * the exact point. Returns null if that exceeds `maxStates`.
    */
   findFirstViolation(blamedOperation: number): KeySearchResult | null {
     if (this.#translateToCas(0) === null) return { type: 'invalid', operation: blamedOperation };

@@ -17,8 +17,8 @@ export type KeySearchResult =
   | { readonly type: 'unknown' };
 
 /**
- * If one return needs more configurations than this, the search switches to best-first for the rest of the history.
- * Until then it is breadth-first, which keeps no old state and so suits long histories.
+ * The search starts breadth-first, which keeps no old state and so suits long histories. It switches to best-first once
+ * a single return needs more than this many configurations (search states).
  */
 const MAX_BREADTH = 100;
 /** Factor by which the breadth-first limit grows on each restart. */
@@ -54,7 +54,7 @@ export class KeySearch {
   #eventsRead = 0;
   /** The operation that returned most recently. */
   #lastReturnedOperation = -1;
-  /** Only operations that returned before this position of the history count. */
+  /** Operations that return at or after this position of the history are ignored. */
   #endPosition = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -125,7 +125,7 @@ export class KeySearch {
     );
   }
 
-  /** Restarts with a higher breadth-first limit, so that fewer unfinished rounds have to be evicted. */
+  /** Restarts with a higher breadth-first limit, so that the best-first search has less to evict from memory. */
   #restart(): void {
     const previousSearch = this.#search;
     this.#search = new FrontierSearch(createMachine(this.#model), this.#trace);
@@ -173,7 +173,7 @@ export class KeySearch {
     }
   }
 
-  /** Returns the maximum concurrency of the operations that return. */
+  /** Returns the maximum number of successful operations that are in flight at the same time. */
   #maxConcurrency(): number {
     let [open, max] = [0, 0];
     for (const event of this.#events) {
@@ -184,7 +184,7 @@ export class KeySearch {
     return max;
   }
 
-  /** Returns every topic that some response consumes (see `Model.seenInAnswers`). */
+  /** Returns every topic (such as a written value) that some response depends on. See `Model.seenInAnswers`. */
   #collectConsumedTopics(): Set<unknown> {
     const consumed = new Set<unknown>();
     for (const event of this.#events) {

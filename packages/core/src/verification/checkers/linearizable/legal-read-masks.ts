@@ -2,8 +2,8 @@ import { type SlotActions, UNAVAILABLE } from './candidates.ts';
 import type { Machine } from './machine.ts';
 
 /**
- * Caches, for each model state, a bit mask of the pending reads that are legal in it. The search visits the same state
- * many times.
+ * Caches which pending reads are legal in each model state, as one bit mask per state. The cache pays off because the
+ * search visits the same state many times.
  */
 export class LegalReadMasks {
   masks = new Int32Array(64);

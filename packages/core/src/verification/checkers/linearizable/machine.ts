@@ -6,8 +6,8 @@ import { RegisterMachine } from './register-machine.ts';
 import { ValueTable } from './value-table.ts';
 
 /**
- * A `Model` compiled for the search: its states, actions (distinct calls) and dependency topics (see `Model.gives`) are
- * interned as small integers.
+ * A `Model` compiled for the linearizability search. States, actions and topics are interned as small integers. An
+ * action is a distinct call. A topic is something that one action produces and another depends on (see `Model.gives`).
  */
 export interface Machine {
   readonly initialState: number;
@@ -39,7 +39,7 @@ export function createMachine(model: Model): Machine {
  */
 const MAX_ACTIONS = 2 ** 21;
 const CHARS_PER_RECORD = 64;
-/** A non-string state with a string identity takes about this many times the memory of that string. */
+/** Estimates memory use: a non-string state is assumed to be this many times the size of its identity string. */
 const STATE_SIZE_FACTOR = 4;
 
 /** Interns the states and calls of any model as they appear, and caches every step. */

@@ -3,8 +3,8 @@ import type { Configurations } from './configurations.ts';
 import { type FrontierSearch, type PendingOp, STEPS_PER_STATE } from './frontier-search.ts';
 
 /**
- * An operation's completion: it succeeded (`complete`), failed (`refuse`) or has an unknown outcome (`leaveOpen`). It
- * is kept for replay as long as a pending response may still require a rewind.
+ * An operation's completion: the operation succeeded (`complete`), failed (`refuse`) or has an unknown outcome
+ * (`leaveOpen`). The record is kept as long as the search may still have to rewind and replay it.
  */
 interface CompletionRecord {
   readonly type: 'complete' | 'refuse' | 'leaveOpen';
@@ -17,9 +17,10 @@ interface CompletionRecord {
 export type StreamStatus = 'possible' | 'impossible' | 'gaveUp';
 
 /**
- * Checks one object online. A response, such as the value read, constrains what its operation may have seen at any time
- * since its invocation. So when the response arrives, the search rewinds to the invocation and replays the completions
- * since then. It retains all completions since the invocation of the oldest operation that awaits a response.
+ * Checks the linearizability of one object online. An operation may take effect at any time after its invocation, but
+ * its result (such as the value read) is known only when the response arrives. At that point the search rewinds to the
+ * invocation and replays all later completions. Completions are therefore retained back to the oldest invocation that
+ * still awaits a response.
  */
 export class ObjectStream {
   readonly #search: FrontierSearch;
@@ -29,7 +30,8 @@ export class ObjectStream {
   /** Index of the first retained completion. */
   #firstIndex = 0;
   /**
-   * Operations that await a response, oldest first, each with the index of the first completion after its invocation.
+   * Operations that await a response, oldest first. Each maps to the index of the first completion after its
+   * invocation.
    */
   readonly #awaitingResponse = new Map<PendingOp, number>();
   /** Operations that were open for so long that their responses will be ignored. */
@@ -37,9 +39,9 @@ export class ObjectStream {
   #checkedAllResponses = true;
   #gaveUp = false;
   /**
-   * The step count at which the search gives up. It works like a token bucket: each operation adds some steps, up to
-   * the budget that `maxStates` gives a single response. Otherwise, many responses just under the limit could add up to
-   * minutes.
+   * The step count at which the search gives up. The budget works like a token bucket: each operation adds `maxStates`
+   * steps, and the capacity is `maxStates * STEPS_PER_STATE`. With only a per-response limit, many responses just under
+   * that limit could add up to minutes.
    */
   #stepLimit: number;
 
@@ -139,8 +141,8 @@ export class ObjectStream {
   }
 
   /**
-   * Whether an operation invoked later awaits its response. That response will rewind to a point at which the search
-   * must know what the earlier operation may have seen.
+   * Whether an operation invoked after `startIndex` still awaits its response. If so, the replay cannot be skipped.
+   * That response will cause a rewind, and the saved frontier must then reflect the current operation's result.
    */
   #hasLaterPendingResponse(startIndex: number): boolean {
     for (const invokedAt of this.#awaitingResponse.values()) if (invokedAt > startIndex) return true;

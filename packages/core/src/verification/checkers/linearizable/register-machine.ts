@@ -69,8 +69,8 @@ export class RegisterMachine implements Machine {
   }
 
   /**
-   * Whether the search may postpone the action until another one needs its value. That holds for a plain write, because
-   * it is possible in every state.
+   * Whether the search may postpone the action until another action needs its value. True for a plain write, because a
+   * write is legal in every state.
    */
   canPostpone(action: number): boolean {
     return this.overwrites(action);

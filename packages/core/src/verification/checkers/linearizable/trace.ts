@@ -5,8 +5,9 @@ interface TraceNode {
   readonly parent: number;
   readonly operation: number;
   /**
-   * `placed`: the operation comes next. `unchanged`: it would have changed nothing here. `hidden`: the operation placed
-   * just before this node would have overwritten it.
+   * `placed`: the operation is linearized at this point.
+   * `unchanged`: it could be linearized here without changing the state.
+   * `hidden`: it could be linearized just before the last placed operation, which overwrites it.
    */
   readonly placement: Placement;
 }
@@ -14,8 +15,8 @@ interface TraceNode {
 export const NO_TRACE = -1;
 
 /**
- * Records how the search reached each configuration (a model state with the operations linearized so far). It grows
- * with the search, so it is used only to explain violations.
+ * Records how the search reached each configuration (a model state plus the operations linearized so far). A trace
+ * keeps growing during the search, so one is recorded only to explain a violation.
  */
 export class Trace {
   readonly #nodes: TraceNode[] = [];

@@ -7,20 +7,20 @@ const NEVER = 0x7fffffff;
 const NO_CLUSTER = -1;
 
 /**
- * Checks a register whose values are each written once, in time linear in the number of operations (Gibbons and Korach,
- * "Testing shared memories", 1997, section 4). The write of a value and its reads form a *cluster*, and must be
- * adjacent in the linearization. A cluster's *zone* is the interval between its first return and its last invocation.
- * If the first return is earlier, the zone is *forward*, and the register held the value throughout it; otherwise it is
- * *backward*. The history is linearizable if no two forward zones overlap, no backward zone lies within a forward one,
- * and no read returns before its write begins.
- *
+ * Checks the linearizability of a register in linear time, provided that each value is written only once (Gibbons and
+ * Korach, "Testing shared memories", 1997, section 4).
+ * A write and the reads of its value form a *cluster*, and must be adjacent in the linearization. A cluster's *zone* is
+ * the interval between its first return and its last invocation. The zone is *forward* if that return comes before that
+ * invocation, and *backward* otherwise. The register must hold the value throughout a forward zone.
+ * The history is linearizable if no two forward zones overlap, no backward zone lies within a forward one, and no read
+ * returns before its write begins.
  * An indeterminate write that nobody read is treated as if it never happened. If it was read, it is treated as a write
  * that never returns.
  */
 export class Zones {
   readonly #columns: ColumnarHistory;
   readonly #events: Int32Array;
-  /** For each operation, twice its cluster index, plus one for the write. Cluster 0 is the initial value. */
+  /** For each operation, `2 * cluster + (isWrite ? 1 : 0)`. Cluster 0 belongs to the initial value. */
   readonly #clusterOf: Int32Array;
   /** This array and the next two are indexed by cluster. */
   readonly #isWritten: Uint8Array;
@@ -40,8 +40,9 @@ export class Zones {
   }
 
   /**
-   * Returns null unless all operations are reads, or writes of distinct values. `clusterOf` is a scratch buffer with an
-   * entry for every operation of the history. Keys can reuse it sequentially.
+   * Returns null if the algorithm does not apply: it supports only reads and writes, and all written values must be
+   * distinct. `clusterOf` is a scratch buffer with one entry per operation of the history. It can be reused for one key
+   * after another.
    */
   static tryCreate(
     history: readonly HistoryEvent[],
@@ -79,7 +80,7 @@ export class Zones {
   findFirstViolation(): number {
     const { length } = this.#events;
     if (this.#isLegalPrefix(length)) return -1;
-    // If a prefix is not linearizable, no longer prefix is, so binary search finds the first violation.
+    // Any extension of a non-linearizable prefix is also non-linearizable, so binary search finds the first violation.
     let [legalLength, illegalLength] = [0, length];
     while (illegalLength - legalLength > 1) {
       const middle = Math.floor((legalLength + illegalLength) / 2);

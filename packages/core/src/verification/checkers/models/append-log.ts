@@ -25,10 +25,13 @@ class LogNode {
   }
 }
 
-/** The topic for the end of the log (see `Model.gives`). It cannot collide with the JSON of any value. */
+/**
+ * Stands for the end of the log in the dependencies between operations (see `Model.gives`). It is not valid JSON, so it
+ * cannot collide with a value.
+ */
 const END_TOPIC = 'end';
 
-/** Values in the order in which they were appended: `append v`, and `read`, which returns the whole list. */
+/** The model of an append-only log. `append v` adds a value, and `read` returns the whole list in order. */
 export const APPEND_LOG: Model<LogNode> = {
   name: 'append-log',
   functions: { read: READS, append: ALWAYS_MUTATES },

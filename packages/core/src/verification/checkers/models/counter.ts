@@ -4,8 +4,8 @@ import { validateEcho } from './registers.ts';
 const SUM_TOPIC = 'sum';
 
 /**
- * A sum that starts at 0: `add n` for any integer n, `increment` and `decrement` by one, and `read`, which returns the
- * sum.
+ * The model of a counter that starts at 0. `add n` adds any integer, `increment` and `decrement` change the counter by
+ * one, and `read` returns it.
  */
 export const COUNTER: Model<number> = {
   name: 'counter',
@@ -26,7 +26,7 @@ export const COUNTER: Model<number> = {
     if (f === 'add' && !Number.isSafeInteger(argument)) return 'adds a value that is not an integer: use an integer';
     return f === 'add' ? validateEcho(f, argument, result) : null;
   },
-  // Search hints: the topics that an operation produces and consumes (see `Model.gives`).
+  // Hints that speed up the search: reads depend on updates, and updates can be postponed (see `Model.gives`).
   gives: (call) => (call.f === 'read' ? [] : [SUM_TOPIC]),
   takes: (call) => (call.f === 'read' ? [SUM_TOPIC] : []),
   canWait: (call) => call.f !== 'read',

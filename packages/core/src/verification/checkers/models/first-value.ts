@@ -26,9 +26,10 @@ export function getInitialValue(key: string, { firstValue, firstValues }: Initia
 }
 
 /**
- * Infers the initial value of each key, for the `firstValues` option. A value counts as initial if it was observed
- * before any write had returned, and no write can have produced it by then. Use this only for recordings of stores that
- * already held data, because a read of a value that was never written looks the same. Throws `MalformedHistory`.
+ * Infers the initial value of each key, for the `firstValues` option. A value counts as initial if it was read before
+ * any write returned, and no concurrent write could have produced it.
+ * Use this only if the store already held data when the recording began. Otherwise it can hide a bug: a read of a value
+ * that nobody wrote would pass as a read of the initial value. Throws `MalformedHistory`.
  */
 export function inferInitialValues(history: readonly HistoryEvent[]): ReadonlyMap<string, unknown> {
   checkEvents(history, 'inferInitialValues(events)');
@@ -42,8 +43,8 @@ export function inferInitialValues(history: readonly HistoryEvent[]): ReadonlyMa
     const observations = operations.filter(
       ({ f, outcome }) => outcome === 'ok' && (READ_FUNCTIONS.has(f) || f === 'cas'),
     );
-    // A cas of unknown outcome can have written only if the key held its expected value, which another response would
-    // reveal.
+    // As a fallback, ignore every `cas` of unknown outcome. It can take effect only if the key held its expected value,
+    // and another response would reveal that value.
     const certainChanges = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
     const first =
       observations.find((each) => revealsInitialValue(each, changes)) ??
@@ -58,8 +59,8 @@ const READ_FUNCTIONS: ReadonlySet<string> = new Set(['read', 'get']);
 const OVERWRITING_FUNCTIONS: ReadonlySet<string> = new Set(['write', 'put', 'cas']);
 
 /**
- * Whether the operation observed the initial value, because no change can explain its result. `changes` must be in
- * invocation order.
+ * Whether `observation` must have seen the initial value, because none of the `changes` can explain its result.
+ * `changes` must be in invocation order.
  */
 function revealsInitialValue(observation: Operation, changes: readonly Operation[]): boolean {
   for (const change of changes) {
@@ -78,7 +79,10 @@ function observedValue({ f, value }: Operation): unknown {
   return f === 'cas' ? casValues(value)[0] : value;
 }
 
-/** Returns the old and the new value of a cas, or an empty array if it is malformed. The model rejects it later. */
+/**
+ * Returns the old and the new value of a `cas`. A malformed `cas` gives an empty array here, and the model rejects it
+ * later.
+ */
 function casValues(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
@@ -96,8 +100,9 @@ const EMPTY_DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Describes the initial value assumed for a violating operation's key, as in `Verdict.assumed`. Returns null if that
- * value was given, or if another operation reveals or replaces it before the violating one begins.
+ * Describes the initial value that was assumed for the key of a violation (see `Verdict.assumed`). Returns null if the
+ * assumption does not matter: either the caller gave the initial value, or an earlier operation revealed or overwrote
+ * it.
  */
 export function describeAssumption(
   model: Model,

@@ -14,7 +14,7 @@ import { TEXT } from './text.ts';
 /** All models. `polder check --model` accepts their names. */
 export const MODELS: readonly Model[] = [CAS_REGISTER, REGISTER, APPEND_LOG, QUEUE, SET, LOCK, COUNTER, TEXT];
 
-/** Maps the function names that stores use to those of the models. */
+/** Maps function names common in key-value stores to the names that the models use. */
 const FUNCTION_ALIASES: ReadonlyMap<string, string> = new Map([
   ['get', 'read'],
   ['put', 'write'],
@@ -107,7 +107,10 @@ export class ModelInference {
     this.#functions.add(f);
   }
 
-  /** The model for an online checker, or null if it needs more events. It does not wait to rule out `text`. */
+  /**
+   * The model that an online checker can commit to, or null if more events are needed. A model may be chosen even while
+   * `text` is still possible.
+   */
   get finalModel(): Model | null {
     if (!this.#candidates.includes(CAS_REGISTER)) {
       if (!this.#isAmbiguous) return this.model;

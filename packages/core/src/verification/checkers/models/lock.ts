@@ -5,8 +5,8 @@ import { validateEcho } from './registers.ts';
 const FREE = '';
 
 /**
- * A lock with one holder at a time: `acquire` and `release`. The value names the holder, and only the holder may
- * release. Without values, the lock is a mutex that anyone may release.
+ * The model of a lock, with the operations `acquire` and `release`. An operation's value names the holder, and only the
+ * holder may release the lock. If the operations have no values, anyone may release it.
  */
 export const LOCK: Model<string> = {
   name: 'lock',
@@ -20,7 +20,8 @@ export const LOCK: Model<string> = {
     return state === from ? to : IMPOSSIBLE;
   },
   complaint: ({ f, argument, result }: Call) => validateEcho(f, argument, result),
-  // Search hints: the topics that an operation produces and consumes (see `Model.gives`).
+  // Hints that speed up the search: the lock state that an operation leaves, and the state that it requires (see
+  // `Model.gives`).
   gives: (call) => [call.f === 'acquire' ? getHolder(call) : FREE],
   takes: (call) => [call.f === 'acquire' ? FREE : getHolder(call)],
 };

@@ -36,40 +36,45 @@ export interface Model<State = unknown> {
   readonly partitioned: boolean;
   initial(): State;
   /**
-   * Returns the state in which a read would return this value, or `IMPOSSIBLE` if there is none. Needed only for
-   * objects that do not start empty (`firstValue`).
+   * Returns the state of an object that holds `value`, given in the form that a read returns. Returns `IMPOSSIBLE` if
+   * there is no such state. Needed only for objects that do not start empty (`firstValue`).
    */
   holding?(value: unknown): State | Impossible;
   step(state: State, call: Call): State | Impossible;
   /** Returns a `Map` key for the state. Two keys are equal if and only if their states are equal. */
   identity(state: State): unknown;
-  /** Validates the values of a call. Returns null, or the problem as a clause to follow a location such as "line 3". */
+  /**
+   * Validates the values of a call. Returns null if they are valid. Otherwise returns a phrase such as "writes no
+   * value", which is appended to a location such as "line 3".
+   */
   complaint(call: Call): string | null;
   /**
-   * Optimization hint: returns the topics that a call produces. A topic is any value that links calls which affect each
-   * other, such as the value that a write stores and a read returns. The search linearizes an operation early only if
-   * one of its topics is consumed by a returning operation, or by one that cannot be postponed. Without this method, or
-   * if it returns undefined, every operation is tried.
+   * Optimization hint: returns the topics that a call produces. A *topic* is any value that expresses a dependency
+   * between calls. For example, a write of 5 produces the topic 5, and a read that returns 5 consumes it.
+   * The search linearizes an operation early only if another operation consumes one of its topics and is either
+   * returning or cannot be postponed. If this method is missing or returns undefined, every operation is tried.
    */
   gives?(call: Call): readonly unknown[] | undefined;
   /**
-   * Optimization hint: returns the topics that a call consumes, that is, those on which its result or its position
-   * depends.
+   * Optimization hint: returns the topics that a call consumes. These are the topics that affect its result or its
+   * position in the order.
    */
   takes?(call: Call): readonly unknown[];
   /**
-   * Optimization hint: whether the operation can be postponed as long as no other operation consumes its topics. That
-   * holds if it stays possible with the same effect, or if an operation that `overwrites` would have hidden its effect.
+   * Optimization hint: whether the operation can be postponed until another operation consumes its topics. Postponing
+   * is safe if the operation stays legal and keeps the same effect. It is also safe if an overwrite (see `overwrites`)
+   * would have hidden the effect anyway.
    */
   canWait?(call: Call): boolean;
   /**
-   * Optimization hint: whether an operation of unknown outcome is observable only through responses that consume its
-   * topics. If no response does, the search omits it. This helps with objects whose state records the order of
-   * operations.
+   * Optimization hint: set this if an operation can be observed only through responses that consume its topics. The
+   * search then omits operations of unknown outcome that no response has observed. This helps with objects such as
+   * logs, whose state records the order of operations.
    */
   readonly seenInAnswers?: boolean;
   /**
-   * Whether the operation is possible in every state and produces a state that does not depend on the previous state.
+   * Whether the operation is a blind write: it is legal in every state, and its effect does not depend on the previous
+   * state.
    */
   overwrites?(call: Call): boolean;
 }

@@ -2,12 +2,16 @@ import { canonicalJson } from '../history.ts';
 import { ALWAYS_MUTATES, type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES_AND_RETURNS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
-/** The topics for the two ends of the queue (see `Model.gives`). They cannot collide with the JSON of any value. */
+/**
+ * These stand for the two ends of the queue in the dependencies between operations (see `Model.gives`). They are not
+ * valid JSON, so they cannot collide with a value.
+ */
 const FRONT = 'front';
 const BACK = 'back';
 
 /**
- * A first-in, first-out queue: `enqueue v`, and `dequeue`, which returns the oldest value, or null if there is none.
+ * The model of a FIFO queue. `enqueue v` adds a value. `dequeue` returns the oldest value, or null if the queue is
+ * empty.
  */
 export const QUEUE: Model<readonly string[]> = {
   name: 'queue',

@@ -2,12 +2,12 @@ import { canonicalJson } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 
 /**
- * The initial value of each built-in register model. The search has a fast path for these models, but not for copies of
- * them.
+ * The initial value of each built-in register model. The map also identifies these models for the checker's fast path,
+ * so a copy of a model does not get the fast path.
  */
 const INITIAL_VALUES = new WeakMap<Model, unknown>();
 
-/** A single value, which starts as null: `write v`, and `read`, which returns it. */
+/** The model of a register, which is initially null. `write v` sets the value, and `read` returns it. */
 export const REGISTER: Model<string> = createRegisterModel('register', { read: READS, write: MUTATES });
 
 /** A register with compare-and-set: `cas [old, new]` happens only if the value is `old`. */

@@ -6,11 +6,11 @@ import { SetInterner, type SharedSet } from './shared-sets.ts';
 interface State {
   readonly interner: SetInterner;
   readonly set: SharedSet;
-  /** Cache from read results to their shared sets. */
+  /** Caches the interned set for each read result. */
   readonly setsByReadResult: WeakMap<readonly unknown[], SharedSet>;
 }
 
-/** A set that only grows: `add v`, and `read`, which returns all elements in any order. */
+/** The model of a grow-only set. `add v` adds an element, and `read` returns all elements in any order. */
 export const SET: Model<State> = {
   name: 'set',
   functions: { read: READS, add: MUTATES },

@@ -2,8 +2,8 @@ import { ALWAYS_MUTATES, type Call, IMPOSSIBLE, type Impossible, type Model, MUT
 import { validateEcho } from './registers.ts';
 
 /**
- * A string that starts empty: `write v`, `append v`, and `read`, which returns the whole string. `put` and `get` are
- * accepted as aliases.
+ * The model of a string that starts empty. `write v` replaces it, `append v` extends it, and `read` returns it. `put`
+ * and `get` are accepted as aliases.
  */
 export const TEXT: Model<string> = {
   name: 'text',

@@ -32,8 +32,8 @@ export interface KvOptions {
 export interface KvVerdict {
   readonly result: 'valid' | 'invalid' | 'unknown';
   /**
-   * For `unknown`, why the check was inconclusive. For `invalid`, why there may be an earlier violation, if that is
-   * possible. Otherwise null.
+   * For `unknown`, why the check was inconclusive. For `invalid`, set only if the reported violation may not be the
+   * earliest. Otherwise null.
    */
   readonly reason: string | null;
   /** Operation counts by function and outcome. */
@@ -68,11 +68,13 @@ const OPTIONS = /* @__PURE__ */ fields<KvOptions>({
 const DEFAULT_MAX_STATES = 1_000_000;
 
 /**
- * Checks whether the history of a store with revisions, such as etcd, is linearizable (see `kv-operation.ts`). It
- * replays the history in the order of the responses' revisions. Each completed write created its revision. A write of
- * unknown outcome may have created a revision that no other write claims. Every other operation observed the state at its
- * revision. An operation that began after another one returned must not have an older revision. Throws
- * `MalformedHistory`.
+ * Checks the linearizability of a store with revisions, such as etcd (see `kv-operation.ts`). The history is replayed
+ * in revision order, under these rules:
+ * - A successful write created the revision in its response.
+ * - A write of unknown outcome may have created any revision that no other write claims.
+ * - Every other operation observed the state at the revision in its response.
+ * - If operation B began after operation A returned, B must not have an older revision than A.
+ * Throws `MalformedHistory`.
  */
 export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {}): KvVerdict {
   checkEvents(history, USAGE);

@@ -27,8 +27,8 @@ export interface DeleteRangeRequest {
 }
 
 /**
- * A condition of a transaction. `operand` is a string for `value`, and a number for the other targets, which are 0 for
- * an absent key.
+ * A condition of a transaction. `operand` is a string if the target is `value`, and a number otherwise. For an absent
+ * key, the numeric targets are 0.
  */
 export interface KvHistoryCompare {
   readonly key: string;

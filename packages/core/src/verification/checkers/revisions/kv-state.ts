@@ -21,7 +21,7 @@ interface Version {
 
 type Keys = ReadonlyMap<string, Version>;
 
-/** The end of a range without an upper limit. */
+/** The range end that means "no upper bound". */
 export const NO_END = '\u0000';
 
 /** An immutable state of a store at one revision. Applying a request returns a new state. */
@@ -68,7 +68,7 @@ export class KvState {
 class Execution {
   changed = false;
   readonly #keys: Map<string, Version>;
-  /** The state before the whole request. All comparisons see it, even nested ones. */
+  /** The state before the request began. All comparisons use this state, even those in nested transactions. */
   readonly #previous: Keys;
   readonly #revision: number;
   readonly #keysAtRevision: (revision: number) => Keys;

@@ -31,8 +31,8 @@ export class Replay {
   readonly #writers = new Map<number, Call>();
   readonly #readers = new Map<number, Call[]>();
   /**
-   * Writes of unknown outcome, grouped by request. `minSortKeys` lists the lowest possible sort key of each write, in
-   * invocation order.
+   * Writes of unknown outcome, grouped by request. `minSortKeys` has one entry per write, in invocation order: the
+   * lowest sort key that the write can have.
    */
   readonly #indeterminateWrites = new Map<string, { readonly call: Call; readonly minSortKeys: number[] }>();
   /** For each revision, the keys that some response reports as modified at that revision. */
@@ -145,8 +145,8 @@ export class Replay {
   }
 
   /**
-   * Finds which write of unknown outcome may have created a revision that no other write claims. Writes with the same
-   * request are interchangeable.
+   * Handles a revision that no successful write claims, by trying each write of unknown outcome as its creator. Writes
+   * with the same request are interchangeable.
    */
   #tryIndeterminateWrites(candidates: readonly CandidateState[], revision: number): CandidateState[] {
     const next = new Map<string, CandidateState>();

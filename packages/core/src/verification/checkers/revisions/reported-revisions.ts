@@ -22,9 +22,9 @@ export interface ReportedChange {
 }
 
 /**
- * Something that a member reported to a client, as plain JSON. `atLeast` is the minimum revision that the
- * response may have: the value of `newest(member)` when the client sent the request. It is captured then because
- * concurrent responses may overtake each other.
+ * Something that a member reported to a client, as plain JSON.
+ * `atLeast` is the lowest revision that the response may have. Set it to `checker.newest(member)` at the time the
+ * request is sent. Reading it later would be wrong, because concurrent responses may overtake each other.
  */
 export type MemberReport =
   /**
@@ -39,8 +39,8 @@ export type MemberReport =
       readonly answer: Required<Pick<KvHistoryResponse, 'revision' | 'kvs'>>;
     }
   /**
-   * The member accepted a watch on all keys while it was at `revision`. `from` is the watch's start revision; null
-   * means the next revision.
+   * The member accepted a watch on all keys. `revision` is the member's revision at that time. `from` is the watch's
+   * start revision; null means the next revision.
    */
   | {
       readonly type: 'watch';
@@ -75,7 +75,7 @@ function usageError(usage: string): PolderError {
 
 type ReportedRead = Extract<MemberReport, { type: 'read' }>;
 
-/** The complete state of a `RevisionChecker` checker, as plain JSON. */
+/** The complete state of a `RevisionChecker`, as plain JSON. */
 export interface RevisionCheckerState {
   readonly revisions: readonly (readonly [revision: number, member: string, changes: readonly ReportedChange[]])[];
   readonly watches: readonly (readonly [watch: string, member: string, through: number])[];
@@ -83,7 +83,7 @@ export interface RevisionCheckerState {
   readonly newest: readonly (readonly [member: string, revision: number])[];
   /** Members that have announced that their reads may be stale. */
   readonly alone: readonly string[];
-  /** Reads at revisions that no watch has reported yet. */
+  /** Reads that cannot be checked yet, because no watch has reported their revision. */
   readonly waiting: readonly ReportedRead[];
 }
 
@@ -112,7 +112,7 @@ export class RevisionChecker {
   readonly #watches = new Map<string, { readonly member: string; through: number }>();
   readonly #newestRevisions = new Map<string, number>();
   readonly #staleMembers = new Set<string>();
-  /** Reads at revisions that no watch has reported yet. */
+  /** Reads that cannot be checked yet, because no watch has reported their revision. */
   #waitingReads: readonly ReportedRead[] = [];
 
   /** `onViolation` is called for each violation. With `state`, the checker resumes where another one stopped. */

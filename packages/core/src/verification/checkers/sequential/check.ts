@@ -42,10 +42,11 @@ const OPTIONS = /* @__PURE__ */ fields<SequentialOptions>({ maxStates: POSITIVE 
 const DEFAULT_MAX_STATES = 500_000;
 
 /**
- * Checks whether registers, with all keys together, are sequentially consistent (Lamport 1979): one total order of all
- * operations must preserve each process's program order and explain every response. Real time does not matter. The
- * problem is NP-complete, so the search has a limit. Throws `MalformedHistory` for functions other than read, write and
- * cas.
+ * Checks whether a register history is sequentially consistent (Lamport 1979). All keys are checked together. There
+ * must be one total order of all operations that preserves each process's program order and explains every response.
+ * Real time does not matter.
+ * The problem is NP-complete, so the search has a limit. Throws `MalformedHistory` for functions other than `read`,
+ * `write` and `cas`.
  */
 export function checkSequential(
   operations: readonly RecordedOperation[],

@@ -11,7 +11,10 @@ export interface Step {
   readonly writtenPair: number | null;
 }
 
-/** An operation of unknown outcome. It happened either once, after its process's earlier operations, or never. */
+/**
+ * An operation of unknown outcome. It may never have happened. If it did, it happened once, after its process's earlier
+ * operations.
+ */
 export interface OptionalStep {
   readonly step: Step;
   readonly process: number;
@@ -25,10 +28,9 @@ export class Program {
   readonly optionalSteps: OptionalStep[] = [];
   /** For each key, the id of the pair that holds its initial value (null). */
   readonly initialPairs: number[] = [];
-  /**
-   * For each key-value pair: how many mandatory operations observe it, and how many operations of any kind write it.
-   */
+  /** For each key-value pair, the number of successful operations that observe it. */
   readonly observerCounts: number[] = [];
+  /** For each key-value pair, the number of operations that write it, including optional ones. */
   readonly writerCounts: number[] = [];
   readonly valuesByPair: unknown[] = [];
   /** Reads and cas operations that saw a value that no operation wrote. */

@@ -15,7 +15,7 @@ export type SequentialResult =
     };
 
 interface Move {
-  /** A process index, or the number of processes plus the index of an optional step. */
+  /** Which step was chosen: a process index, or `processCount + i` for optional step `i`. */
   readonly choice: number;
   readonly step: Step;
   /** The id of the key's value before the move. */
@@ -32,11 +32,12 @@ interface Frame {
 /**
  * Searches for a total order of all operations that preserves each process's program order and explains every read
  * (Lamport, "How to make a multiprocessor computer that correctly executes multiprocess programs", 1979). The search is
- * depth first and tries the earliest invocation first, so a nearly linearizable history needs no backtracking. It never
- * visits a state twice. Four reductions speed it up without affecting the result:
+ * depth-first and tries the earliest invocation first, so a nearly linearizable history needs no backtracking. It never
+ * visits a state twice.
+ * Four reductions speed it up without affecting the result:
  * - A read of the current value is placed immediately, because it changes nothing.
- * - A value is not overwritten while an operation must still see it and no remaining operation writes it again.
- * - An optional step is placed only right before an operation that sees its value, because placing it earlier gains nothing.
+ * - A value that still has to be read is not overwritten, unless a remaining operation writes it again.
+ * - An optional step (an operation of unknown outcome) is placed only just before an operation that sees its value.
  * - An optional step that would write the current value is not placed.
  */
 export class SequentialSearch {
@@ -102,7 +103,7 @@ export class SequentialSearch {
     return this.#program.stepsByProcess[process]?.[this.#positions[process] ?? 0];
   }
 
-  /** Returns the enabled moves. Reads are not included, because the possible ones have already been placed. */
+  /** Returns the enabled moves. Reads are not included, because every legal read has already been placed. */
   #enabledMoves(): number[] {
     const heads: { choice: number; invokedAt: number }[] = [];
     const awaitedValues = new Set<number>();

@@ -29,10 +29,12 @@ const USAGE = "checkSessions(operations, { guarantees: ['read-your-writes'] })";
 const OPTIONS = /* @__PURE__ */ fields<SessionOptions>({ guarantees: listOf(oneOf(...GUARANTEES)) });
 
 /**
- * Checks the session guarantees for each key. If the successful operations on a key have versions, the versions define
- * the order, and only a read of an absent key may lack one. Otherwise the order is inferred, which requires that each
- * value of the key is written once and is not null. Writes of unknown outcome do not constrain later operations. Throws
- * `MalformedHistory` for functions other than read, write and cas.
+ * Checks the session guarantees for each key.
+ * If a key's successful operations have versions, the versions define the order of its values. All of those operations
+ * must then have a version, except for reads that found the key absent. Without versions, the order is inferred, so the
+ * values written to the key must be unique and non-null.
+ * Writes of unknown outcome do not constrain later operations. Throws `MalformedHistory` for functions other than
+ * `read`, `write` and `cas`.
  */
 export function checkSessions(operations: readonly VersionedOperation[], options: SessionOptions = {}): SessionVerdict {
   checkOperations(operations, USAGE);

@@ -2,8 +2,10 @@ import type { ConsistencyVerdict, RecordedOperation } from '../recorded.ts';
 
 /**
  * The session guarantees of Terry, Demers, Petersen, Spreitzer, Theimer and Welch ("Session guarantees for weakly
- * consistent replicated data", PDIS 1994), key by key. A process counts as a session. Across keys, all four together
- * mean causal consistency (Brzezinski, Sobaniec and Wawrzyniak, 2004), which `checkCausal` checks.
+ * consistent replicated data", PDIS 1994). They are checked separately for each key, and each process counts as a
+ * session.
+ * If all four hold across keys, the result is causal consistency (Brzezinski, Sobaniec and Wawrzyniak, 2004). Use
+ * `checkCausal` to check that.
  */
 export type SessionGuarantee = 'read-your-writes' | 'monotonic-reads' | 'monotonic-writes' | 'writes-follow-reads';
 
@@ -14,7 +16,7 @@ export const GUARANTEES: readonly SessionGuarantee[] = [
   'writes-follow-reads',
 ];
 
-/** An operation with the version that the store gave to a write, or that a read returned. Higher versions are newer. */
+/** An operation with the version number of the value that it wrote or read. Higher versions are newer. */
 export interface VersionedOperation extends RecordedOperation {
   readonly version?: number;
 }
@@ -22,8 +24,8 @@ export interface VersionedOperation extends RecordedOperation {
 /** Two operations of one session. The second must not show an older state than the first. */
 export interface SessionPair {
   /**
-   * The guarantee that orders the pair, or null for a rule that always holds: no value precedes the initial one, and a
-   * cas replaces the value that it saw.
+   * The guarantee that orders the pair. Null if the order follows from one of two rules that always hold: the initial
+   * value comes first, and a `cas` replaces the value that it saw.
    */
   readonly guarantee: SessionGuarantee | null;
   readonly first: VersionedOperation | null;

@@ -11,8 +11,8 @@ import {
 } from './model.ts';
 
 /**
- * Edge labels. An edge from a to b means that value a is not newer than value b. Edges labelled `given` follow from the
- * history alone, whichever guarantees are checked.
+ * Edge labels. An edge from `a` to `b` means that value `a` is not newer than value `b`. Edges labelled `given` follow
+ * from the history alone, regardless of which guarantees are checked.
  */
 const LABELS: Readonly<Record<SessionGuarantee | 'given', number>> = {
   'read-your-writes': 1,
@@ -37,9 +37,9 @@ interface Session {
 }
 
 /**
- * Checks a key whose values are each written once. The version order is unknown, but each guarantee orders some values.
- * A guarantee is violated if that order has a cycle. The check is exact: without a cycle, some version order satisfies
- * all guarantees.
+ * Checks the session guarantees for a key that has unique values but no version numbers. Each guarantee implies an
+ * order between some of the values, and a cycle in that order is a violation. The check is exact: if there is no cycle,
+ * some version order satisfies all guarantees.
  */
 export class ValueOrder {
   readonly #key: string;

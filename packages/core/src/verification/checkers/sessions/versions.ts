@@ -7,8 +7,8 @@ interface VersionRecord {
 }
 
 /**
- * Checks a key whose operations have versions. Each operation is compared with the newest version that its session
- * knows.
+ * Checks the session guarantees for a key whose operations have version numbers. Each operation is compared with the
+ * newest versions that its session has read and written.
  */
 export function checkVersions(
   key: string,

@@ -5,9 +5,9 @@ import type { RecordedOperation } from '../recorded.ts';
 type MicroOperation = readonly [f: string, key: unknown, value: unknown];
 
 /**
- * Checks serializability by brute force, sharing no code with the real checker. Returns whether some order of the
- * committed transactions and a subset of the indeterminate ones explains every read. With `strict`, the order must
- * respect real time.
+ * Checks serializability by brute force, sharing no code with the real checker. It tries every subset of the
+ * indeterminate transactions together with the committed ones, in every order. Returns whether some order explains
+ * every read. With `strict`, the order must respect real time.
  */
 export function isSerializable(history: readonly RecordedOperation[], strict = false): boolean {
   const committed = history.filter(({ outcome }) => outcome === 'ok');

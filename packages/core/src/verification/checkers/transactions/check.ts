@@ -21,11 +21,11 @@ export interface TransactionOptions {
    */
   readonly model?: TransactionModel;
   /**
-   * Maximum number of nodes that cycle searches may visit. Beyond it, cycles are still found, but perhaps not the
-   * shortest ones.
+   * Maximum number of graph nodes to visit while searching for cycles. Past this limit, cycles are still found, but
+   * they may not be the shortest.
    */
   readonly maxVisits?: number;
-  /** Maximum number of violations of each kind that are described. All are counted. Default: 8. */
+  /** Maximum number of violations to describe per kind of anomaly. Further violations are only counted. Default: 8. */
   readonly maxOfEach?: number;
 }
 
@@ -39,8 +39,8 @@ const DEFAULT_MAX_VISITS = 20_000_000;
 const DEFAULT_MAX_PER_KIND = 8;
 
 /**
- * Finds the anomalies in a history of transactions, by Elle's method (Kingsbury and Alvaro, VLDB 2020). Operations
- * other than `txn` are ignored. An `ok` operation has the value of its completion, with the results of its reads.
+ * Finds the anomalies in a history of transactions, using Elle's method (Kingsbury and Alvaro, VLDB 2020). Operations
+ * other than `txn` are ignored. The `value` of an `ok` operation must include the results of its reads.
  * `valid` means that nothing observed contradicts the model; unobserved writes cannot be checked. Throws
  * `MalformedHistory`.
  */
@@ -85,8 +85,8 @@ export function checkTransactions(
 }
 
 /**
- * Returns a caveat if a key has blind writes. The order of a register's versions is known only where each writer has
- * read the previous version.
+ * Returns a caveat if a key has blind writes. A register's version order is fully known only if each writer read the
+ * previous version.
  */
 function blindWriteCaveat({ type, transactions, interned }: TransactionHistory): string | null {
   if (type === 'list-append') return null;

@@ -10,8 +10,8 @@ import type { TransactionHistory } from './parse.ts';
 const { ww, wr, rw } = LABELS;
 
 /**
- * Patterns of cycles, most serious first: the label of the first edge and the labels allowed on the others. A secondary
- * pattern is skipped among transactions that are already part of a more serious cycle.
+ * The shapes of cycles to search for, most serious first. Each gives the label of the first edge and the labels allowed
+ * on the other edges. A secondary shape is not searched for in a component that already has a more serious cycle.
  */
 const SHAPES: readonly (CycleShape & { readonly isSecondary: boolean })[] = [
   { requiredLabels: ww, otherLabels: ww, isSecondary: false },
@@ -22,9 +22,10 @@ const SHAPES: readonly (CycleShape & { readonly isSecondary: boolean })[] = [
 ];
 
 /**
- * Finds dependency cycles and reports the shortest one of each kind for each strongly connected component. An acyclic
- * graph, the usual case, takes two passes. Returns whether the search was exhaustive. If it was not, a cycle is still
- * reported for every cyclic component, but a more serious or shorter one may exist.
+ * Finds dependency cycles. For each strongly connected component, reports the shortest cycle of each kind. An acyclic
+ * graph, the usual case, takes two passes.
+ * Returns whether the search was exhaustive. Even if it was not, every cyclic component gets a report, but a more
+ * serious or shorter cycle may exist.
  */
 export function findCycles(
   graph: Digraph,

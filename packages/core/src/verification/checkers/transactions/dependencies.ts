@@ -9,8 +9,8 @@ export const TEMPORAL_RW = 32;
 export const TEMPORAL_WW = 64;
 
 /**
- * Limit on pairwise edges among transactions that read and then replaced the same version. Each such pair is a lost
- * update.
+ * Limits the quadratic number of edges when many transactions read and then overwrite the same version. Each such pair
+ * of transactions is a lost update.
  */
 const MAX_CONFLICTING_UPDATERS = 8;
 
@@ -18,15 +18,17 @@ const MAX_CONFLICTING_UPDATERS = 8;
 export interface Update {
   readonly transaction: Transaction;
   readonly key: number;
-  /** The last element of that version, or INITIAL. */
+  /** The ID of the value that was read (for a list, of its last element), or `INITIAL`. */
   readonly version: number;
 }
 
 /**
- * The graph of direct dependencies (Adya, section 3.1.3). A ww edge leads from the writer of a version to that of the
- * next one, a wr edge from the writer of a version to its reader, and an rw edge from the reader of a version to the
- * writer of the next one. An *element* is the ID of a written value. Each edge stores the earlier and the later
- * element, to explain it in reports.
+ * The graph of direct dependencies between transactions (Adya, section 3.1.3). It has three kinds of edges:
+ * - ww: from the writer of a version to the writer of the next version;
+ * - wr: from the writer of a version to its reader;
+ * - rw: from the reader of a version to the writer of the next version.
+ * An *element* is the ID of a written value. Each edge stores the two elements involved, so that reports can explain
+ * the edge.
  */
 export class Dependencies {
   readonly builder: DigraphBuilder;
@@ -80,13 +82,13 @@ export class Dependencies {
     this.builder.addEdge(this.getWriter(element), reader.id, LABELS.wr, element, INITIAL);
   }
 
-  /** Adds edges from each of `readers`, which read `version`, to the writer of `nextVersion`, which overwrote it. */
+  /** Adds an edge from each reader of `version` to the writer of `nextVersion`. */
   addOverwriteEdges(readers: readonly Transaction[], version: number, nextVersion: number, label: number): void {
     for (const reader of readers)
       this.builder.addEdge(reader.id, this.getWriter(nextVersion), label, version, nextVersion);
   }
 
-  /** Adds rw edges from each of `readers`, which read `version`, to the writers of all `laterElements`. */
+  /** Adds rw edges from each reader of `version` to the writers of all `laterElements`. */
   addReadWrite(readers: readonly Transaction[], version: number, laterElements: readonly number[]): void {
     if (readers.length === 0 || laterElements.length === 0) return;
     const writers = new Set(laterElements.map((element) => this.getWriter(element)));

@@ -25,9 +25,9 @@ interface KeyHistory {
 }
 
 /**
- * Infers dependencies from lists, which show their own history: a read of [1, 2, 3] proves that 1 was appended before
- * 2, and 2 before 3 (Kingsbury and Alvaro, section 4.2). So the longest read of a key is the order of its versions.
- * Elements that were certainly appended but are not in that read come later.
+ * Infers dependencies from append-only lists. A list reveals its own history: a read of [1, 2, 3] proves that 1 was
+ * appended before 2, and 2 before 3 (Kingsbury and Alvaro, section 4.2). So the longest read of a key gives the order
+ * of its versions. Committed appends that are missing from that read must come later.
  */
 export class ListAnalysis {
   readonly #transactions: readonly Transaction[];

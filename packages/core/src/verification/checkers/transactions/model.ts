@@ -44,7 +44,10 @@ export type TransactionModel =
 /** The temporal order that a model requires transactions to respect. */
 export type TimeOrder = 'none' | 'process' | 'realtime';
 
-/** Adya's PL-1 forbids only G0. The other two anomalies cannot occur in his formalism at all. */
+/**
+ * Adya's level PL-1 forbids only G0. The other two anomalies are added because his formalism rules them out at every
+ * level.
+ */
 const READ_UNCOMMITTED: readonly Anomaly[] = ['thin-air-read', 'duplicate-elements', 'G0'];
 /** PL-2 forbids G1. Elle counts dirty updates and incompatible orders as G1a, and future reads as G1c. */
 const READ_COMMITTED: readonly Anomaly[] = [
@@ -110,7 +113,7 @@ export interface Dependency {
   readonly sentence: string;
 }
 
-/** An anomaly that the model forbids or tolerates. */
+/** An anomaly found in a history. The isolation level may either forbid or tolerate it. */
 export interface TransactionViolation {
   readonly anomaly: Anomaly;
   /** The transactions involved, in cycle order if the anomaly is a cycle. */

@@ -2,7 +2,7 @@ import { canonicalJson } from '../history.ts';
 import { malformedOperation, type RecordedOperation, toMapKey } from '../recorded.ts';
 import type { Step, Transaction } from './model.ts';
 
-/** The writer of an element that no transaction wrote. */
+/** The writer ID of a value that no transaction wrote. */
 export const NO_WRITER = -1;
 /** The value of a key before the first write. */
 export const INITIAL = -1;
@@ -10,14 +10,13 @@ export const INITIAL = -1;
 /** Assigns integer ids to keys and to the values written to them. A value written to a key is called an *element*. */
 export class InternTable {
   readonly keyNames: string[] = [];
-  /**
-   * These arrays are indexed by element id. They hold the element's key, its value, its writer, its index among that
-   * writer's writes to the key, and whether it is the last of those writes.
-   */
+  /** The key of each element. This array and the next four are indexed by element id. */
   readonly keyOf: number[] = [];
   readonly valueOf: unknown[] = [];
   readonly writerOf: number[] = [];
+  /** The element's index among its transaction's writes to the same key. */
   readonly ordinalOf: number[] = [];
+  /** Whether the element is its transaction's last write to the key. */
   readonly isFinalWrite: boolean[] = [];
   /**
    * The first element that was written twice, or INITIAL if there is none. A duplicate makes dependency inference
@@ -68,8 +67,10 @@ export interface TransactionHistory {
 }
 
 /**
- * Parses the operations whose `f` is `txn`. Their value is a list of `['append', key, value]` and `['r', key, list or
- * null]`, or of `['w', key, value]` and `['r', key, value or null]`. Throws `MalformedHistory` for anything else.
+ * Parses the operations whose `f` is `txn`. Their value is a list of steps, in one of two forms:
+ * - for lists: `['append', key, value]` and `['r', key, list or null]`;
+ * - for registers: `['w', key, value]` and `['r', key, value or null]`.
+ * Throws `MalformedHistory` for anything else.
  */
 export function parseTransactions(operations: readonly RecordedOperation[]): TransactionHistory {
   const interned = new InternTable();

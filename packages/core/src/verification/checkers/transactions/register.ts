@@ -26,10 +26,13 @@ interface KeyHistory {
 
 /**
  * Infers dependencies from registers. Unlike a list, a register does not reveal its history, so only two rules order
- * its versions: the initial value precedes every write, and the version that a transaction read precedes the version
- * that it wrote. The second rule holds from read committed (Adya's PL-2) upwards, because otherwise the transaction
- * would both follow and precede the writer of the version it read (G1c). `version-order.ts` adds what the order of
- * transactions implies. With blind writes, anomalies may be missed, but there are no false positives.
+ * its versions:
+ * 1. The initial value precedes every write.
+ * 2. The version that a transaction read precedes the version that it wrote.
+ * Rule 2 holds at the read-committed level (Adya's PL-2) and above. If it were broken, the transaction would both
+ * follow and precede the writer of the version it read (G1c).
+ * `version-order.ts` infers further constraints from the order of the transactions. With blind writes, anomalies may be
+ * missed, but there are no false positives.
  */
 export class RegisterAnalysis {
   readonly #transactions: readonly Transaction[];
@@ -60,7 +63,10 @@ export class RegisterAnalysis {
   }
 
   #indexSteps(transaction: Transaction, updates: Update[]): void {
-    /** For each key, the value that a read must return, and the value from before the transaction wrote the key. */
+    /**
+     * The transaction's view of each key. `expected` is the value that its next read must return. `replaced` is the
+     * value that it read before its first write.
+     */
     const localStates = new Map<number, { expected: number; replaced: number | null; hasWritten: boolean }>();
     const ownWrites = new Set<number>();
     for (const step of transaction.steps) {
@@ -139,7 +145,7 @@ export class RegisterAnalysis {
         this.#checkDirtyUpdate(key, version, elements);
         continue;
       }
-      // Below read committed, a transaction may read a version that is installed after its own.
+      // Under read uncommitted, the version that a transaction reads may be installed after the version that it writes.
       for (const element of elements)
         if (isCommitted(element) && !allowsDirtyReads) dependencies.addWriteWrite(version, element);
       dependencies.addReadWrite(readersByVersion.get(version) ?? [], version, elements.filter(isCommitted));

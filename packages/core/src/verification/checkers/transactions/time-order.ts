@@ -14,8 +14,8 @@ export function addRealtimeOrder(builder: DigraphBuilder, transactions: readonly
     events.push({ time: operation.invokedAt, node: id, isCompletion: false });
     if (outcome === 'ok') events.push({ time: operation.completedAt, node: id, isCompletion: true });
   }
-  // If one transaction begins at the instant at which another ends, neither is certain to be first. So invocations sort
-  // before completions.
+  // On equal times, invocations sort before completions. A transaction that begins exactly when another ends is treated
+  // as concurrent with it.
   events.sort((a, b) => a.time - b.time || Number(a.isCompletion) - Number(b.isCompletion));
   let junction = -1;
   let needsNewJunction = true;

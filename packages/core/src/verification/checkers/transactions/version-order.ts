@@ -2,7 +2,7 @@ import { type Dependencies, LABELS, TEMPORAL_RW, TEMPORAL_WW } from './dependenc
 import type { TimeOrder, Transaction } from './model.ts';
 import { INITIAL, type TransactionHistory } from './parse.ts';
 
-/** Maximum number of ancestors, along wr edges, to visit from one transaction. */
+/** Maximum number of ancestors to visit from one transaction, following write-read (wr) edges backwards. */
 const MAX_ANCESTORS = 64;
 
 interface Version {
@@ -12,12 +12,11 @@ interface Version {
 }
 
 /**
- * Infers the version order of blind register writes from the order of their transactions.
- *
- * - If one transaction certainly comes before another and both write a key, their versions have the same order, and
- *   each reader of the first version comes before the second transaction. One transaction comes before another if the
- *   latter depends on the former's writes, or if the model requires process or real-time order.
- * - If a version is read after the writer of another version has ended, the other version is the older one.
+ * Infers the version order of blind register writes from the order of their transactions. Suppose that T1 and T2 both
+ * write a key. T1's version is the older one in either of these cases:
+ * - T1 precedes T2, because T2 depends on T1's writes or because the model requires process or real-time order.
+ * - T2's version is read after T1 has ended.
+ * Every reader of T1's version then precedes T2.
  */
 export function addVersionOrder(
   { transactions, interned }: TransactionHistory,
@@ -70,7 +69,10 @@ export function addVersionOrder(
 
 type AddOrder = (version: Version, later: Version) => void;
 
-/** For each writer of the key, finds the nearest other writers of the key among its ancestors along wr edges. */
+/**
+ * Orders versions by causality. From each writer, follows wr edges backwards to the nearest earlier writers of the same
+ * key.
+ */
 function addCausalOrder(
   keyVersions: readonly Version[],
   writersReadFrom: readonly ReadonlySet<Transaction>[],
@@ -102,8 +104,8 @@ function addOrderByProcess(keyVersions: readonly Version[], addOrder: AddOrder):
 }
 
 /**
- * `keyVersions` is in invocation order. Only the nearest later versions get an edge; the rest follow through real-time
- * edges.
+ * Orders versions by real time. `keyVersions` must be in invocation order. Each version is linked only to its nearest
+ * successors; the real-time edges imply the rest.
  */
 function addOrderByRealTime(keyVersions: readonly Version[], addOrder: AddOrder, addReadOrder: AddOrder): void {
   const completedVersions = keyVersions.filter(({ writer }) => writer.outcome === 'ok');
@@ -121,8 +123,8 @@ function addOrderByRealTime(keyVersions: readonly Version[], addOrder: AddOrder,
   }
   for (const later of keyVersions) {
     const lastRead = Math.max(...later.readers.slice(-1).map(({ operation }) => operation.invokedAt));
-    // Walks back through the writers that completed before the last read, until one precedes an already visited writer
-    // in real time.
+    // Walk back through the writers that completed before `lastRead`. Stop at the first writer that ended before a
+    // visited writer began, because its order is already implied.
     let latestStart = Number.NEGATIVE_INFINITY;
     for (let index = countEndedBefore(completedVersions, lastRead) - 1; index >= 0; index--) {
       const version = completedVersions[index] as Version;

@@ -16,9 +16,9 @@ export interface ProtocolMeasurements {
   readonly members: number;
   /** The cost of committing one write. */
   readonly commit: CommitCost;
-  /** Write latencies within one data centre. */
+  /** Write latencies when all members are in one data centre. */
   readonly lan: Latencies;
-  /** Write latencies across regions. */
+  /** Write latencies when the members are in different regions. */
   readonly regions: Latencies;
   /** For each fault, the longest time without any response. */
   readonly outagesUs: Readonly<Record<OutageFault, number>>;

@@ -22,7 +22,10 @@ export interface ComparedProtocol<Types extends ProtocolTypes = ProtocolTypes> {
 }
 
 export interface TheoreticalCosts {
-  /** Number of messages until the write is committed and every member has learned of the commit, as a function of the cluster size. */
+  /**
+   * The number of messages needed to commit one write and notify every member. `of(members)` evaluates the formula for
+   * a cluster size.
+   */
   readonly messages: { readonly formula: string; readonly of: (members: number) => number };
   /** Number of message delays from the request to the response, measured at the member that the client contacts. */
   readonly delays: number;

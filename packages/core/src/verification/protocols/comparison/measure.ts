@@ -11,7 +11,7 @@ import { type CompletedWrite, Writers } from './writers.ts';
 
 /** The cost of one write, excluding background traffic such as heartbeats. */
 export interface CommitCost extends Traffic {
-  /** Message delays until the response. Disk latency is excluded. */
+  /** The time from request to response, measured in one-way message delays. Disk latency is excluded. */
   readonly delays: number;
 }
 
@@ -69,7 +69,10 @@ export function measureLatency(contestant: ComparedProtocol, members: number, to
   return { p50Us: quantile(latenciesUs, 0.5), p99Us: quantile(latenciesUs, 0.99) };
 }
 
-/** Returns the longest time without any response, while clients at all running members write continuously. */
+/**
+ * Injects a fault while clients write continuously through every running member. Returns the longest gap between two
+ * successful writes.
+ */
 export function measureOutage(contestant: ComparedProtocol, members: number, fault: OutageFault): number {
   const { simulation, writers, leader } = startCluster(contestant, members, {
     latency: LOCAL_LATENCY,

@@ -1,4 +1,4 @@
-/** Counts of what a protocol sends and syncs. */
+/** How many messages and bytes a protocol has sent, and how many disk syncs it has made. */
 import type { World } from '../../../world/world.ts';
 import type { Protocol, ProtocolTypes } from '../../simulation/protocol.ts';
 import type { Simulation } from '../../simulation/simulation.ts';

@@ -1,4 +1,7 @@
-/** The closed-loop clients of a comparison: one at each member, or a single one. */
+/**
+ * Closed-loop clients that generate the write load for a protocol comparison. Each member passed to `start` gets one
+ * client.
+ */
 import type { ProtocolTypes } from '../../simulation/protocol.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import type { ComparedProtocol } from './contestant.ts';

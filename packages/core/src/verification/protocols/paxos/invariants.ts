@@ -22,7 +22,9 @@ import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 /** An upper bound on ballots, used to pack an index and a ballot into one key. */
 const BALLOT_LIMIT = 2 ** 30;
 
-/** A message or write that takes effect once the write sequence number `after` is durable. */
+/**
+ * A message or write that takes effect only once it is durable. `after` is the write sequence number that it waits for.
+ */
 type PendingEffect = { readonly after: number } & (
   | { readonly type: 'accepted'; readonly index: number; readonly ballot: number }
   | { readonly type: 'promise'; readonly ballot: number }
@@ -67,8 +69,8 @@ interface ChosenValue {
 interface ChosenConfiguration {
   readonly index: number;
   /**
-   * The ballot in which it was chosen. Lower ballots cannot choose values in this configuration, because their leaders
-   * did not know it.
+   * The ballot in which the configuration was chosen. Lower ballots cannot choose values under this configuration,
+   * because their leaders did not know about it.
    */
   readonly ballot: number;
   readonly voters: readonly number[];
@@ -82,16 +84,16 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   /** For each index, the proposal that a majority has accepted in one ballot. */
   #chosenByIndex = new Map<number, ChosenValue>();
   /**
-   * Number of indexes whose chosen entry was applied as a no-op, because it came from an older leader than the entries
-   * before it.
+   * The number of late entries. An entry is late if it comes from an older leader than the entries before it. It is
+   * then applied as a no-op.
    */
   late = 0;
   #configurations: ChosenConfiguration[];
   /** Indexes with a proposed configuration that nobody has learned yet. The voters for later indexes are undecided. */
   #undecidedConfigs = new Set<number>();
   /**
-   * Durably accepted proposals that cannot be evaluated until an earlier configuration is decided, by index *
-   * BALLOT_LIMIT + ballot.
+   * Durably accepted proposals that cannot be evaluated until an earlier configuration is decided. Holds keys of
+   * `#proposals`.
    */
   #deferredProposals = new Set<number>();
 
@@ -159,8 +161,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   /**
-   * Checks the voters of a member that starts or has installed a snapshot. A joining member may not know any voters
-   * yet.
+   * Checks a member's list of voters after the member starts or installs a snapshot. A joining member may not know any
+   * voters yet.
    */
   onMembers(member: number, { configuration, commitIndex }: ReplicaStatus): void {
     const voters = getVoters(configuration);
@@ -309,8 +311,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     const chosen = this.#chosenByIndex.get(entry.index);
     if (chosen === undefined) this.violated('Chosen', `index ${entry.index} was applied before anything was chosen`);
     else if (chosen.fingerprint !== fingerprint) {
-      // The chosen entry may be replaced only by a no-op, which happens if it came from an older leader than the
-      // entries before it.
+      // The applied entry may differ from the chosen one only by being a no-op (see `late`).
       if (entry.origin !== null || entry.command.length > 0) {
         this.violated('Chosen', `index ${entry.index} was applied as something that was not chosen`);
       }

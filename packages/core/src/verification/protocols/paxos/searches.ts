@@ -55,8 +55,8 @@ export function paxosMembershipWalk(options: PaxosSimulationOptions = {}): Scena
 }
 
 /**
- * Returns a scenario with constant leader changes, so that a leader's entries are discovered only after its successor's
- * (consensus/paxos/SPEC.md, "Order").
+ * Returns a scenario with constant leader changes. It provokes the case in which an old leader's entries surface only
+ * after those of a newer leader (consensus/paxos/SPEC.md, "Order").
  */
 export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return scenario<StoreTypes>({
@@ -82,7 +82,7 @@ export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<Store
     .check(consistent());
 }
 
-/** Returns a scenario in which all members restart at the same moment, and others join. */
+/** Returns a scenario in which all members restart simultaneously and new members join. */
 export function paxosRestarts(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return restartsScenario('paxos-restarts', protocolFactory(options));
 }

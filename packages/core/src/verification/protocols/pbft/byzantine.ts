@@ -1,6 +1,7 @@
 /**
- * A Byzantine member (§2). It runs the real code but tampers with its output, so its messages are almost correct. It
- * can sign only with its own key. All Byzantine members of a run collude and switch their behaviour together.
+ * A Byzantine member (PBFT paper, §2). It runs the real code but tampers with the output, so its messages are almost
+ * correct. It can sign only with its own key. All Byzantine members of a run collude and switch their behaviour
+ * together.
  */
 import { utf8 } from '../../../base/bytes.ts';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
@@ -14,8 +15,13 @@ import { json } from '../../simulation/json-codecs.ts';
 import { createSigner, decodeFrame, encodeFrame, invalidSignature, tryDecodeFrame } from './frames.ts';
 
 /**
- * The ways to misbehave. `two proposals` is equivocation, `old news` replays captured frames, `far numbers` skips
- * sequence numbers, and `noise` sends malformed frames.
+ * The ways in which a member can misbehave. The less obvious ones are:
+ * - `heard by half`: sends to only half of the members;
+ * - `two proposals`: equivocates;
+ * - `other digests`: votes for a wrong digest;
+ * - `old news`: replays captured frames;
+ * - `far numbers`: skips sequence numbers;
+ * - `noise`: sends malformed frames.
  */
 export const BEHAVIOURS = [
   'honest',
@@ -106,7 +112,7 @@ export class ByzantineMember extends Archivable {
   }
 
   /**
-   * Seconds a peer's suspicion of the primary, but only to that peer. Sends either this member's own suspicion or a
+   * Backs up a peer's suspicion of the primary, but tells only that peer. Sends either this member's own suspicion or a
    * forged quorum of suspicions.
    */
   #supportSuspicion(suspicion: Suspicion): void {
@@ -316,9 +322,9 @@ export class ByzantineMember extends Archivable {
 }
 
 /**
- * Options of `Equivocator`, a Byzantine member that equivocates. As the primary, it sends each member a different
- * single request of a batch, and immediately votes for each version. It replies 0 to all clients, forwards no requests,
- * and never asks for a view change.
+ * Options of `Equivocator`, a Byzantine member that equivocates. As the primary, it splits each batch and proposes a
+ * different request to each member. It immediately votes for all of these proposals. It also answers every client with
+ * the result 0, forwards no requests, and never asks for a view change.
  */
 
 export interface EquivocatorOptions {

@@ -1,7 +1,7 @@
 /**
- * Colluding Byzantine members that vote for every proposal. As primaries, they propose two batches for one sequence
- * number, and start the same view from different quorums. Quorum intersection must keep the correct members in
- * agreement.
+ * Colluding Byzantine members that vote for every proposal. As primary, a colluder proposes two batches for one
+ * sequence number. It also sends conflicting new-view messages, built from different quorums. Quorum intersection must
+ * keep the correct members in agreement.
  */
 import type { NewView, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
 import { CLIENT, type PbftCluster } from './manual-cluster.ts';
@@ -69,7 +69,10 @@ export class Colluders {
     }
   }
 
-  /** Sends two new views built from different quorums, which may contain different prepared batches. */
+  /**
+   * Sends two new-view messages for the same view. They are built from different quorums, so they may contain different
+   * prepared batches.
+   */
   #sendTwoNewViews(member: number, view: number, changes: ReadonlyMap<number, ViewChange>): void {
     const proofs = this.#cluster.proofs(member);
     if (proofs.getPrimary(view) !== member) return;

@@ -1,6 +1,7 @@
 /**
- * A model of three correct members and one request, in which the first primary equivocates: it proposes two batches for
- * one sequence number and votes for both. `explore` visits every state; consensus/pbft/SPEC.md gives the bounds.
+ * A PBFT model with three correct members, a Byzantine first primary and one request. The primary equivocates: it
+ * proposes two batches for one sequence number and votes for both. `explore` visits every state; consensus/pbft/SPEC.md
+ * gives the bounds.
  */
 import { defined } from '../../../base/assert.ts';
 import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
@@ -37,8 +38,8 @@ export interface EquivocationOptions {
   /** Whether members may request a change to the second view. Default: yes. */
   readonly viewChange?: boolean;
   /**
-   * How votes are delivered. `together` (default): matching votes arrive when they complete a quorum. `singly`: each
-   * vote arrives at any time, which reaches no additional outcomes.
+   * How votes are delivered. With `together` (the default), matching votes arrive as one group, once they complete a
+   * quorum. With `singly`, each vote may arrive at any time. That explores more states but reaches the same outcomes.
    */
   readonly votes?: 'together' | 'singly';
 }
@@ -63,7 +64,10 @@ export interface EquivocationState {
   readonly sent: readonly number[];
 }
 
-/** Delivers messages, given by interned ID, to a correct member. With no messages, its timeout fires instead. */
+/**
+ * Delivers messages, given by interned ID, to a correct member. If `messages` is empty, the member's timeout fires
+ * instead.
+ */
 export interface EquivocationAction {
   readonly member: number;
   readonly messages: readonly number[];
@@ -153,7 +157,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     const hasNoVisibleEffect =
       newMessages.length === 0 &&
       this.#memberStates.get(stateId).executedDigest === this.#memberStates.get(previousId).executedDigest;
-    // A vote that does not complete a quorum can be delivered later instead, together with the votes that complete it.
+    // Skip votes that do not complete a quorum. They can just as well be delivered later, with the rest of the quorum.
     const canPostpone = this.#options.votes !== 'singly' && messages.some((message) => this.#isVote(message));
     if (stateId === previousId || (hasNoVisibleEffect && canPostpone)) return null;
     const memberStateIds = state.memberStateIds.map((each, i) => (i === index ? stateId : each));
@@ -232,7 +236,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return changes;
   }
 
-  /** Returns the batches in which messages arrive: equal votes together, others alone. */
+  /** Groups messages for delivery. Matching votes form one group, and every other message is delivered alone. */
   #groupDeliveries(messages: readonly number[]): (readonly number[])[] {
     if (this.#options.votes === 'singly') return messages.map((message) => [message]);
     const groups = new Map<string, number[]>();

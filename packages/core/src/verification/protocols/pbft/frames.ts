@@ -12,8 +12,8 @@ import {
 import { hashOf, RollingHash } from '../../simulation/world/rolling-hash.ts';
 
 /**
- * The kind index of malformed frames. The simulator derives each frame's random delay and loss from its kind index, so
- * indexes must never change.
+ * The index in `frameKinds` for malformed frames. The simulator uses a frame's index to derive its random delay and
+ * loss, so existing indexes must never change.
  */
 const MALFORMED_KIND = 13;
 

@@ -1,4 +1,7 @@
-/** Checks the messages and executions of correct members, whatever the faulty ones do. */
+/**
+ * Checks the invariants of PBFT. Only the messages and executions of correct members are checked; faulty members may do
+ * anything.
+ */
 
 import { text } from '../../../base/bytes.ts';
 import { Archivable, type Archive } from '../../../consensus/codecs.ts';
@@ -10,6 +13,7 @@ import { decodeFrame } from './frames.ts';
 
 type ExecutedBatch = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
 
+/** The events counted during a run. `lies` counts the messages that Byzantine members have tampered with. */
 const COUNTERS = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
 type CounterName = (typeof COUNTERS)[number];
 /** The counters that reset when a member restarts. */
@@ -39,7 +43,7 @@ export class PbftInvariants extends Archivable {
   #faultyMembers: Set<number>;
   /** The frame that was checked last. Most frames are broadcast, and need to be checked only once. */
   #lastCheckedFrame: Uint8Array | null = null;
-  /** What each member's current incarnation has counted. */
+  /** The last counter values reported by each member's current incarnation. */
   #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
 
   constructor(reportViolation: RunContext['violated'], byzantineMembers: readonly number[], window: number) {

@@ -77,7 +77,7 @@ export class PbftCluster {
   /** Members whose disks are stalled: no write completes until `resumeDisk` is called. */
   readonly stalledDisks = new Set<number>();
   nowUs = 0;
-  /** Called after a member has handled a message, or a timer (`input` is then null). */
+  /** Called after a member has handled a message or a timer. For a timer, `input` is null. */
   onHandled: (member: number, input: Omit<Envelope, 'to'> | null) => void = () => {};
   readonly #settings: PbftClusterSettings;
   #inFlight: Envelope[] = [];
@@ -182,7 +182,7 @@ export class PbftCluster {
     return new Map([...membersByResult].map(([result, members]) => [result, members.size]));
   }
 
-  /** Lets time pass. Everything that is sent in the meantime arrives. */
+  /** Advances the clock by `durationUs`, firing timers and delivering messages along the way. */
   run(durationUs: number): void {
     const endUs = this.nowUs + durationUs;
     this.deliverInFlight();

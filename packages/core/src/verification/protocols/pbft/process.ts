@@ -36,8 +36,8 @@ interface ClientSlot {
 }
 
 /**
- * One incarnation of a machine. It runs a member with the production code, and clients with their own keys. The clients
- * are correct even if the member is Byzantine.
+ * One incarnation of a simulated machine. It hosts a PBFT member, which runs the production code. It also hosts
+ * clients, each with its own signing key. The clients are correct even if the member is Byzantine.
  */
 export class PbftProcess extends Archivable implements Process<PbftMemberStatus> {
   readonly #environment: Environment<ClientResponse>;
@@ -144,6 +144,7 @@ export class PbftProcess extends Archivable implements Process<PbftMemberStatus>
     return new Equivocator({ member, members, isCorrect: (other) => this.#invariants.isCorrect(other) });
   }
 
+  /** Runs one iteration of the process's event loop. */
   turn(): void {
     const nowUs = this.#nowUs();
     for (const { client } of this.#clients) client.onTick(nowUs);

@@ -1,4 +1,6 @@
-/** Simulates PBFT with the production code. By default, the maximum tolerated number of members is Byzantine. */
+/**
+ * Simulates PBFT with the production code. By default, the cluster has as many Byzantine members as it can tolerate.
+ */
 
 import { type ByteReader, type ByteWriter, equalBytes, text } from '../../../base/bytes.ts';
 import type { Archivable } from '../../../consensus/codecs.ts';
@@ -99,7 +101,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftMember
     return false;
   }
 
-  /** Returns null if enough correct members run to form a quorum, or else the reason why not. */
+  /** Returns null if the running correct members form a quorum. Otherwise returns a description of the shortfall. */
   suffices(runningMembers: readonly PbftMemberStatus[]): string | null {
     const correctCount = runningMembers.filter((status) => status.correct).length;
     return correctCount >= this.#quorum

@@ -1,4 +1,4 @@
-/** PBFT with the key-value store and its leases, through the production driver. */
+/** Simulates the key-value store, including leases, replicated by the production PBFT driver. */
 
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { Archivable, type Archive, archiveObject } from '../../../consensus/codecs.ts';
@@ -146,6 +146,7 @@ export class PbftStoreProcess extends Archivable implements Process<PbftMemberSt
     if (type === 'unreachable') this.#driver.onUnreachable(Number(peer));
   }
 
+  /** Runs one iteration of the process's event loop. */
   turn(): void {
     this.#byzantineMember?.onTick();
     this.#driver.turn();

@@ -18,13 +18,14 @@ import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import type { PbftSimulationOptions, PbftTypes } from './types.ts';
 
 /**
- * Only one in this many seeds uses seven members, because four-member runs catch five times as many bugs per unit of
- * work.
+ * One in this many seeds uses seven members. Such runs are kept rare, because four-member runs catch five times as many
+ * bugs per unit of work.
  */
 const SEVEN_MEMBERS_ONE_IN = 16;
 /**
- * One in this many seeds is a long run. Short runs catch as many bugs per unit of work, except bugs that need several
- * view changes. The number is coprime with `SEVEN_MEMBERS_ONE_IN`, so some long runs have seven members.
+ * One in this many seeds is a long run. Long runs are needed only for bugs that take several view changes; otherwise
+ * short runs are just as efficient. The number is coprime with `SEVEN_MEMBERS_ONE_IN`, so some long runs have seven
+ * members.
  */
 const LONG_RUN_ONE_IN = 31;
 
@@ -66,8 +67,8 @@ export function longPbft(): Scenario<PbftTypes> {
 }
 
 /**
- * Returns a scenario without faults in which the network is so slow that a request takes longer than the first timeout.
- * Members make progress only if their timeout grows from view to view.
+ * Returns a scenario with no faults but a very slow network. A request takes longer than the initial view timeout, so
+ * members make progress only if the timeout grows from view to view.
  */
 export function pbftHighLatency(options: PbftSimulationOptions = {}): Scenario<PbftTypes> {
   return scenario<PbftTypes>({
@@ -133,8 +134,8 @@ function registers(): Workload<ClientOperation> {
 }
 
 /**
- * Chooses the Byzantine members for a seed. One in four seeds has no Byzantine member, which leaves room for lost
- * disks. Any member may be Byzantine, even the first primary.
+ * Chooses the Byzantine members for a seed. One in four seeds has none, so that the cluster can tolerate a lost disk
+ * instead. Any member may be Byzantine, even the first primary.
  */
 function chooseByzantine(seed: number, members: number): PbftSimulationOptions {
   const byzantineCount = seed % 8 < 2 ? 0 : PBFT_RULES.faults(members);

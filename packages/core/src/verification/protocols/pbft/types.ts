@@ -44,5 +44,5 @@ export interface PbftTypes {
 
 /** Short timeouts, so that everything happens within a second or two of virtual time. */
 export const FAST_PBFT_TIMING: PbftTiming = { viewTimeoutUs: 100_000, longestTimeoutUs: 800_000, statusUs: 30_000 };
-/** A small log window that fills quickly, and small snapshot chunks, so that a state transfer needs several of them. */
+/** Small sizes for simulations, so that the log window fills quickly and a state transfer takes several chunks. */
 export const SMALL_PBFT_LOG: PbftSizes = { checkpointEvery: 8, window: 24, partBytes: 48 };

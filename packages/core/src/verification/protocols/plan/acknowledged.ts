@@ -22,7 +22,9 @@ export class AcknowledgedWrites {
     if (writes.length > 2 * MAX_VERSIONS_BEHIND) writes.shift();
   }
 
-  /** Returns how many writes were acknowledged by `atUs` and are newer than `tag`, the version that a read returned. */
+  /**
+   * Returns how many writes a read missed: those acknowledged by `atUs` that are newer than the returned version `tag`.
+   */
   countNewerThan(key: string, tag: Tag | null, atUs: number): number {
     const writes = this.#writes.get(key) ?? [];
     return writes.filter((write) => write.ackedAtUs <= atUs && compareTags(write.tag, tag) > 0).length;

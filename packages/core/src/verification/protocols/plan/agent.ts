@@ -6,8 +6,8 @@ import type { PlanTypes } from './member.ts';
 type Outcome = PlanTypes['outcome'];
 
 /**
- * Base class of the actors in a `Plan`, the simulation that predicts a deployment's latency and staleness. It schedules
- * actions on the simulator's timers.
+ * Base class for actors that schedule their actions on the simulator's timers. Used by `Plan`, the simulation that
+ * predicts a deployment's latency and staleness.
  */
 export abstract class Agent<Action> implements Actor<Outcome> {
   protected readonly simulation: Simulation<PlanTypes>;

@@ -9,14 +9,14 @@ import { sortedQuantile } from './quantile.ts';
 export const REQUEST_KINDS = ['read', 'write'] as const;
 export type Kind = (typeof REQUEST_KINDS)[number];
 
-/** Reads that are at least this many versions behind are counted together. */
+/** The last bucket of the staleness histogram. It counts all reads that are at least this many versions behind. */
 export const MAX_VERSIONS_BEHIND = 16;
 
 export class RequestStats {
   requestCount = 0;
   readonly latenciesUs: number[] = [];
   readonly failures = new Map<string, number>();
-  /** A histogram of staleness: index k counts the reads that missed k writes acknowledged before they started. */
+  /** A histogram of staleness. Index k counts the reads that missed k previously acknowledged writes. */
   readonly stalenessHistogram: number[] = Array.from({ length: MAX_VERSIONS_BEHIND + 1 }, () => 0);
 
   recordFailure(code: string): void {

@@ -4,7 +4,7 @@ import type { PlanTypes } from './member.ts';
 import { PlanRandom } from './random.ts';
 import { getMemberRegions, type PlanSpec } from './spec.ts';
 
-/** A scheduled fault or repair. `parts` partitions two regions, and `meets` heals that partition. */
+/** A scheduled fault or repair. The action `parts` starts a partition between two regions, and `meets` heals it. */
 type Action =
   | { readonly type: 'fails'; readonly member: number }
   | { readonly type: 'recovers'; readonly member: number }
@@ -13,7 +13,7 @@ type Action =
 
 const MILLION = 1_000_000;
 
-/** Crashes and restarts members, and partitions regions, independently and at random times. */
+/** Injects outages at random, independent times: member crashes with restarts, and partitions between regions. */
 export class Outages extends Agent<Action> {
   readonly #spec: PlanSpec;
   readonly #random: PlanRandom;
@@ -43,7 +43,7 @@ export class Outages extends Agent<Action> {
     }
   }
 
-  /** Starts no more outages. Those in progress end as scheduled. */
+  /** Stops injecting new outages. Outages in progress end as scheduled. */
   stop(): void {
     this.#isActive = false;
   }

@@ -8,7 +8,7 @@ import { randomAt } from '../../../base/random.ts';
 import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
 import { sortedQuantile } from './quantile.ts';
 
-/** Number of replicas, and how many of them reads and writes wait for. */
+/** The number of replicas (`n`), the read quorum size (`r`) and the write quorum size (`w`). */
 export interface QuorumSizes {
   readonly n: number;
   readonly r: number;
@@ -58,8 +58,8 @@ export interface WarsOptions {
 }
 
 /**
- * Simulates many trials of a write, followed by a read that starts when the write is acknowledged. Results are in
- * microseconds.
+ * A Monte Carlo simulation of the WARS model. Each trial performs a write, and starts a read as soon as the write is
+ * acknowledged. Results are in microseconds.
  */
 export class WarsTrials {
   readonly n: number;
@@ -114,8 +114,8 @@ export class WarsTrials {
   }
 
   /**
-   * Returns the probability that a read sees a write if it starts `us` microseconds after the acknowledgement
-   * (t-visibility).
+   * Returns the probability that a read sees a write, given that the read starts `us` microseconds after the write's
+   * acknowledgement (t-visibility).
    */
   visibleWithin(r: number, w: number, us: number): number {
     const samples = this.#visibilitySamples(r, w);

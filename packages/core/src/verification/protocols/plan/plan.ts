@@ -15,7 +15,7 @@ import { Traffic } from './traffic.ts';
 import { type PlannedVisibility, PROBE_DELAYS_US, VisibilityProber } from './visibility.ts';
 
 /**
- * Time limit for startup, in microseconds. A new store must hear from every member before it serves strong requests.
+ * Time limit for startup, in microseconds. A new store must hear from every member before it serves `strong` requests.
  */
 const START_LIMIT_US = 600_000_000;
 const STREAMS = { outages: 11, probes: 12 } as const;
@@ -30,7 +30,7 @@ export interface PlanReport {
   /** Number of partitions between regions. */
   readonly regionCuts: number;
   readonly requests: readonly PlannedRequests[];
-  /** The delays after a write's acknowledgement at which reads probed for it, in microseconds. */
+  /** The delays between a write's acknowledgement and the reads that test its visibility, in microseconds. */
   readonly probedUs: readonly number[];
   readonly visibility: readonly PlannedVisibility[];
 }

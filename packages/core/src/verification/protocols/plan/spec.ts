@@ -1,6 +1,6 @@
 /**
- * The input of a `Plan`, the simulation that predicts a deployment's latency and staleness: the locations of members
- * and clients, the latencies between them, the workload and the fault rates.
+ * The input of a `Plan`, the simulation that predicts a deployment's latency and staleness. It specifies the locations
+ * of members and clients, the latencies between them, the workload and the fault rates.
  */
 import type { Level, RegisterTiming } from '../../../registers/index.ts';
 import type { Latency } from '../../simulation/world/latency.ts';
@@ -12,7 +12,9 @@ export interface PlanRegion {
   readonly members: number;
   /** The region's share of all requests, as a weight. */
   readonly load: number;
-  /** Number of clients in the region. Each client has its own session, whose token it sends with causal requests. */
+  /**
+   * Number of clients in the region. Each client has its own session, and sends the session token with causal requests.
+   */
   readonly sessions: number;
 }
 
@@ -26,7 +28,7 @@ export interface PlanFaults {
   readonly cutUs: number;
   /** Fraction of frames that never arrive. */
   readonly lossPerMillion: number;
-  /** Fraction of frames that arrive `stallUs` late, like the frames after a lost packet. */
+  /** Fraction of frames that are delayed by `stallUs`. This models head-of-line blocking after a lost packet. */
   readonly stallPerMillion: number;
   readonly stallUs: number;
 }
@@ -58,7 +60,10 @@ export interface PlanSpec {
   readonly roamingPerMillion: number;
   readonly timeoutUs: number;
   readonly faults: PlanFaults;
-  /** Number of writes whose time to visibility is measured, for each pair of a write level and a read level. */
+  /**
+   * How many writes to sample when measuring time to visibility. The number applies to each combination of write and
+   * read consistency level.
+   */
   readonly probes: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The simulated clients of a plan (a simulation that predicts a deployment's latency, staleness and availability). They
- * send requests at random times to the nearest available member, and wait for the response.
+ * The simulated clients of a `Plan`, the simulation that predicts a deployment's latency, staleness and availability.
+ * Clients send requests at random times to the nearest available member, and wait for the response.
  */
 import { assert, defined } from '../../../base/assert.ts';
 import { utf8 } from '../../../base/bytes.ts';
@@ -38,11 +38,11 @@ type Action =
   | { readonly type: 'refused'; readonly operation: Operation };
 
 const EMPTY = new Uint8Array(0);
-/** The 32-bit random value at which a latency distribution yields its median. */
+/** The midpoint of the 32-bit range. Passing it to `sampleUs` as the random value gives the median latency. */
 const MEDIAN = 0x80000000;
 const VALUE = utf8('planned');
 
-/** One random stream per purpose, so that an extra random value for one purpose does not change the others. */
+/** One random stream per purpose, so that drawing an extra value from one stream does not affect the others. */
 const STREAMS = { arrivals: 1, choices: 2, latencies: 3 } as const;
 
 export class Traffic extends Agent<Action> {

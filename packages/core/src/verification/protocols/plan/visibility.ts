@@ -22,7 +22,8 @@ function computeProbeDelays(): number[] {
 }
 
 /**
- * The delays at which strong reads probe. This subset of `PROBE_DELAYS_US` is small, so that each delay gets enough samples.
+ * The probe delays for reads at the `strong` level. Only a few of `PROBE_DELAYS_US` are used, so that each delay gets
+ * enough samples.
  */
 export const STRONG_PROBE_DELAYS_US: readonly number[] = [
   0, 1_000, 10_000, 50_000, 100_000, 200_000, 500_000, 1_000_000,
@@ -48,7 +49,7 @@ interface LevelPair {
   readonly hits: Uint32Array;
 }
 
-/** How soon reads of one level see writes of one level. */
+/** How soon writes become visible, for one combination of write and read consistency level. */
 export interface PlannedVisibility {
   /** The consistency level of the writes. */
   readonly written: Level;
@@ -64,9 +65,9 @@ export interface PlannedVisibility {
 }
 
 /**
- * Probes for acknowledged writes with reads. Local reads are monotonic, so they are repeated until one sees the write.
- * A strong read may propagate the value it finds, which would distort later probes, so each write gets only one strong
- * probe.
+ * Sends probe reads to find out when an acknowledged write becomes visible. Local reads are monotonic, so they are
+ * repeated until one sees the write. A `strong` read is sent only once per write, because it may propagate the value
+ * and so distort later probes.
  */
 export class VisibilityProber extends Agent<Probe> {
   readonly #spec: PlanSpec;

@@ -1,6 +1,6 @@
 /**
- * Describes Raft to the store simulation. This module does not import the explorer, so that the browser lab can omit it
- * from its bundle.
+ * The definition of Raft for the simulated key-value store. This module does not import the explorer (the model
+ * checker), so that the browser lab's bundle can leave the explorer out.
  */
 import type { RaftMessage, RaftRules } from '../../../consensus/raft/index.ts';
 import { RAFT } from '../../../consensus/raft/protocol.ts';

@@ -1,6 +1,6 @@
 /**
- * Polder's Raft as a system for the explorer. It must satisfy the properties of Figure 3 of the paper, and apply only
- * durable entries.
+ * Adapts Polder's Raft to the explorer (the model checker). Raft must satisfy the properties in Figure 3 of the paper,
+ * and must apply only durable entries.
  */
 import { unreachable } from '../../../base/assert.ts';
 import { RAFT_RULES, Raft, type RaftMessage, type RaftRules, raftCodec } from '../../../consensus/raft/index.ts';
@@ -21,7 +21,7 @@ export interface RaftStart {
 /** Options of `raftSystem`. */
 export interface RaftSystemOptions {
   readonly members?: number;
-  /** The initial disk of each member, instead of empty disks. Use a reachable state. */
+  /** The initial disk contents of each member. They must form a state that Raft can reach. Default: empty disks. */
   readonly start?: readonly RaftStart[];
   readonly rules?: Partial<RaftRules>;
   /** Whether the network carries rejections that only announce a later term (see `isTermNotice`). Default: no. */
@@ -32,11 +32,11 @@ export interface RaftSystemOptions {
 
 /**
  * Returns Raft as a system to explore.
- *
- * All timers are always due: election timeouts, heartbeats and quorum checks come at any moment and in any order. So
- * no member rejects a vote because it heard from its leader recently (dissertation §4.2.3); that rule concerns progress only. All
- * directories are registered from the start, so the network does not carry registrations. It does not carry forwarded
- * proposals either, because clients propose to leaders.
+ * All timers are always due, so election timeouts, heartbeats and quorum checks can fire at any time and in any order.
+ * As a result, leader stickiness (dissertation §4.2.3) never makes a member reject a vote. That rule affects only
+ * liveness.
+ * The network omits two kinds of messages. Registrations are not needed, because all data directory IDs are known from
+ * the start. Forwarded proposals are not needed, because clients propose directly to leaders.
  */
 export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<RaftMessage> {
   const members = Array.from({ length: options.members ?? 3 }, (_, i) => i + 1);
@@ -74,7 +74,7 @@ function noOp(term: number, index: number): Entry {
 }
 
 /**
- * Whether the message is a term notice: a rejection of a vote request or of an older leader, whose only effect is to
+ * Whether the message is a term notice: a rejection sent to a candidate or to an outdated leader. Its only effect is to
  * announce a later term.
  */
 function isTermNotice(message: RaftMessage): boolean {
@@ -184,8 +184,8 @@ const LOG_MATCHING = property('Log Matching', ({ members }) => {
 });
 
 /**
- * Returns the first index at which the logs differ although they have the same term at a later index, or 0 if there is
- * none. Equal entries are the same object.
+ * Finds the last index at which both logs have the same term, and compares the logs up to there. Returns the first
+ * index at which they differ, or 0. Equal entries are the same object.
  */
 function findMismatch(a: readonly Entry[], b: readonly Entry[]): number {
   let lastMatchingIndex = Math.min(a.length, b.length);

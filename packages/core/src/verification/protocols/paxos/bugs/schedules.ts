@@ -1,4 +1,7 @@
-/** Hand-written schedules for Paxos. Each throws a `Violation` if it exposes a bug. */
+/**
+ * Hand-written event sequences (schedules) that expose injected Paxos bugs. `sabotage` is the bug to inject. A schedule
+ * throws a `Violation` if the bug shows.
+ */
 
 import { text, utf8 } from '../../../../base/bytes.ts';
 import type { PaxosMessage } from '../../../../consensus/paxos/index.ts';
@@ -18,7 +21,7 @@ export function newCluster(options: PaxosClusterOptions, recording?: Recording):
   return cluster;
 }
 
-/** Elects `candidate` by delivering only its prepare and accept messages, and only to `voters`. */
+/** Gets `candidate` elected. Drops all `prepare` and `accept` messages, except those from `candidate` to `voters`. */
 export function elect(cluster: PaxosCluster, candidate: number, voters: readonly number[]): void {
   cluster.filter = (from, to, message) => {
     const isRequest = message.type === 'prepare' || message.type === 'accept';
@@ -40,7 +43,7 @@ function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, cont
 }
 
 /**
- * One entry of the leader reaches no other member, but the following entry does. Then the leader crashes (zoo rule M2).
+ * One of the leader's entries is lost in transit, but the next entry arrives. Then the leader crashes (zoo rule M2).
  */
 export const gapBeforeLastEntry: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
@@ -156,8 +159,8 @@ export const readFromPartitionedLeader: PaxosSchedule = (sabotage, seed, recordi
 };
 
 /**
- * Reads from a new leader before it knows that an acknowledged entry, held by two of three members, was chosen (zoo
- * rule M8).
+ * A write is acknowledged after two of three members have accepted it. A new leader then receives a read before it
+ * learns that the write was chosen (zoo rule M8).
  */
 export const readBeforeLeaderRecovery: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
@@ -211,8 +214,8 @@ function newClusterWithLearners(
   elect(cluster, 1, founders);
   cluster.filter = null;
   cluster.run(100_000);
-  // The first request, which removes a nonexistent member, only makes the leader start a ballot that allows membership
-  // changes.
+  // The first request is a dummy that removes a nonexistent member. Its only purpose is to make the leader start a
+  // ballot in which membership changes are allowed.
   for (const change of [
     'remove 99',
     ...Array.from({ length: members - initial }, (_, i) => `add ${initial + i + 1}`),
@@ -227,8 +230,8 @@ const carriesEntry = (message: PaxosMessage, index: number): boolean =>
   message.type === 'accept' && message.entries.some((entry) => entry.index === index);
 
 /**
- * Members 4 and 5 replace voters 2 and 3, which have accepted the change but do not know that it was chosen. Leader 1
- * writes once more with member 5, and dies. Then member 2 campaigns.
+ * Members 4 and 5 replace voters 2 and 3. The old voters accept the change, but never learn that it was chosen. Leader
+ * 1 commits one more write together with member 5, and crashes. Then member 2 campaigns.
  */
 export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newClusterWithLearners(sabotage, seed, 3, 5, recording);

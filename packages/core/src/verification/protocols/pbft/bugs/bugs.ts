@@ -1,7 +1,7 @@
 /**
- * Injected bugs in PBFT. Each disables one rule in every correct member, while the maximum tolerated number of other
- * members is Byzantine. In each definition, `breaks` describes the bug, `change` injects it, and `needs` names the
- * special scenario required to expose it.
+ * Injected bugs in PBFT. Each bug disables one rule in every correct member. The cluster also has as many Byzantine
+ * members as it can tolerate. In each definition, `breaks` describes the bug, `change` injects it, and `needs` names
+ * the special scenario required to expose it.
  */
 
 import { skipDiskOperations } from '../../zoo/broken-parts.ts';
@@ -70,7 +70,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       source: `${PBFT_PAPER}, §4.4: liveness`,
       change: { rules: { timeoutUs: (viewTimeoutUs) => viewTimeoutUs } },
       needs: {
-        why: 'in the general campaign the first timeout is enough once the faults have ended',
+        why: 'in the default scenario, the initial timeout is long enough once the faults have ended',
         search: pbftHighLatency,
       },
     },
@@ -93,7 +93,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       source: 'Clement and others, "Making Byzantine fault tolerant systems tolerate Byzantine faults" (NSDI 2009)',
       change: { rules: { waitsFromUs: (sinceUs, progressUs) => Math.max(sinceUs, progressUs) } },
       needs: {
-        why: 'the general campaign’s Byzantine members treat all clients alike',
+        why: 'in the default scenario, Byzantine members treat all clients alike',
         schedule: throwingSchedule('Liveness', starvedClient),
       },
     },

@@ -27,8 +27,8 @@ export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?:
 }
 
 /**
- * Two of four members know of a request and start a view change, because the primary is silent. They need the third
- * correct member, which never saw the request, for a quorum.
+ * The primary is silent. Two of the three correct members have a pending request, so they start a view change. To reach
+ * a quorum they need the third member, which never saw the request.
  */
 export function unawareMember({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
   const cluster = clusterWithByzantinePrimary(rules, recording);

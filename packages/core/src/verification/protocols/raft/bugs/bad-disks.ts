@@ -9,7 +9,7 @@ import { raftBadDisks } from '../searches.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
 
 const needs = {
-  why: 'only one in eight seeds of the general search has both the newest rules and a store on disk that may be damaged',
+  why: 'in the default scenario, only one in eight seeds uses the newest rules and can damage the on-disk store',
   search: (sabotage: RaftSabotage) => raftBadDisks({ sabotage }),
 };
 

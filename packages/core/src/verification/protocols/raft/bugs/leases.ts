@@ -47,15 +47,18 @@ class WallClockLessor extends Lessor {
 }
 
 /**
- * Rules without fencing: a revocation does not identify the leader that proposed it, so it takes effect even after a
- * leader change.
+ * Lessor rules without fencing. A revocation does not identify the leader that proposed it, so it takes effect even
+ * after a leader change.
  */
 const unfencedRules = {
   ...LESSOR_RULES,
   revocation: ({ id }: { readonly id: LeaseId }) => ({ type: 'leaseRevoke', id }) as const,
 };
 
-/** Measures every lease's TTL from its grant, and knows only the keep-alives that this member served. */
+/**
+ * A lessor that does not restart TTLs when its member becomes leader. It counts each TTL from the grant, and misses
+ * keep-alives that other members served.
+ */
 class NeverResettingLessor extends Lessor {
   constructor() {
     super(unfencedRules);
@@ -100,8 +103,8 @@ function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: R
 }
 
 /**
- * The leader is cut off just before the lease expires by its clock. It proposes the revocation, which reaches nobody,
- * and is replaced. The new leader renews the lease. Then the old leader reconnects and forwards its proposal.
+ * The leader is cut off just before the lease expires. It proposes a revocation that reaches nobody. A new leader is
+ * elected and renews the lease. Then the old leader reconnects and forwards its stale proposal.
  */
 export const lateRevocation: Schedule = (sabotage, seed, recording) => {
   const { cluster, oldLeader, others } = createLeasedCluster(sabotage, seed, recording);

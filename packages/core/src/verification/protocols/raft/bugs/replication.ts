@@ -1,7 +1,7 @@
 /**
- * Injected bugs in log replication, commitment and reads (Raft paper §5.3, §5.4.2, §8). Each name starts with the rule
- * in zoo/README.md that the bug violates. `breaks` describes the bug and `change` injects it. `needs` explains why
- * random faults are unlikely to expose it, and names a schedule that does.
+ * Injected bugs in log replication, commitment and reads (Raft paper §5.3, §5.4.2, §8). Each name starts with the ID of
+ * the violated rule in zoo/README.md. `breaks` describes the bug and `change` injects it. If random faults are unlikely
+ * to expose the bug, `needs` says why, and names a scripted schedule that exposes it.
  */
 
 import { map, varint } from '../../../../consensus/codecs.ts';
@@ -25,7 +25,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     source: 'Raft paper §5.4.2, Figure 8',
     change: { rules: { mayCommit: () => true } },
     needs: {
-      why: 'a leader sends its own no-op after older entries in one message, so only a full message separates them',
+      why: 'a new leader sends its no-op together with older entries, unless those fill a whole message',
       schedule: figure8,
     },
   },

@@ -63,8 +63,8 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
   cluster.filter = (_, to, message) => {
     if (message.type === 'requestVote') return 'drop';
     if (message.type !== 'append' || message.entries.length === 0) return 'deliver';
-    // Member 2 may receive everything, because two of five are not a majority. Member 3 receives only X, and the append
-    // before it, which member 3 rejects.
+    // Member 2 may receive everything, because two of five members are not a majority. Member 3 receives only X, plus
+    // the initial append that it must reject in order to be sent X.
     const willBeRejected = message.previousIndex > (cluster.member(3).status()?.lastIndex ?? 0);
     const hasOnlyOldEntries = message.entries.every((entry) => entry.term < message.term);
     return to === 2 || (to === 3 && (willBeRejected || hasOnlyOldEntries)) ? 'deliver' : 'drop';
@@ -199,8 +199,8 @@ export const deafLeader: Schedule = (sabotage, seed, recording) => {
 };
 
 /**
- * Two of the three voters are cut off together, while the third replaces them with two learners. The connected side is
- * a majority of all five members, but not of the three old voters.
+ * Two of the three voters are partitioned away. Meanwhile the third voter, the leader, replaces them with two learners.
+ * The leader's side is a majority of all five members, but not of the three old voters.
  */
 export const replaceVotersDuringPartition: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording, 3);

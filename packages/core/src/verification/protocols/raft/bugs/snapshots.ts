@@ -13,7 +13,7 @@ import { defineRaftBugs } from './define-raft-bugs.ts';
 import type { Schedule } from './schedules.ts';
 
 const WHY_SCHEDULE_NEEDED =
-  'the checksum of the snapshot notices the damage, and the snapshot is sent again; this schedule counts that as a failure';
+  'the checksum catches the damage and the snapshot is resent; only this schedule treats a resend as a failure';
 
 const put = (key: number, bytes: number) =>
   ({ type: 'put', key: utf8(`${key}`), value: new Uint8Array(bytes) }) as const;
@@ -54,8 +54,9 @@ function hasLaggingMember(cluster: SimulatedCluster): boolean {
 }
 
 /**
- * Disturbs a snapshot transfer with lost and duplicated messages and a leader change. The disks are healthy, so if the
- * member requests a completely received snapshot again from offset 0, it must have assembled the chunks wrongly.
+ * Disturbs a snapshot transfer with lost messages, duplicated messages and a leader change. The schedule fails if the
+ * member receives a whole snapshot and then asks for it again from offset 0. The disks are healthy, so the member must
+ * have assembled the chunks wrongly.
  */
 export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) => {
   const cluster = createLaggingCluster(
@@ -105,8 +106,8 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
 };
 
 /**
- * Sending a snapshot to member 3 takes longer than creating the next one, but the link is fast enough for the log
- * entries. The member must catch up.
+ * Under continuous writes, the leader creates snapshots faster than it can send one to member 3. The link is fast
+ * enough for plain log replication, so member 3 must still catch up.
  */
 export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
   const cluster = createLaggingCluster({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
