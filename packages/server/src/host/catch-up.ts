@@ -1,11 +1,11 @@
 /**
- * Hides stale state from callers after a restart. A member opens with the state that it has stored, and
+ * Hides stale state from callers after a restart. A member starts from its stored state, and
  * only a majority knows what else was committed. Until the member catches up, acknowledged keys are missing, and old writes
  * look new.
  *
  *   catching up ──► done: a majority has confirmed a read, and everything before it is applied
  *        │
- *        └────────► alone: no leader is found for longer than an election takes. Stale reads are then served
+ *        └────────► alone: leaderless for longer than an election takes. Stale reads are then served
  *
  * A member that repairs its state begins catching up again.
  */
@@ -38,7 +38,7 @@ interface StartedHost {
 }
 
 interface CatchUpHooks {
-  /** Whether no leader was found for longer than an election takes. */
+  /** Whether the member has been without a leader for longer than an election takes. */
   readonly isAlone: () => boolean;
   /** Starts a linearizable read, and returns its id. */
   readonly ask: () => number;
@@ -47,7 +47,7 @@ interface CatchUpHooks {
 export class CatchUp {
   readonly #host: StartedHost;
   readonly #hooks: CatchUpHooks;
-  /** Id of the read that proves that this member has caught up. It is 0 until the log is loaded. */
+  /** Id of the linearizable read whose completion proves that this member has caught up. 0 until the log is loaded. */
   #readId = 0;
   #startedAtMs = NEVER;
   #hadEntriesAtStart = false;
@@ -71,7 +71,9 @@ export class CatchUp {
     return this.#isDone;
   }
 
-  /** Whether no leader was found for longer than an election takes, so that waiting is pointless. */
+  /**
+   * Whether the member has been without a leader for longer than an election takes. Further waiting is then pointless.
+   */
   get isAlone(): boolean {
     return !this.#isDone && this.#hooks.isAlone();
   }
@@ -112,14 +114,14 @@ export class CatchUp {
   }
 
   /**
-   * Reissues the catch-up read. Called when it has failed, or when a peer connects, because the request to the leader
-   * may have been lost.
+   * Reissues the catch-up read. Called when that read fails. Also called when a peer connects, because the earlier
+   * request to the leader may have been lost.
    */
   retryRead(): void {
     if (this.#readId !== 0 && !this.#isDone && !this.#host.status().isRepairing) this.#readId = this.#hooks.ask();
   }
 
-  /** Called when a read or proposal issued after the start completes. Everything committed earlier is then applied. */
+  /** Called on completion of any read or proposal issued since startup. By then, all earlier commits are applied. */
   markCaughtUp(): void {
     if (this.#isDone || this.#host.status().isRepairing) return;
     this.#isDone = true;

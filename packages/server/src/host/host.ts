@@ -1,6 +1,6 @@
 /**
- * Runs one member, independent of its state machine. The host connects the consensus driver to the disk and the peers,
- * and resolves callers' requests with their outcomes.
+ * Runs one member, whatever its state machine. The host connects the consensus driver to the disk and the peers, and
+ * returns the outcome of each request to its caller.
  */
 import {
   type AnyDriver,
@@ -266,7 +266,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#channels.get(channel)?.(from, directory, frame);
   }
 
-  /** Opens a channel on the peer connections for another component. Frames that arrive earlier are dropped. */
+  /** Opens a channel on the peer connections for another component. Frames for an unopened channel are dropped. */
   openChannel(channel: number, onFrame: (from: number, directory: number, frame: Uint8Array) => void): Network {
     assert(channel !== CHANNELS.replica && !this.#channels.has(channel), 'the channel is already in use');
     this.#channels.set(channel, onFrame);
@@ -315,7 +315,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#emitter.leaderChanges;
   }
 
-  /** Waits for the catch-up and starts emitting events. It is the last step of starting a member. */
+  /** The last step of startup: waits for the member to catch up, then starts emitting events. */
   begin(): Promise<void> {
     return this.catchUp.waitAtStartup().then(() => {
       this.#recovery.recordIfComplete(this.status());
@@ -447,8 +447,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /**
-   * Resolves after the first tick in which the condition holds. Throws `Timeout`, `Aborted`, `Stopped`, or `Unknown` if
-   * the member stops meanwhile.
+   * Resolves after the first tick in which the condition holds. Throws `Timeout`, `Aborted` or `Stopped`. Throws
+   * `Unknown` if the member stops during the wait.
    */
   async until(condition: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
     const rejection = this.#earlyRejection(options.signal);
@@ -490,7 +490,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   onStarted(): void {
-    // A member that starts on a full disk fails. A running one waits for space, because it can still serve reads.
+    // A full disk is fatal only during startup. From now on, wait for space, because reads can still be served.
     this.#disk.waitWhenFull();
     this.admission.onStarted();
     this.#quorumMonitor.start(this.tcp !== null || this.options.network !== undefined);

@@ -1,4 +1,4 @@
-/** Transfers leadership to another member. Raft abandons a transfer after an election timeout, so it is retried. */
+/** Transfers leadership to another member, with retries: Raft abandons each attempt after an election timeout. */
 import { type DriverStatus, mayVote, protocolOf } from '@polder/core';
 import { invalidTargetError, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';

@@ -22,7 +22,7 @@ interface Position {
 
 export class LinearizableReads {
   readonly #calls: PendingCalls<WithPosition<unknown>>;
-  /** Reads that wait for their confirmation. */
+  /** Reads that are awaiting quorum confirmation, by id. */
   readonly #unconfirmedReads = new Map<number, Read>();
   #confirmedReads: { readonly id: number; readonly read: Read }[] = [];
 

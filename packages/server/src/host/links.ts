@@ -1,4 +1,4 @@
-/** Applies requested faults to the links of a member that allows fault injection. */
+/** Injects faults into a member's peer links. Used only if the member allows fault injection. */
 import type { ByzantineFault } from '@polder/core';
 import type { Faults, LinkFault, LinkRule } from '../transport/link-faults.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';

@@ -68,7 +68,8 @@ export class MemberEventEmitter {
     if (role !== last.role) this.#emit('role', () => ({ role, term }));
     if (leader !== last.leader && leader !== 0) this.leaderChanges++;
     if (leader !== last.leader) this.#emit('leader', () => ({ leader: this.#addressesOf(leader), term }));
-    // The state is empty during a repair. Emit when the repair ends too, even if the index is the same as before.
+    // Emit nothing during a repair, because the state is empty. Always emit when the repair ends, even if the index is
+    // unchanged.
     const hasApplied = !isRepairing && (appliedIndex !== last.appliedIndex || last.isRepairing === true);
     if (!hasApplied || !this.#hasListener('applied')) return;
     const revision = this.#revision();

@@ -28,16 +28,17 @@ interface MembershipHost {
 const JOINER_VALIDATOR = fields(ADDRESS_VALIDATORS);
 const OPTIONS_VALIDATOR = fields<CallOptions>(WAIT_OPTIONS);
 const DEFAULT_TIMEOUT_MS = 10_000;
-/** How long to wait until a change that this member requested appears in its own configuration. */
+/** How long this member waits for a requested change to appear in its own configuration. */
 const PROPAGATION_TIMEOUT_MS = 2_000;
 const LOCAL_HOST = '127.0.0.1';
 const UNKNOWN_OUTCOME_CODES: readonly string[] = ['Unknown', 'Timeout'];
 
 /**
- * Lists and changes the members. Any member accepts changes; followers forward them to the leader. Throws an
- * OperationError. With outcome `notApplied`: `MemberNotFound`, `InvalidChange`, `NotEnoughStarted`, `NotReachable`,
- * `NotJoining`, `LearnerBehind`, `ChangeUnderWay`, `NoLeader`, `NotLeader`, `Stopped` or `Aborted`. With outcome
- * `unknown`: `Unknown` or `Timeout` (default: ten seconds).
+ * Lists and changes the members. Any member accepts changes; followers forward them to the leader. A failed change
+ * throws an OperationError with one of these codes:
+ * - Outcome `notApplied`: `MemberNotFound`, `InvalidChange`, `NotEnoughStarted`, `NotReachable`, `NotJoining`,
+ * `LearnerBehind`, `ChangeUnderWay`, `NoLeader`, `NotLeader`, `Stopped` or `Aborted`.
+ * - Outcome `unknown`: `Unknown`, or `Timeout` (after ten seconds by default).
  */
 export class MembershipClient {
   readonly #host: MembershipHost;

@@ -15,6 +15,7 @@ import type { Recovery } from './recovery.ts';
 import { RealRandom } from './world/real-world.ts';
 
 export interface DriverDependencies<Result, Query, Answer> {
+  /** Id of the member's data directory. */
   readonly directory: number;
   readonly world: World;
   /** Whether a new member waits indefinitely for this peer's response before it bootstraps a cluster. */
@@ -56,8 +57,8 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
-    // Enable repair only with a transport; without one, the member would wait for a leader forever. The options decide
-    // this, because a compacted log cannot show whether the member has peers.
+    // Enable repair only if there is a transport. Otherwise the member would wait for a leader forever. Check the
+    // options rather than the log, because a compacted log cannot show whether the member has peers.
     repairs: network !== undefined || self.peerPort !== undefined,
     isListedAlone: !join && members.length === 1,
     ...sizes,

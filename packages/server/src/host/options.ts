@@ -52,8 +52,8 @@ export interface EmbeddedOptions {
   readonly join?: boolean;
   /**
    * If this member's log is damaged or its directory is lost, let it rejoin as a new member under the same name and
-   * address (docs/MEMBERSHIP.md). Only for `startMember`. The first start of a cluster then needs all listed members.
-   * Default: off.
+   * address (docs/MEMBERSHIP.md). Only for `startMember`. With this option, a new cluster bootstraps only once all
+   * listed members are running. Default: off.
    */
   readonly autoReplace?: boolean;
   /**
@@ -82,8 +82,9 @@ export interface EmbeddedOptions {
    */
   readonly peerTls?: PeerTlsFiles;
   /**
-   * Where to listen for other members, such as `['http://0.0.0.0:2380']`, if that differs from the `peerHost` and
-   * `peerPort` that they connect to: behind NAT, in a container, or with several networks. With `peerTls`, use https.
+   * Where to listen for other members, such as `['http://0.0.0.0:2380']`. Set this if the bind address differs from the
+   * advertised `peerHost` and `peerPort`: behind NAT, in a container, or with several networks. With `peerTls`, use
+   * https.
    */
   readonly listenPeerUrls?: readonly string[];
   /** Election and heartbeat timing, and the timeout of proposals. */
@@ -96,8 +97,8 @@ export interface EmbeddedOptions {
   /** Log requests that take longer than this, with the time that each phase took. Default: 500; null: log none. */
   readonly slowRequestMs?: number | null;
   /**
-   * Write messages and important events with vector clocks to files, for `polder trace` (docs/CAUSALITY.md). This slows
-   * the member down, so use it only while investigating.
+   * Log messages and important events to files for `polder trace`, each with a vector clock (docs/CAUSALITY.md). This
+   * slows the member down, so use it only while investigating.
    */
   readonly eventLog?: EventLogOptions;
   /** Log level of pino, which writes to stdout. Default: "silent". */
@@ -143,7 +144,7 @@ export interface ResolvedOptions extends EmbeddedOptions {
   readonly seals: Signer | null;
 }
 
-/** Options of a host. It rejects peers that replicate another kind of state, or that skip different entries. */
+/** Options of a host. A host rejects peers whose `state` or `skips` differ from its own. */
 export type HostOptions = ResolvedOptions & {
   readonly state: StateKind;
   /** Indexes of the log entries to skip. */

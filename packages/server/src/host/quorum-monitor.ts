@@ -1,8 +1,8 @@
 /**
- * Detects whether this member is cut off from the majority. The protocol waits for a leader until a request times
- * out, but clients should not: another member may serve them.
+ * Detects whether this member is cut off from the majority. Requests would otherwise wait for a leader until they time
+ * out. Failing fast lets clients try another member.
  *
- *              hears no majority for an election timeout, or no leader for three
+ *              no majority heard for 1 election timeout, or no leader for 3
  *   in contact ──────────────────────────────────────────────────────────────────► cut off
  *        ▲                                                                            │
  *        └──────────────────────── hears a majority, or a leader ─────────────────────┘
@@ -14,7 +14,10 @@ import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
 
 const ELECTION_TIMEOUT_US = 1_000_000;
 const PROPOSAL_TIMEOUT_US = 5_000_000;
-/** Election timeouts without a leader before the member counts as cut off. An election begins after one to two. */
+/**
+ * The member counts as cut off after this many election timeouts without a leader. An election normally begins after
+ * one to two timeouts.
+ */
 const TIMEOUTS_WITHOUT_LEADER = 3;
 const POLLS_PER_TIMEOUT = 8;
 
@@ -66,8 +69,8 @@ export class QuorumMonitor {
   }
 
   /**
-   * Whether no leader was found for as long as an election takes. Unlike `isCutOff`, this has no grace period after
-   * startup.
+   * Whether the member has been without a leader for longer than an election takes. Unlike `isCutOff`, this has no
+   * grace period after startup.
    */
   get isLeaderOverdue(): boolean {
     if (this.#options.status().leader !== 0) return false;

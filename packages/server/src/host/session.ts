@@ -25,9 +25,10 @@ export interface SessionOptions extends CallOptions {
 }
 
 /**
- * Which earlier executions with the same sequence number count as duplicates of an attempt. `any`: those of any holder
- * (for an explicit retry). `own`: those of this holder (after an attempt without a response). `none`: none (for a first
- * attempt).
+ * Which earlier executions with the same sequence number count as duplicates of an attempt:
+ * - `any`: executions by any holder. Used for an explicit retry.
+ * - `own`: executions by this holder. Used after an attempt got no response.
+ * - `none`: used for a first attempt.
  */
 export type AcceptedDuplicates = 'any' | 'own' | 'none';
 
@@ -230,7 +231,7 @@ export function sequenceReusedError(): OperationError {
 }
 
 /**
- * The error for an operation that a later operation of another holder has overtaken. The outcome is unknown, because
+ * The error for an overtaken operation: another holder has since executed a later one. The outcome is unknown, because
  * only a session's last operation is recorded.
  */
 export function overtakenError(): OperationError {

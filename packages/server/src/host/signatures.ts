@@ -22,8 +22,8 @@ const KEYGEN_HINT =
 const SELF_TEST_MESSAGE = Buffer.from('polder');
 const SIGNATURE_BYTES = 64;
 /**
- * Size of the signature cache. It must hold all votes that a view change resends: those for every batch since the last
- * checkpoint.
+ * Size of the signature cache. A view change resends the votes for every batch since the last checkpoint, and they must
+ * all fit.
  */
 const MAX_CACHED_SIGNATURES = 16_384;
 
@@ -70,7 +70,8 @@ export function withSignatureCache(self: number, signer: Signing, maxEntries = M
       return signature;
     },
     verify: (member, bytes, signature) => {
-      // A fixed length keeps the cache key unambiguous, because it hashes the signature and the bytes together.
+      // The cache key hashes the signature and the bytes together, so it is unambiguous only for a fixed signature
+      // length.
       if (signature.length !== SIGNATURE_BYTES) return false;
       const key = cacheKey(member, bytes, signature);
       if (validSignatures.has(key)) return true;

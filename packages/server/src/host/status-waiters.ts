@@ -14,7 +14,7 @@ interface Waiter {
 export class StatusWaiters {
   readonly #waiters = new Set<Waiter>();
 
-  /** Resolves when the condition holds. Throws `Timeout`, `Aborted`, or `Unknown` if the member stops meanwhile. */
+  /** Resolves when the condition holds. Throws `Timeout` or `Aborted`. Throws `Unknown` if the member stops first. */
   async waitUntil(condition: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
     if (condition(status)) return;
     const combinedSignal = AbortSignal.any([

@@ -71,8 +71,8 @@ export class DriverEvents {
 
   #onDamageFound({ code, message, repairs }: EventOfType<'damageFound'>): void {
     this.#counts.corruptions++;
-    // If no repair follows, the member stops and logs the error itself. Only the message of `CorruptStore` is logged,
-    // because the advice in the other errors' messages does not apply during a repair.
+    // Log only if a repair follows; otherwise the member stops and logs the error itself. Include the message only for
+    // `CorruptStore`: the other messages give advice that does not apply during a repair.
     if (repairs)
       this.#logger.error(
         { code, ...(code === 'CorruptStore' && { cause: message }) },

@@ -89,7 +89,7 @@ export class RequestMetrics {
     this.#end(id, { index: 0, reason });
   }
 
-  /** Records the end of a request. A second call is ignored; it occurs if a timed-out proposal is applied later. */
+  /** Records the end of a request. Ignores a second call, which occurs if a proposal is applied after timing out. */
   #end(id: number, outcome: Outcome): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;

@@ -1,6 +1,6 @@
 /**
- * Runs the registers of `@polder/core` with their own log, channel and clock. An engine cannot be restarted after it
- * stops or fails.
+ * Runs the registers of `@polder/core` (the key-value store with per-request consistency levels). They get their own
+ * log, channel and clock. An engine cannot be restarted after it stops or fails.
  */
 import { join } from 'node:path';
 import type { Membership, Network } from '@polder/core';
@@ -23,8 +23,8 @@ import { type RegistersSettings, toInitialData } from './settings.ts';
 
 const REGISTERS_DIRECTORY = 'registers';
 /**
- * Anti-entropy intervals, long enough that an idle store costs little. Writes that hinted handoff missed are fetched
- * within a second, and a full comparison runs once a minute.
+ * Anti-entropy intervals, long enough that an idle store costs little. Any write missed by hinted handoff is fetched
+ * within a second. A full comparison runs once a minute.
  */
 const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, auditUs: 60_000_000 };
 

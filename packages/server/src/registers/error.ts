@@ -7,12 +7,13 @@ export type RegisterErrorCode = FailureCode | 'Stopped' | 'NotServed' | 'NoSpace
 
 /**
  * If `outcome` is `notApplied`, nothing was changed. If it is `unknown`, the operation may have taken effect, or may do
- * so later. Retrying a strong write with its `tag` is idempotent, and does not overwrite later writes.
+ * so later. A write at the `strong` level can be retried with its `tag`. Such a retry is idempotent, and does not
+ * overwrite later writes.
  */
 export class RegisterError extends OperationError {
   declare readonly code: RegisterErrorCode;
   override readonly name: string = 'RegisterError';
-  /** The IDs of the members that took part. */
+  /** The IDs of the members that took part in the request. */
   readonly reached: readonly number[];
   /** The tag with which to retry a write whose outcome is unknown, or null if it cannot be retried that way. */
   readonly tag: string | null;

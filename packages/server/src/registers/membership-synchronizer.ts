@@ -1,7 +1,7 @@
 /**
- * Keeps the registers' membership in step with the cluster's. Each membership of the registers is an epoch, and the
- * cluster's log decides each change (core's consensus/epochs.ts). A member proposes a change once it is safe for the
- * registers.
+ * Keeps the membership of the registers (the store with per-request consistency levels) in sync with the cluster's.
+ * Each change starts a new epoch, and is committed through the cluster's log (core's consensus/epochs.ts). A member
+ * proposes a change once it is safe for the registers.
  */
 import {
   type DriverStatus,
@@ -17,7 +17,7 @@ const CHECK_INTERVAL_MS = 250;
 /** Delay before a proposal is retried in the same epoch, because it may have been lost. */
 const RETRY_DELAY_MS = 2_000;
 const NON_LEADER_DELAY_MS = 5_000;
-/** How long after an epoch change a silent voter is considered unresponsive. */
+/** A voter that is still silent this long after an epoch change is considered unresponsive. */
 const UNRESPONSIVE_AFTER_MS = 3_000;
 /** Maximum time that a membership change waits for the registers to catch up with the previous change. */
 const MAX_WAIT_MS = 60_000;
@@ -111,8 +111,8 @@ export class MembershipSynchronizer {
   }
 
   /**
-   * Returns why the cluster must not shrink to these members yet, or null if it may. If members were removed faster
-   * than the registers can follow, writes that a quorum had acknowledged could be lost with them.
+   * Returns why the cluster must not shrink to these members yet, or null if it may. Removing members faster than the
+   * registers can follow could lose acknowledged writes.
    */
   findRemovalBlocker(members: readonly number[]): string | null {
     this.check();
@@ -131,9 +131,9 @@ export class MembershipSynchronizer {
   }
 
   /**
-   * Whether the removal must wait until the registers have all voters of the cluster. The registers gain one voter per
-   * epoch, so quick replacements could leave so few voters that one failure breaks the quorum. An unresponsive member
-   * may be removed meanwhile, because it may be what blocks the addition of voters.
+   * Whether the removal must wait until every cluster voter also votes in the registers. The registers gain only one
+   * voter per epoch. After several quick replacements, a single failure could therefore break their quorum. An
+   * unresponsive member may still be removed, because it may be blocking the addition of voters.
    */
   #mustWaitForVoters({ membership, voting }: HostStatus, remaining: readonly number[]): boolean {
     const next = nextMembership(membership, this.#cluster.status().configuration);

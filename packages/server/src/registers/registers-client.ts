@@ -59,7 +59,7 @@ export type RegisterWriteOptions = RequestOptions &
     | { readonly level: 'strong'; readonly degradeTo?: never; readonly tag?: string }
   );
 
-/** A strong range reads each key linearizably, but is not an atomic snapshot. */
+/** At the `strong` level, a range query reads each key linearizably, but is not an atomic snapshot. */
 export type RegisterRangeOptions = RegisterReadOptions & { readonly limit?: number };
 
 /** The result of a write or deletion, including how it was served. */
@@ -88,7 +88,10 @@ export type SiblingReadOptions = RequestOptions & WeakerOptions;
 export type SiblingWriteOptions = RequestOptions & {
   /** Default: eventual. */
   readonly level?: Exclude<WeakerLevel, 'weak'>;
-  /** Context from the read whose values this write replaces. Without it nothing is replaced. */
+  /**
+   * The context from an earlier read. This write replaces the values that the read returned. Without a context, nothing
+   * is replaced.
+   */
   readonly context?: Uint8Array;
 };
 

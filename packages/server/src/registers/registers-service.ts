@@ -21,7 +21,7 @@ import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
 
 const POLL_INTERVAL_MS = 20;
-/** Maximum number of requests that wait for a new member's registers. Further requests fail immediately. */
+/** Maximum number of requests held until a new member's registers are ready. Further requests fail immediately. */
 const MAX_HELD_REQUESTS = 1_024;
 
 type SuccessOutcome = Exclude<RegisterOutcome, { type: 'NotApplied' | 'Unknown' }>;

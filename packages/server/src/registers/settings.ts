@@ -7,8 +7,8 @@ import { type Bucket, type InitialData, MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } fr
  */
 export interface RegistersSettings {
   /**
-   * Rules for keys with a common prefix. `strong`: only strong writes are accepted, so that strong reads never miss a
-   * write. `siblings`: concurrent values are kept.
+   * Rules for keys with a common prefix. A `strong` bucket accepts writes only at the `strong` level, so that reads at
+   * that level never miss a write. A `siblings` bucket keeps concurrent values.
    */
   readonly buckets?: readonly Bucket[];
   /** Initial values by key. They are used only at a member's first start with a new directory. */

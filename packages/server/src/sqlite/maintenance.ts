@@ -78,8 +78,8 @@ export class Maintenance {
   }
 
   /**
-   * Verifies the next slice of pages. This finds corruption in pages that no batch changes, because reads through
-   * SQLite do not verify checksums.
+   * Verifies the next slice of pages. Reads through SQLite do not verify checksums, so corruption would otherwise go
+   * unnoticed in pages that are never modified.
    */
   #scrub(machine: SqliteMachine): void {
     if (!machine.mayApply) return;
@@ -118,8 +118,8 @@ export class Maintenance {
     const { host } = member;
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
-      // The driver raises the state-machine version only when every member supports it. An empty database must not wait
-      // for that, because a cluster may be bootstrapped before all its members have started.
+      // Upgrade an empty database right away. The driver would wait until every member supports the new version, but a
+      // cluster may be bootstrapped before all its members have started.
       if (
         machine.legacy !== null ||
         !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)

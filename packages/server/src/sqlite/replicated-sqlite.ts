@@ -58,8 +58,8 @@ export interface Transaction<Args extends unknown[], Result> {
 
 export interface TransactionOptions {
   /**
-   * The leader runs a call only if the leader's definition has the same version. Default: the function's source text,
-   * which does not cover the functions that it calls.
+   * The version of this transaction's definition. The leader runs a call only if its own definition has the same
+   * version. Default: the function's source text, so changes to helper functions are not detected.
    */
   readonly version?: string;
 }
@@ -144,11 +144,12 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Defines a named transaction. Its arguments are sent to the leader, which calls `run`; if the leader lacks this
-   * version, this member calls `run` instead. `run` may use the clock and randomness, because only its effect is
-   * replicated. It may be retried before it takes effect, so it must have no side effects outside the database. It may
-   * be asynchronous if it awaits only its own statements. If it throws, the transaction is rolled back and the caller
-   * gets the error.
+   * Defines a named transaction. A call's arguments are sent to the leader, which calls `run`. If the leader lacks this
+   * version of the transaction, this member calls `run` instead.
+   *
+   * `run` may use the clock and randomness, because only its effect is replicated. It may be retried before it takes
+   * effect, so it must have no side effects outside the database. It may be asynchronous if it awaits only its own
+   * statements. If it throws, the transaction is rolled back and the caller gets the error.
    */
   transaction<Args extends unknown[], Result>(
     name: string,

@@ -1,7 +1,9 @@
 /**
- * Verifies the links of long keys (see long-keys.ts). A link needs no checksum: its key determines the level that it
- * points to, and its value is the number of keys in that level. If the key or the value is corrupt, the count no longer
- * matches the level.
+ * Verifies the links of long keys. Keys that are too long for LMDB are split into a trie (see long-keys.ts): a link is
+ * an entry that points to a child node, called a level.
+ *
+ * A link needs no checksum. Its key determines the level that it points to, and its value is the number of keys in that
+ * level. If either is corrupt, the count no longer matches the level.
  */
 import { corruptStoreError } from '@polder/core/kv';
 import { keyAfterLevel, LINK_BYTES } from './long-keys.ts';

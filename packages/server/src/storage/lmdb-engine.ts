@@ -1,6 +1,6 @@
 /**
- * Stores trees in one LMDB file. LMDB writes and syncs transactions on its own thread. All reads use a read transaction
- * from the last finished commit, so data changes only when a commit is reported.
+ * Stores sorted key-value trees in one LMDB file. LMDB writes and syncs transactions on its own thread. All reads use a
+ * read transaction from the last finished commit, so they see new data only after its commit has been reported.
  */
 import { randomInt } from 'node:crypto';
 import { open as openFile, rename, truncate } from 'node:fs/promises';
@@ -46,7 +46,7 @@ export interface LmdbEngineOptions {
   readonly deliver: (token: number, result: DiskResult) => void;
   /** Called with the duration of each durable commit. */
   readonly onCommitted?: ((seconds: number) => void) | undefined;
-  /** Size up to which a file's pages are all verified before it is opened. Default: 32 MiB. */
+  /** A file up to this size has all its pages verified before it is opened. Default: 32 MiB. */
   readonly maxFullCheckBytes?: number;
 }
 
@@ -83,8 +83,7 @@ export class LmdbEngine implements Engine {
   /** Resolves when the result of the last transaction has been delivered. */
   #lastCommit: Promise<void> = Promise.resolve();
   /**
-   * Resolves when the caller has called `settle` for the last transaction that started to write, or when the engine
-   * closes.
+   * Resolves once `settle` has been called for the most recently started write transaction, or the engine has closed.
    */
   #lastSettlement = Promise.withResolvers<void>();
   /** Blocks transactions while a defragmentation replaces the file. It rejects if writing is no longer safe. */

@@ -39,9 +39,9 @@ const ENOSPC = 28;
 const EDQUOT = 122;
 
 /**
- * Classifies a failed commit: `ENOSPC` if nothing changed and space may be freed later, `EIO` if the disk's content is
- * unknown, or `CorruptStore`. `wasNearlyFull` describes the start of the transaction, because space may have been freed
- * since.
+ * Classifies a failed commit as `ENOSPC` (nothing changed, and space may be freed later), `EIO` (the disk's content is
+ * unknown) or `CorruptStore`. `wasNearlyFull` says whether the disk was nearly full when the transaction started. It is
+ * needed because space may have been freed since.
  */
 export async function translateCommitError(
   path: string,

@@ -47,9 +47,9 @@ interface Bounds {
 }
 
 /**
- * Verifies the meta pages immediately, and returns an iterator that verifies one page of the newest transaction per
- * step. If LMDB has the file open, a read transaction must pin those pages. The iterator throws `CorruptStore`; the
- * call itself also throws `ForeignStore` and `UnknownFormat`.
+ * Verifies the meta pages immediately, and returns an iterator over the pages of the newest transaction. Each step
+ * verifies one page. If LMDB has the file open, a read transaction must pin those pages. Both this call and the
+ * iterator may throw `CorruptStore`. This call may also throw `ForeignStore` or `UnknownFormat`.
  */
 export function verifyPages(path: string, fd: number, scope: 'catalog' | 'all'): Iterable<void> {
   return HAS_KNOWN_LAYOUT ? new PageVerifier(path, fd).steps(scope) : [];

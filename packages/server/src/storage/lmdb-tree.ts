@@ -159,7 +159,7 @@ export class LmdbTree implements Tree {
       ...lmdbRange,
       transaction: this.#view.options.transaction,
     })) {
-      // A damaged key in a branch page leads a search to the wrong leaf.
+      // A damaged key in a branch page can send a lookup to the wrong leaf.
       if (seekKey !== undefined && compareBytes(key, seekKey) * (direction === 'ascending' ? 1 : -1) < 0) {
         throw corruptStoreError(this.#view.path, `keys are out of order in the tree "${this.#name}"`);
       }

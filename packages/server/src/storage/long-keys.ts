@@ -50,8 +50,8 @@ export function prefixWithLevel(level: Uint8Array, piece: Uint8Array): Uint8Arra
 }
 
 /**
- * Converts a range bound for use in the level that `link` points to. Returns the rest of the bound, or `below` or
- * `above` if it lies outside that level.
+ * Converts a range bound for use in the level that `link` points to. Returns the part of the bound after the link. If
+ * the bound lies outside that level, returns `below` or `above`.
  */
 export function boundInChildLevel(bound: Uint8Array, link: Uint8Array): Uint8Array | 'below' | 'above' {
   const length = Math.min(bound.length, LINK_BYTES);

@@ -7,8 +7,8 @@ type Chunks = Uint8Array[];
 
 export class MemoryDisk implements Disk {
   /**
-   * A random id for each instance, because a member that has lost its data must not resume its old identity (bug R26 in
-   * the zoo).
+   * Each instance gets a random directory id, because a member that has lost its data must not resume its old identity
+   * (see injected bug R26).
    */
   readonly identity = { directory: randomInt(1, 2 ** 48 - 1) };
   readonly #files = new Map<string, Chunks>();

@@ -1,6 +1,6 @@
 /**
  * Decides how much of a store's structure is verified before LMDB maps the file. A small file is always verified in
- * full. That would slow down startup for a large file, so a marker in the directory records how the last process ended:
+ * full. For a large file that would be too slow, so a marker file records how the last process ended:
  *
  * - `closed`: the store was closed cleanly. Only the catalog is verified.
  * - No marker: the process was killed, perhaps by corruption. The marker is set to `checking`, the file is verified in

@@ -27,8 +27,8 @@ export interface SpaceMonitorOptions {
   /** Called with true when the disk becomes nearly full, and with false when it has space again. */
   readonly onDiskLow?: (isLow: boolean) => void;
   /**
-   * Called with the reason when writes are rejected for a cause other than the disk, and with null when they are
-   * accepted again.
+   * Called with the reason when the member starts rejecting writes, and with null when it accepts them again. A nearly
+   * full disk is reported through `onDiskLow` instead.
    */
   readonly onFull?: (reason: string | null) => void;
   /** Returns the disk's free and total space. Tests override it. */
@@ -54,8 +54,8 @@ const CHECKS_PER_RESERVE = 8;
 const WRITE_AMPLIFICATION = 2;
 
 /**
- * Hysteresis: recovery from a full quota is reported only below this fraction. Otherwise a store near the limit would
- * flood the log with messages.
+ * Hysteresis: after the quota was reached, recovery is reported only once usage drops below this fraction of the quota.
+ * Otherwise a store near the limit would flood the log with messages.
  */
 const QUOTA_RESUME_FRACTION = 0.95;
 

@@ -26,8 +26,8 @@ export function encodeOwner(owner: string): Uint8Array {
 
 /**
  * Checks the stored owner record against `owner`. Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. The record
- * needs no checksum, because the data directory names the owner too: another member's record would contain a different
- * random id, so a single differing bit means corruption.
+ * needs no checksum, because its expected content is known. Another member's record would have an entirely different
+ * random id, so a difference of a single bit means corruption.
  */
 export function checkOwner(path: string, owner: string, bytes: Uint8Array | undefined): void {
   if (bytes !== undefined && isDamagedOwner(bytes, encodeOwner(owner)))

@@ -78,8 +78,8 @@ export function toKeyRange(span: Span): { readonly key: Uint8Array; readonly ran
   const key = from.length === 0 ? ZERO_BYTE : from;
   if (span.to === undefined) return { key, rangeEnd: ZERO_BYTE };
   const to = toBytes(span.to);
-  // The range is empty if its end is empty or a single zero byte, but etcd would interpret these two ends as "a single
-  // key" and "no upper bound", respectively.
+  // An empty `to` or a single zero byte means an empty range here. Do not pass these on: etcd reads an empty end as "a
+  // single key", and a zero byte as "no upper bound".
   return to.length === 0 || (to.length === 1 && to[0] === 0) ? EMPTY_RANGE : { key, rangeEnd: to };
 }
 

@@ -44,9 +44,10 @@ export type KvMachine = KvStateMachine | DurableKvStateMachine;
 export type KvHost = Host<KvResult, KvRequest, KvResult, KvMachine>;
 
 /**
- * The permission that each method or property of a `Store` requires. `request`: permission for that specific request.
- * `root`: the root role. `nothing`: no check here; the API layer checks watches by key and alarms by action. A new
- * method does not compile without an entry.
+ * The permission that each method or property of a `Store` requires. A new method does not compile without an entry.
+ * - `request`: permission for that specific request.
+ * - `root`: the root role.
+ * - `nothing`: no check here. The API layer authorizes each watch by its keys, and each alarm request by its action.
  */
 export const PERMISSIONS = {
   propose: 'request',
@@ -159,9 +160,9 @@ export class MemberStore implements Store {
   }
 
   /**
-   * Splits a large compaction into several log entries, stopping short of the requested revision. Members of the first
-   * release, which may still be in the cluster during an upgrade, process a compaction entry synchronously. Compacting
-   * ten million puts in one entry would block them for minutes and could exhaust their memory.
+   * Splits a large compaction into several log entries, and proposes all but the last. During an upgrade, some members
+   * may still run the first release, which processes a compaction entry synchronously. Compacting ten million puts in
+   * one entry would block them for minutes and could exhaust their memory.
    */
   async #compactInSteps(request: KvRequest, options: ProposeOptions): Promise<void> {
     const compaction = unwrapRequest(request);

@@ -10,9 +10,7 @@ import { UniqueQueue } from './unique-queue.ts';
 
 /** Default limit on watches per member. Each watch takes about 4 KB of memory. */
 export const MAX_WATCHES = 100_000;
-/**
- * The warning about too many watches is logged again only after usage has dropped below the maximum by this fraction.
- */
+/** The "too many watches" warning is re-armed once the count drops below `max * (1 - WARNING_HYSTERESIS)`. */
 const WARNING_HYSTERESIS = 0.1;
 /** Time budget for reads per event loop iteration. */
 const READ_BUDGET_MS = 1;

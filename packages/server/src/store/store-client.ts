@@ -232,8 +232,8 @@ export class StoreClient extends HostedMember {
   }
 
   /**
-   * Proposes a request. While the member is catching up, new watches are deferred, so writes wait too: a watch must see
-   * every write that the application makes after opening the watch.
+   * Proposes a request once the member has caught up. New watches are deferred until then, so writes must wait too.
+   * Otherwise a watch could miss a write made after it was opened.
    */
   async #proposeOnceCaughtUp(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);

@@ -1,7 +1,7 @@
 /**
  * Executes each operation of a session exactly once. Every operation is a transaction that writes its sequence number to
  * the session's own key, and takes effect only if that key has a lower number. So the store needs nothing special for
- * sessions: the key is visible and can be deleted like any other, and no clock is involved (rule R21 of the zoo).
+ * sessions: the key is visible and can be deleted like any other, and no clock is involved (see injected bug R21).
  *
  * The key `polder/sessions/NAME` holds:
  * - the sequence number of the session's last operation (8 bytes)

@@ -127,17 +127,19 @@ export interface StoreReadOptions extends CallOptions {
 }
 
 /**
- * The replicated store as the APIs use it; `MemberStore` implements it. All methods that wait throw an
- * `OperationError`: a `KvError` if the store rejects the request; `NoLeader`, `NotApplied`, `NoSpace`,
- * `TooManyRequests` and `Stopped` if nothing was changed; and `Aborted`, `Timeout` and `Unknown` if the request may
- * still take effect.
+ * The replicated store as the APIs use it; `MemberStore` implements it. Its asynchronous methods fail with an
+ * `OperationError`:
+ * - The store rejected the request: a `KvError`.
+ * - Nothing was changed: `NoLeader`, `NotApplied`, `NoSpace`, `TooManyRequests` or `Stopped`.
+ * - The request may still take effect: `Aborted`, `Timeout` or `Unknown`.
  */
 export interface Store {
   propose(request: KvRequest, options?: ProposeOptions): Promise<StoreResponse>;
   /** Executes a read. Short serializable reads are served synchronously. */
   read(request: KvRequest, options?: StoreReadOptions): StoreResponse | Promise<StoreResponse>;
   /**
-   * Like `read`, but returns a long range unread. The caller must consume the range with `runInSteps`, and close it.
+   * Like `read`, but for a large key range it returns a cursor (`LongRange`) instead of the keys. The caller must
+   * consume the cursor with `runInSteps`, and close it.
    */
   begin(request: KvRequest, options?: StoreReadOptions): StartedRead | Promise<StartedRead>;
   /** A read barrier: resolves once a quorum has confirmed that this member's state is up to date. */

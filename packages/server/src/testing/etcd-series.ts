@@ -1,7 +1,8 @@
 /**
- * Metrics that etcd's own dashboard and alerts read, except `up`, which Prometheus creates. Their PromQL queries are in
- * etcd-io/etcd: contrib/mixin/dashboards/targets.libsonnet at 7c04798b041b and contrib/mixin/alerts/alerts.libsonnet at
- * 19a6baf236a5. The older dashboard 3070 of grafana.com also reads `LEGACY_SERIES`.
+ * The metrics used by etcd's own dashboard and alerts, except `up`, which Prometheus itself creates. The PromQL queries
+ * are in etcd-io/etcd: contrib/mixin/dashboards/targets.libsonnet at 7c04798b041b and
+ * contrib/mixin/alerts/alerts.libsonnet at 19a6baf236a5. The older dashboard 3070 on grafana.com also uses
+ * `LEGACY_SERIES`.
  */
 export type SeriesType = 'gauge' | 'counter' | 'histogram';
 

@@ -22,8 +22,8 @@ export function startRegistersMember(
 }
 
 /**
- * Starts three members and waits until each can serve strong reads. With `tcp` they use sockets and files, and allow
- * fault injection.
+ * Starts three members and waits until each can serve reads at the `strong` consistency level. With `tcp` they use
+ * sockets and files, and allow fault injection.
  */
 export async function startRegistersCluster(
   transport: 'tcp' | 'memory',
@@ -35,7 +35,7 @@ export async function startRegistersCluster(
 }
 
 /**
- * Waits until the member can serve strong reads of its registers. In a new cluster, it must first hear from all
+ * Waits until the member can read its registers at the `strong` level. In a new cluster, it must first hear from all
  * members.
  */
 function waitUntilJoined({ name, registers }: Member): Promise<unknown> {

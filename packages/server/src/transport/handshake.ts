@@ -36,7 +36,7 @@ export interface Hello {
   /** Id of the member that the sender wants to reach, or `ANY_MEMBER`. */
   readonly to: number;
   /**
-   * The sender's addresses. A lagging receiver may not have them in its configuration yet, but must be able to respond.
+   * The sender's addresses, so that a lagging receiver can respond even if its configuration does not have them yet.
    */
   readonly about: MemberContext;
   /** Whether the sender was started to join a running cluster. */
@@ -130,8 +130,8 @@ export interface HandshakeExpectation {
   /** Returns a rejection, or null to accept the peer. `greeting` is the frame that followed the peer's hello. */
   readonly checkPeer: (hello: Hello, greeting: Uint8Array | null) => HandshakeRejection | null;
   /**
-   * While this member is switching to a new id, returns the rejection for peers that dial its old id. Otherwise returns
-   * null.
+   * Called when a peer has dialled an id other than this member's. Returns the rejection to send if this member is
+   * switching to a new id, and null otherwise.
    */
   readonly rejectionDuringReplacement?: () => HandshakeRejection | null;
 }
@@ -180,7 +180,7 @@ export function wrongHostRejection(member: number, hosts: readonly string[]): Ha
   );
 }
 
-/** Creates the rejection for a process that has a member's id but not that member's data directory (zoo rule R26). */
+/** Creates the rejection for a process that has a member's id but not that member's data directory (see R26 above). */
 export function wrongDirectoryRejection({ member, directory }: Hello, knownDirectory: number): HandshakeRejection {
   const message =
     `Member ${member} has data directory ${directory}, but a process with directory ${knownDirectory} is already connected. ` +

@@ -32,7 +32,8 @@ const MAX_GUESTS = 32;
 /** Idle time before TCP keep-alive probes start. It matters only for releases that send no keep-alive frames. */
 const TCP_KEEP_ALIVE_MS = 5_000;
 /**
- * Maximum number of accepted connections (members, guests and pending handshakes), doubled to allow for TLS handshakes.
+ * Maximum number of accepted connections. It covers members, guests and pending handshakes, with as many again for TLS
+ * handshakes.
  */
 const MAX_INBOUND_CONNECTIONS = 256;
 
@@ -75,8 +76,8 @@ export interface PeerTransportOptions {
     /** Returns a rejection, or null to admit the connecting member. `greeting` is the frame that followed its hello. */
     checkHandshake(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
     /**
-     * While this member is switching to a new id, returns the rejection for peers that dial its old id. Otherwise
-     * returns null.
+     * Called when a peer has dialled an id other than this member's. Returns the rejection to send if this member is
+     * switching to a new id, and null otherwise.
      */
     rejectionDuringReplacement?(): HandshakeRejection | null;
   };
@@ -388,8 +389,8 @@ export class PeerTransport implements Network {
       const guestCount = [...this.#peers.values()].filter(({ isConfigured }) => !isConfigured).length;
       return guestCount < MAX_GUESTS ? null : wrongMemberRejection('Too many unknown members are connected.');
     }
-    // Accept a member with the wrong data directory, so that the replica can report the mismatch to it. But such a
-    // member must not displace the connection from the process with the right directory.
+    // Accept a member with the wrong data directory, so that the replica can tell it about the mismatch. But never let
+    // it displace an open connection from the process with the right directory.
     const directory = this.#options.directoryOf?.(member) ?? 0;
     const wouldDisplace = directory !== 0 && hello.directory !== directory && peer.incomingConnection?.isOpen === true;
     return wouldDisplace ? wrongDirectoryRejection(hello, directory) : null;

@@ -86,9 +86,9 @@ export class BoundedLog {
 let sharedLog: BoundedLog | undefined;
 
 /**
- * Returns the bounded log for stdout, or undefined if pino's own destination should be used: for files and terminals,
- * in worker threads, on Windows (where pipes always block), and if the program has replaced `process.stdout.write`. In
- * all other cases, Node has made stdout non-blocking.
+ * Returns the bounded log if stdout is a non-blocking pipe. Otherwise returns undefined, and pino's own destination
+ * should be used. That applies to files, terminals, worker threads and Windows (where pipes always block). It also
+ * applies if the program has replaced `process.stdout.write`.
  */
 export function getStdoutLog(): BoundedLog | undefined {
   const { stdout, platform } = process;

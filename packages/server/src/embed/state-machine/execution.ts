@@ -21,8 +21,8 @@ import type { ApplyContext, ValueCodec } from './state-machine.ts';
 
 const RECORD_FORMAT = 1;
 /**
- * The implicit state-machine version of Polder's first release, whose sessions do not record the proposing process.
- * User-defined versions start at 0, and a cluster moves to them once no member runs the first release.
+ * The implicit state-machine version of Polder's first release. In that version, sessions do not record which process
+ * proposed a command. User-defined versions start at 0. A cluster moves to them once no member runs the first release.
  */
 const LEGACY_VERSION = -1;
 /** Errors that are rethrown unchanged, instead of as `ApplyFailed`. */
@@ -32,8 +32,8 @@ export type ApplyOutcome =
   /** An immutable result, which needs no encoding. */
   | { readonly type: 'constant'; readonly result: Primitive }
   /**
-   * The result is encoded, because it may alias state that changes later. `repeats` is set only for a duplicate
-   * command, and says which process proposed the original.
+   * An encoded result. Encoding copies the result, which may alias state that changes later. `repeats` is set only for
+   * a duplicate command: it says which process proposed the original.
    */
   | { readonly type: 'result'; readonly result: Uint8Array; readonly repeats?: 'this process' | 'another' }
   /** A session was opened or ended. */
@@ -186,7 +186,8 @@ export class Execution<Result> {
   }
 
   /**
-   * Parses a record without restoring it. Throws `MalformedBytes`, or `UnsupportedRules` if a newer program wrote it.
+   * Parses a record without restoring it. Throws `MalformedBytes` for an invalid record, and `UnsupportedRules` for one
+   * written by a newer program.
    */
   readRecord(reader: ByteReader): ExecutionRecord {
     const format = readFormat(reader, RECORD_FORMAT);

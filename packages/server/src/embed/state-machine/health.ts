@@ -34,7 +34,7 @@ export interface Health {
   readonly logEntries: number;
   /** Size of the log's files. 0 without a data directory. */
   readonly logBytes: number;
-  /** Index of the last entry in the snapshot, which a restart need not apply again. */
+  /** Index of the last entry covered by the snapshot. A restart replays only later entries. */
   readonly snapshotIndex: number;
   /** Size of the snapshot files. A disk-backed state machine has none. */
   readonly snapshotBytes: number;

@@ -19,8 +19,8 @@ const SEMI_SPACE_FLAG = /^--max[-_]semi[-_]space[-_]size=(\d+)$/;
 /** V8 aborts the process if garbage collection is ineffective above this fraction of the heap. */
 const MAX_HEAP_FRACTION = 0.8;
 /**
- * Commands are rejected only if heap usage has grown by this fraction of the heap since the member started. With less
- * growth, something other than the state is filling the heap.
+ * Commands are rejected only if heap usage has grown by at least this fraction of the heap size since startup. If it
+ * has grown less, something other than the state machine is filling the heap.
  */
 const MIN_GROWTH_FRACTION = 0.5;
 

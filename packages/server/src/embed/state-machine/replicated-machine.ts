@@ -92,7 +92,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   /**
-   * Returns whether the state exceeds `maxBytes`. Until the state has been encoded once, its size is estimated from the
+   * Returns whether the state exceeds `maxBytes`. Before the state is first encoded, its size is estimated from the
    * machine's fields and view.
    */
   isLargerThan(maxBytes: number): boolean {
@@ -108,7 +108,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     }
   }
 
-  /** Whether members can compare states reliably: equal states give equal bytes, and different states do not. */
+  /** Whether members can compare states reliably, which requires equal bytes if and only if the states are equal. */
   get isComparable(): boolean {
     return this.#options.codecs.state.isDeterministic || this.#machine.digest !== undefined;
   }

@@ -45,8 +45,8 @@ export interface MachineOptions<Command> {
    */
   readonly check?: (command: NoInfer<Command>) => void;
   /**
-   * The newest state machine version that this program supports, starting at 0. The cluster moves to a newer version
-   * once every member supports it, at the same entry everywhere. `apply` gets the active version in its context.
+   * The newest state machine version that this program supports. Versions start at 0. Once every member supports a
+   * newer version, all members switch to it at the same log entry. `apply` gets the active version in its context.
    * Default: 0.
    */
   readonly version?: number;
@@ -59,9 +59,9 @@ export interface MachineOptions<Command> {
    */
   readonly skipEntries?: readonly number[];
   /**
-   * Disaster recovery after the permanent loss of a majority: continue as a new single-member cluster, with everything
-   * in this member's log. Each value takes effect only once, so pass a string such as the date to recover again.
-   * Requires Raft.
+   * Disaster recovery after the permanent loss of a majority. This member keeps its whole log and continues as a new
+   * single-member cluster. Each distinct value triggers only one recovery. To recover again, pass a new string, such as
+   * today's date. Requires Raft.
    */
   readonly recover?: boolean | string;
   /** When snapshots are taken, and how much of the log is kept afterwards. */
@@ -72,8 +72,8 @@ export interface SnapshotOptions {
   /** Number of commands between two snapshots. Default: 100,000, or 10,000 for a disk-backed state machine. */
   readonly everyEntries?: number;
   /**
-   * Total size of commands that triggers a snapshot. If the last snapshot was larger, its size is used instead.
-   * Default: 64 MiB.
+   * A snapshot is taken after this many bytes of commands. If the last snapshot was larger than this value, the
+   * threshold is that snapshot's size. Default: 64 MiB.
    */
   readonly everyBytes?: number;
   /**
@@ -88,8 +88,8 @@ export type ReplicatedOptions<Command, Result, State, View> = EmbeddedOptions &
   CodecsOption<Command, Result, State> &
   MachineOptions<Command> & {
     /**
-     * Creates a state machine in its initial state. Each member in a process needs its own, and snapshots are restored
-     * into new ones.
+     * Creates a state machine in its initial state. Each member needs its own instance, and each snapshot is restored
+     * into a new instance.
      */
     readonly stateMachine: () => ReplicatedStateMachine<Command, Result, State, View> &
       NotAsync<NoInfer<Result>, 'apply must not be asynchronous'>;
@@ -117,7 +117,10 @@ export interface ReplicaStatus {
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
-  /** Index of the last entry in this member's log. With `lastTerm`, it shows which survivor is the most up to date. */
+  /**
+   * Index of the last entry in this member's log. Compare `lastTerm` and `lastIndex` to find the most up-to-date
+   * member.
+   */
   readonly lastIndex: number;
   /** Term of the last entry, or null if the protocol does not report it. */
   readonly lastTerm: number | null;
@@ -275,7 +278,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Proposes a command with a single promise allocation. A promise chain would add a quarter to the cost of a command.
+   * Proposes a command with a single promise allocation. A promise chain would make each command 25% more expensive.
    */
   #propose<Value>(
     command: Command,
@@ -312,8 +315,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Runs a linearizable query: it sees every command that was acknowledged before this call. Errors of the query are
-   * rethrown.
+   * Runs a linearizable query: it sees every command that was acknowledged before this call. If the query throws, the
+   * error is rethrown.
    */
   async read<T>(
     query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>,

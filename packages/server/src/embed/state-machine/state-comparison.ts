@@ -19,12 +19,15 @@ import type { StateEncoding } from './codec/json-encoding.ts';
 const DIGEST_BYTES = 6;
 /** Maximum fraction of its time that a member spends computing digests, however large its state is. */
 const MAX_COST_FRACTION = 0.01;
-/** Encoding a larger state blocks long enough to risk an election, so it is done only if `compareStatesMs` is set. */
+/**
+ * Larger states are compared only if `compareStatesMs` is set. Encoding them could block long enough to trigger an
+ * election.
+ */
 const MAX_STATE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_INTERVAL_MS = 5_000;
 /**
- * A no-op command: it ends client session 0, which cannot exist, because a session's id is the index of the entry that
- * opened it.
+ * A no-op command: it ends client session 0. That session never exists, because a session's id is the log index at
+ * which it was opened.
  */
 const NO_OP = encodeEnvelope({ type: 'end', session: 0 });
 
@@ -61,8 +64,9 @@ export class StateComparison {
   readonly #network: Network;
   /** Whether a member stops if its state differs, rather than only warning. */
   readonly #stopsOnMismatch: boolean;
-  /** Index of the entry after which the current round compares states, and the round's digests by member id. */
+  /** The current round compares the states after the entry at this index. */
   #roundIndex = 0;
+  /** The current round's digests, by member id. */
   readonly #digests = new Map<number, number>();
   #hasReportedDivergence = false;
   #hasWarned = false;

@@ -42,9 +42,9 @@ export interface ReplicatedStateMachine<Command, Result, State, View> {
 }
 
 /**
- * A deterministic state machine that keeps its state in files: a database, or anything that can atomically store its
- * changes together with a small record from Polder. The log keeps every command until the state is durable, so nothing
- * is lost between two commits.
+ * A deterministic state machine that keeps its state in files, such as a database. It must be able to store its changes
+ * atomically with a small record from Polder. The log keeps every command until the state is durable, so a crash
+ * between two commits loses nothing.
  */
 export interface DiskStateMachine<Command, Result, View> {
   /**

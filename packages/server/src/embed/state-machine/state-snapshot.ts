@@ -125,8 +125,8 @@ export class StateSnapshotStage<Header> implements SnapshotStage {
   #retryAtBytes = LENGTH_BYTES;
   #state: IncomingState<Header> | null = null;
   /**
-   * The first decoding error. It is thrown only on install, so that a corrupt snapshot is reported as a checksum
-   * mismatch instead.
+   * The first decoding error. Throwing it is deferred until `install`, so that checksum verification can report a
+   * corrupt snapshot first.
    */
   #failure: Error | null = null;
 

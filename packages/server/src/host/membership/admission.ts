@@ -1,11 +1,12 @@
 /**
- * Decides which peers may talk to this member. Each member sends a greeting: a frame with the kind of its state, the
- * newest state-machine version that it supports (core's consensus/rules-version.ts), and its cluster id
- * (consensus/cluster-identity.ts). No frames are exchanged with a peer until one of three things happens.
- *
- * If the peer sends a greeting, it is accepted or rejected on that basis. If it responds to `LEGACY_PROBE` instead, it
- * runs Polder's first release, which has no greetings and supports state-machine version 0. If it does neither for a
- * while, it is older still, and is rejected.
+ * Decides which peers may talk to this member. Each member sends a greeting frame. It contains the member's
+ * state-machine kind, its newest supported state-machine version (the "rules" version, see core's
+ * consensus/rules-version.ts), and its cluster id (consensus/cluster-identity.ts). No other frames are exchanged with a
+ * peer until one of three things happens:
+ * - The peer sends a greeting, and is accepted or rejected on that basis.
+ * - The peer responds to `LEGACY_PROBE`. It runs Polder's first release, which has no greetings and supports
+ * state-machine version 0.
+ * - The peer does neither in time. It predates the first release, and is rejected.
  */
 import { randomInt } from 'node:crypto';
 import {
@@ -65,11 +66,11 @@ interface Greeting {
   /** A random id of the peer's incarnation. Earlier releases do not send it. */
   readonly incarnation: number | undefined;
   /**
-   * If the peer is requesting a replacement, the id of the data directory that needs a new member id; otherwise 0.
-   * Releases without replacement do not send it.
+   * The id of the peer's new data directory while the peer is requesting a replacement; otherwise 0. Releases without
+   * replacement support do not send it.
    */
   readonly newDirectoryId?: number | undefined;
-  /** The leader's replacement notice, which names the member that it is addressed to. */
+  /** The leader's replacement notice, with the recipient's name. */
   readonly notice?: NamedNotice | undefined;
 }
 
@@ -127,9 +128,7 @@ export class Admission implements RulesPeers {
   readonly #nowMs: () => number;
   readonly #peers = new Map<number, Peer>();
   readonly #startedAtMs: number;
-  /**
-   * A random incarnation id, which distinguishes this process from another that runs on a copy of its data directory.
-   */
+  /** A random incarnation id. It tells this process apart from one that runs on a copy of the same data directory. */
   readonly #incarnation = randomInt(1, 2 ** 48 - 1);
   #transport: Transport | null = null;
   #ownReplacement: OwnReplacement | null = null;
@@ -149,7 +148,7 @@ export class Admission implements RulesPeers {
     return {
       listen: async () => {
         await transport.listen();
-        // A connectionless transport has no handshake that would greet peers which are already running.
+        // Greet the peers that are already running. A connectionless transport has no handshake to do so.
         for (const peer of transport.reachable()) this.#greet(peer);
       },
       send: (to, frame, channel) => {
@@ -322,8 +321,8 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether frames may be exchanged with a peer. `isInbound` is true if a frame has just arrived from it, in which case
-   * its greeting is requested even if it is not a known peer (such as the leader that is adding this member).
+   * Whether frames may be exchanged with a peer. `isInbound` means that a frame has just arrived from the peer. Its
+   * greeting is then requested even if the peer is unknown: it may be the leader that is adding this member.
    */
   #isAdmitted(id: number, isInbound = false): boolean {
     const peer = this.#getPeer(id);
@@ -339,8 +338,9 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether this is a new PBFT member that must stay silent, to avoid bootstrapping a second cluster. It is silent if a
-   * peer belongs to another cluster, and while greetings are outstanding (only briefly for peers that are down).
+   * Whether this is a new PBFT member that must stay silent, to avoid bootstrapping a second cluster. It stays silent
+   * if a peer belongs to another cluster, or has not reported its cluster yet. The wait for peers that are down is
+   * limited to a short grace period.
    */
   get #mustStaySilent(): boolean {
     const { consensus, members = [], self, timing } = this.#options;

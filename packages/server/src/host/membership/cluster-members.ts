@@ -23,6 +23,7 @@ export interface StoreMember {
 }
 
 export interface ClusterMember extends MemberWithId {
+  /** Id of the member's data directory. */
   readonly directory: number;
   /** False for a learner. During joint consensus, this describes the new configuration. */
   readonly votes: boolean;
@@ -59,7 +60,8 @@ export interface ClusterMembersOptions {
   /** Whether the membership is fixed. All client addresses then come from the options. Default: false. */
   readonly isFixed?: boolean;
   /**
-   * Called once with this member's id, as soon as it belongs to a cluster. Its data is bound to that id from then on.
+   * Called once with this member's id, as soon as the member belongs to a cluster. From then on, its data is bound to
+   * that id.
    */
   readonly onIdAssigned?: (id: number) => void;
   /** Called with the addresses of the other members. */
@@ -143,7 +145,7 @@ export class ClusterMembers {
     return new OperationError(error.code, error.outcome, this.#joinInstructions ?? NOT_ADDED_MESSAGE);
   }
 
-  /** Applies `explainError` to the failure of a read, such as the one that precedes a write at a new member. */
+  /** Applies `explainError` if a read fails. This includes the read that a new member issues before a write. */
   withExplainedFailure<Value>(outcome: Promise<Value>): Promise<Value> {
     if (!this.isWaitingToJoin) return outcome;
     return outcome.catch((error: unknown) => {
@@ -250,8 +252,8 @@ export class ClusterMembers {
   }
 
   /**
-   * If the configuration advertises a different peer address for this member, returns the actual one as `own`, and the
-   * advertised one as `listed` (null if there is none).
+   * Returns null unless this member's peer address differs from the one in the configuration. `own` is the actual
+   * address. `listed` is the configured address, or null if there is none.
    */
   findChangedPeerAddress(): { readonly own: ClientAddress; readonly listed: ClientAddress | null } | null {
     const { peerHost: host = '', peerPort: port = 0 } = this.findInOptions(this.#options.member) ?? {};
@@ -322,8 +324,8 @@ function formatAddCalls({ name, peerHost, peerPort }: MemberWithId, variableName
 }
 
 /**
- * Returns the options with the member id that the data directory records. That id can differ from the one in the member
- * list if an operator inserted a member and renumbered the rest. The other listed ids are then wrong too, so the member
+ * Returns the options, updated with the member id stored in the data directory. The member list may give a different id
+ * if an operator inserted a member and renumbered the rest. The other ids in the list are then wrong too, so the member
  * takes its peers from its log.
  */
 export function withRecordedId<Options extends Pick<ResolvedOptions, 'self' | 'members' | 'logger'>>(
@@ -368,7 +370,7 @@ export function hostAndPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Derives etcd's 64-bit member id from the internal id, because internal ids are never reused, unlike names. */
+/** Derives etcd's 64-bit member id. It hashes the internal id rather than the name, because names can be reused. */
 export function memberId64(cluster: string, id: number): bigint {
   return hashTo64Bits(`${cluster}/${id}`);
 }

@@ -55,10 +55,11 @@ export interface MembershipServiceOptions {
 }
 
 /**
- * Changes the membership. The leader executes each request; other members forward it. Throws a PolderError. If nothing
- * was changed: `MemberNotFound`, `InvalidChange`, `LearnerBehind`, `NotEnoughStarted`, `FixedMembership`,
- * `BadTransferee`, `NotReachable`, `NotJoining`, `NotLeader`, `NoLeader`, `ChangeUnderWay`, `Stopped` or `Aborted`. If
- * the change may still take effect: `Unknown` or `Timeout`.
+ * Changes the membership. The leader executes each request; other members forward it. A failed request throws a
+ * PolderError with one of these codes:
+ * - Nothing was changed: `MemberNotFound`, `InvalidChange`, `LearnerBehind`, `NotEnoughStarted`, `FixedMembership`,
+ * `BadTransferee`, `NotReachable`, `NotJoining`, `NotLeader`, `NoLeader`, `ChangeUnderWay`, `Stopped` or `Aborted`.
+ * - The change may still take effect: `Unknown` or `Timeout`.
  */
 export class MembershipService {
   readonly #options: MembershipServiceOptions;
@@ -201,7 +202,7 @@ export class MembershipService {
   }
 
   /**
-   * Makes all changes in one step if the guard allows it. Otherwise it makes only the promotions and throws
+   * Makes all changes in one step if the removal guard allows it. Otherwise it makes only the promotions and throws
    * `ChangeUnderWay`, so that the caller retries the removals. Only the leader calls this.
    */
   async changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
@@ -262,7 +263,7 @@ export class MembershipService {
     return id;
   }
 
-  /** Reserves a slot: adds a learner with an id and an address, whose process has not started yet. */
+  /** Reserves a slot for a process that has not started yet, by adding a learner with only an id and an address. */
   async #reserveSlot({ host, port }: Address, forLearner: boolean, signal: AbortSignal): Promise<number> {
     const reserved = this.#options.clusterMembers.members.find(
       ({ peerHost, peerPort }) => peerHost === host && peerPort === port,
@@ -276,8 +277,8 @@ export class MembershipService {
   }
 
   /**
-   * Assigns a reserved slot to a process. The entry binds the slot to the process's data directory, so only one process
-   * can claim the slot.
+   * Assigns a reserved slot to a process. The log entry binds the slot to the process's data directory, so only one
+   * process can claim the slot.
    */
   async #claim(slot: ClusterMember, { member, directory, joins, about }: Hello, signal: AbortSignal): Promise<void> {
     const { id, peerHost, peerPort } = slot;

@@ -19,8 +19,9 @@ const PROBE_TIMEOUT_MS = 2_000;
 const STEP_TIMEOUT_MS = 30_000;
 const READDRESS_INTERVAL_MS = 5_000;
 /**
- * Maximum number of times that this member announces its client address to one leader. A leader on an earlier release
- * accepts the request, but keeps the old address if it does not find the member at its old peer address.
+ * Maximum number of times that this member announces its client address to one leader. The limit is needed because a
+ * leader on an earlier release may acknowledge the request without applying it. That happens if the leader cannot find
+ * the member at its old peer address.
  */
 const MAX_ANNOUNCEMENTS = 3;
 
@@ -45,8 +46,8 @@ export class MembershipReconciler {
   #announcedToLeader = 0;
   #announcementsLeft = 0;
   /**
-   * Members whose slot was reserved for a voter. Every member tracks them, because the leader may fail before they
-   * catch up.
+   * Members to promote once they have caught up, because their slot was reserved for a voter. Followers track them too,
+   * in case the leader fails first.
    */
   readonly #pendingVoters = new Set<number>();
   /** The last message that was logged for each reserved slot. */

@@ -1,6 +1,6 @@
 /**
- * Forwards membership requests from a follower to the leader over the peer connections, which are authenticated and
- * exist even if the leader serves no clients.
+ * Forwards membership requests from a follower to the leader. It uses the peer connections, because they are
+ * authenticated and exist even if the leader has no client port.
  */
 import { randomInt } from 'node:crypto';
 import { type Network, PolderError, utf8 } from '@polder/core';
@@ -51,8 +51,8 @@ export class Relay {
   }
 
   /**
-   * Sends a request to the leader and returns its result. Throws the leader's error, `NotLeader` if the leader is not
-   * connected, `Unknown` if the connection broke, or `Timeout`.
+   * Sends a request to the leader and returns the result. Rethrows any error from the leader. Also throws `NotLeader`
+   * (the leader is not connected), `Unknown` (the connection broke) or `Timeout`.
    */
   async forward(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
     const isConnected = (): boolean => this.#options.reachable().includes(leader);

@@ -1,6 +1,7 @@
 /**
- * Runs core's `Replacements` in a host. The leader probes the address of each inactive member, sends the process there
- * a notice with that member's configuration entry, and admits the process under a new id if it requests a replacement.
+ * Replaces members that have lost their data, using core's `Replacements`. The leader probes the address of each
+ * inactive member, and sends a notice with that member's configuration entry. If the process at that address requests a
+ * replacement, the leader admits it under a new id.
  */
 import {
   findConfiguredMember,
@@ -81,7 +82,7 @@ export class ReplacementService {
     return mayReplaceItself(this.#host.options) ? REPLACEMENT_RULES.awaits(isConnected) : isConnected;
   }
 
-  /** Logs why the member stops, and returns the error to stop with. Must be called before its disk closes. */
+  /** Logs why the member is stopping, and returns the error to report. Must be called before the disk closes. */
   onFailure(cause: Error): Error {
     const error = this.#selfReplacement?.onFailure(cause) ?? cause;
     const { options } = this.#host;
@@ -96,7 +97,7 @@ export class ReplacementService {
     this.#host.options.logger[level]({ code }, `replacement: ${summary}. The next start continues by itself.`);
   }
 
-  /** Sets a callback that reports the registers' fatal error, or null while they are healthy. */
+  /** Sets a callback that returns the register store's fatal error, or null while that store is healthy. */
   setRegistersFailureSource(getFailure: () => Error | null): void {
     this.#getRegistersFailure = getFailure;
   }
@@ -116,8 +117,8 @@ export class ReplacementService {
     this.#replacements.observe(this.#host.nowUs(), status);
     this.#checkRegisters();
     this.#warnIfOnlySelfIsListed();
-    // While there is no leader, every member sends notices, so that a superseded member does not conclude that it was
-    // removed.
+    // Normally only the leader sends notices. Without a leader, every member does, so that a replaced member does not
+    // conclude that it was simply removed.
     if (status.role !== 'leader' && status.leader !== 0) return;
     const { members } = this.#host.clusterMembers;
     for (const id of this.#nextProbeAtMs.keys())

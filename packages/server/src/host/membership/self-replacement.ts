@@ -1,10 +1,10 @@
 /**
- * The replaced member's part of a replacement, in which a member that has lost its data rejoins under a new id (core's
- * consensus/raft/SPEC.md, "Replacement"). A running member keeps its id and its directory, so each step is recorded in
- * the identity file and takes effect at the next start.
+ * Lets a member that has lost its data rejoin under a new id. This is the replaced member's side of the protocol
+ * (core's consensus/raft/SPEC.md, "Replacement"). A member cannot change its id or directory while running, so each
+ * step is recorded in the identity file and takes effect at the next start.
  *
- * A damaged or rejected member restarts and quarantines its files. It then has no id. When the
- * leader sends it a notice with a new id, it restarts again and joins as a learner.
+ * A damaged or rejected member restarts and quarantines its files. It then has no id. When the leader sends it a notice
+ * with a new id, it restarts again and joins as a learner.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { interpretNotice, LOG_DAMAGE, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
@@ -28,7 +28,7 @@ const VERDICT_TIMEOUT_MS = 1_500;
 /** How long startup waits for a new member id. */
 const ADMISSION_TIMEOUT_MS = 10_000;
 /**
- * How long a removed member waits for a notice of its successor, which would mean that it was replaced rather than
+ * How long a removed member waits for a notice about a successor. Such a notice means that the member was replaced, not
  * removed by an operator.
  */
 const SUCCESSOR_NOTICE_TIMEOUT_MS = 5_000;
@@ -129,10 +129,7 @@ export class SelfReplacement {
     host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${message}`);
   }
 
-  /**
-   * While this member is requesting a replacement, the id of the data directory that needs a new member id; otherwise
-   * 0.
-   */
+  /** The id of the data directory that needs a new member id, or 0 if this member is not requesting a replacement. */
   get newDirectoryId(): number {
     const { directory, successor = 0 } = this.#disk.identity;
     if (this.isAwaitingId) return directory;
@@ -145,9 +142,9 @@ export class SelfReplacement {
   }
 
   /**
-   * Requests a replacement, but keeps voting until the leader has removed this member. This is for corruption outside
-   * the log: if several such members left together, the quorum would be lost. Returns whether this call started the
-   * request.
+   * Requests a replacement, but keeps voting until the leader has removed this member. Used when the log is intact but
+   * other data is corrupt. If several such members stopped voting together, the quorum would be lost. Returns whether
+   * this call started the request.
    */
   requestWhileRunning(damage: PolderError): boolean {
     if (!this.#isEnabled || this.#failure !== null || this.isAwaitingId) return false;
@@ -223,8 +220,8 @@ export class SelfReplacement {
     if (!(error instanceof PolderError) || error instanceof ReplacementStopError) return error;
     if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStopError(error, false);
     if (!this.#isEnabled) return error;
-    // The log still has the votes, so a restart can repair the state. But if startup itself failed, no peer could
-    // supply a snapshot.
+    // The log still has the votes, so a restart can repair the state. Do not restart if the error occurred during
+    // startup: it then means that no peer was able to supply a snapshot.
     if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStopError(error, true) : error;
     if (isUnusableDirectory(error)) this.#disk.updateIdentity({ unusable: error.code });
     return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase } from '../sql/database.ts';
 
-/** SQL functions that read the clock unless they are passed a time, each with the position of that time argument. */
+/** SQL functions that default to the current time, each mapped to the position of its time argument. */
 const TIME_ARGUMENT_INDEX: Readonly<Record<string, number>> = {
   date: 0,
   time: 0,
@@ -15,9 +15,8 @@ const TIME_ARGUMENT_INDEX: Readonly<Record<string, number>> = {
 const CURRENT_TIME_SUFFIXES = ['date', 'time', 'timestamp'];
 
 /**
- * Makes SQL's time and random functions deterministic, because each member executes the SQL at a different time. Before
- * each migration, call the returned function with the migration's timestamp and log index, which determine those
- * functions' results.
+ * Makes SQL's time and random functions deterministic, because each member executes the SQL at a different time. Call
+ * the returned function before each migration. Its `timeMs` sets the clock, and its `logIndex` seeds the random values.
  */
 export function replaceClock(database: DatabaseSync): (timeMs: number, logIndex: number) => void {
   const referenceDatabase = openDatabase(':memory:');

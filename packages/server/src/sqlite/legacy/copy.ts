@@ -4,7 +4,7 @@
  *
  * - A checkpoint overwrites only pages that are in the copied part of the WAL, and the WAL takes precedence.
  * - If the WAL was already fully checkpointed, SQLite may restart it, but does not change the database file. The
- *   copied part of the WAL is then invalid, which the last chunk reports.
+ *   copied part of the WAL is then invalid, and the last chunk says so.
  */
 
 import { fstatSync, readSync } from 'node:fs';

@@ -21,7 +21,7 @@ const SETUP = `
   create table if not exists polder_triggers (name text not null primary key, sql text not null) without rowid;
   create table if not exists polder_migrations (digest blob not null primary key, entry integer not null) without rowid;`;
 /**
- * Finds the schema features for which version 0 rejected a migration: a deferred foreign key, or a table without a
+ * Finds schema features that version 0 did not allow in a migration: deferred foreign keys, and tables without a
  * primary key.
  */
 const UNSUPPORTED_SCHEMA = `select 1 from sqlite_schema where sql like '%initially%deferred%' union all
@@ -45,7 +45,7 @@ export class LegacyDatabase {
   /** The commands of the open transaction, which must be replayed if a migration rolls it back. */
   #uncommittedCommands: (readonly [command: Uint8Array, index: number])[] = [];
   #retainCount = 0;
-  /** Whether the leader has based a batch on an entry that had no effect here. */
+  /** Whether this database differs from the leader's: a batch depended on a log entry that had no effect here. */
   hasDiverged = false;
 
   constructor(path: string) {

@@ -56,7 +56,7 @@ export class Batches {
     return this.#sequence;
   }
 
-  /** Whether log replay is still at batches that the database file already contains. */
+  /** Whether log replay is still going through batches that are already in the database file. */
   get isReplaying(): boolean {
     return this.#sequence < this.#fileSequence;
   }
@@ -78,8 +78,8 @@ export class Batches {
   }
 
   /**
-   * Applies one part of a batch. Returns the batch if this part completes it, and otherwise whether the part was
-   * accepted. Throws `CorruptStore`.
+   * Applies one part of a batch. If the part completes the batch, returns the batch. Otherwise returns whether the part
+   * was accepted. Throws `CorruptStore`.
    */
   apply(command: Uint8Array): AppliedBatch | boolean {
     const part = decodePart(command);

@@ -24,7 +24,7 @@ export interface Outcome {
  * each part is one command.
  */
 export interface Part {
-  /** One more than the sequence number of the state on which the batch is based. */
+  /** The batch's sequence number. A batch with number n applies to the state after batch n - 1. */
   readonly sequence: number;
   /** Random, because several batches may compete for one sequence number. */
   readonly batchId: number;

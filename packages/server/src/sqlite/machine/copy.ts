@@ -14,8 +14,8 @@ export const REPLICA_FILE = 'replica.sqlite';
 export const LEGACY_FILE = 'database.sqlite';
 
 /**
- * The chunk types. Version 0 understands only the first four. The state chunk is sent before the spool, the file that
- * holds the parts of an unfinished batch.
+ * The chunk types. Version 0 understands only the first four. `spool` chunks carry the parts of an unfinished batch,
+ * and are sent after the `state` chunk.
  */
 export const CHUNK_TYPE = {
   legacyDatabase: 0,

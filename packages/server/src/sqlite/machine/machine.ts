@@ -267,8 +267,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   onReplaced(successor: this): void {
-    // A successor that is still at version 0 has its own legacy file, which will be kept when the successor is
-    // converted.
+    // Preserve the legacy file, unless the successor has its own. In that case, the successor preserves its file when
+    // it is converted.
     if (this.legacy !== null && successor.legacy === null) moveOutOfStore(this.legacy.path);
   }
 

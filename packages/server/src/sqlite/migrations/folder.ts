@@ -28,7 +28,8 @@ const UP_SUFFIX = /(?:\.up)?\.sql$/i;
 /** Files that undo a migration: `NAME.down.sql`, yoyo's `NAME.rollback.sql`, Postgrator's `1.undo.NAME.sql` and Flyway's `U1__NAME.sql`. */
 const DOWN_FILE = /(?:^|\.)(?:down|rollback)\.sql$|\.undo\.|^U[\d._]+__/i;
 /**
- * This suffix can be part of an ordinary name (`3_scale_down.sql`), so it counts only if the matching up file exists.
+ * Marks a down migration, but only if the matching up file exists. The suffix can also be part of an ordinary name,
+ * such as `3_scale_down.sql`.
  */
 const PAIRED_DOWN_SUFFIX = /([-_])(?:down|rollback|undo|revert)\.sql$/i;
 /** The line with which dbmate, goose and sql-migrate begin the statements that undo a migration. */

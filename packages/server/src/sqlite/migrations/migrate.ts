@@ -1,4 +1,7 @@
-/** The kinds of rewrite (see rewrite.ts): migrations, VACUUM and the conversion of a legacy database. */
+/**
+ * Defines the rewrites: migrations, VACUUM and the conversion of a legacy database. A rewrite changes a private copy of
+ * the database, and replicates the result as one batch (see rewrite.ts).
+ */
 import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';

@@ -83,8 +83,8 @@ function planNamed(source: Migration): PlannedMigration {
 }
 
 /**
- * Plans a migration that is identified by its SQL. The legacy format recorded the digest of the exact string, so the
- * digests for both kinds of line ending are aliases.
+ * Plans a migration that is identified by its SQL. The legacy format hashed the SQL without normalizing line endings,
+ * so the aliases cover both the LF and the CRLF form.
  */
 function planUnnamed(sql: string): PlannedMigration {
   const normalized = normalizeLineEndings(sql);

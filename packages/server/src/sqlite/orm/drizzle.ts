@@ -90,8 +90,8 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
 
   /**
    * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance, and may await only the queries
-   * of that instance. The default version also covers the columns in the `schema` option, because a leader with an
-   * older schema would silently drop the values of columns that it does not know.
+   * of that instance. By default, `version` includes a hash of the `schema` option. Otherwise a leader with an older
+   * schema could run the call and silently drop the values of new columns.
    */
   namedTransaction<Args extends unknown[], Result>(
     name: string,
@@ -146,8 +146,9 @@ export async function migrate<Tables extends Schema>(
 }
 
 /**
- * Returns the tag of the last applied migration. Drizzle identifies migrations by timestamp. A later journal entry
- * counts as new even if its timestamp is earlier, as after a merge. If no entry matches, the history was squashed.
+ * Returns the tag of the last applied migration, given the newest timestamp in Drizzle's table. All journal entries
+ * after the match count as new, even those with earlier timestamps (as after a merge). If no entry matches exactly, the
+ * history was squashed, and the last older entry is used.
  */
 function findLastApplied(journal: readonly JournalEntry[], newestMs: number): string | undefined {
   const exactMatch = journal.findLast(({ when }) => when === newestMs);
@@ -168,7 +169,7 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
 /** Serializes everything that affects the stored value: the mode, the defaults, and the functions of a custom type. */
 function describeColumn(column: Column): string {
   const { config } = column as unknown as { config: object };
-  // Tables and columns refer to each other, so omit tables to break the cycle in an SQL default.
+  // Omit tables. An SQL default can refer to a table, and tables and columns form a cycle.
   return JSON.stringify(config, (key, value: unknown) => {
     if (key === 'table' || key === 'usedTables') return undefined;
     return typeof value === 'function' || typeof value === 'bigint' ? String(value) : value;

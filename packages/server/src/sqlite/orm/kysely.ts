@@ -45,7 +45,7 @@ const CONNECT = Symbol('connect');
 /** A Kysely instance whose writes are replicated. Created by `kysely`. */
 export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   readonly $client: ReplicatedSqlite;
-  /** The serialized options that affect a transaction's queries. They are part of its default version. */
+  /** The serialized options that affect queries. They are part of each named transaction's default version. */
   readonly #serializedOptions: string;
   readonly [CONNECT]: (execute: Executor) => Kysely<Tables>;
 

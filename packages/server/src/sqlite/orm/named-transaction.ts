@@ -1,6 +1,6 @@
 /**
- * Runs an ORM's code in a named transaction. A forgotten `await` must fail only that call. An unhandled rejection would
- * crash the leader, and then each new leader on which the call is retried.
+ * Runs an ORM's code in a named transaction. If that code omits an `await`, only the current call must fail. An
+ * unhandled rejection would crash the leader, and retries of the call would then crash each new leader.
  */
 import { checkArgument, FUNCTION } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
@@ -8,7 +8,7 @@ import type { ReplicatedSqlite, Sql, Transaction } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
 import type { Executor } from './executor.ts';
 
-/** Wraps a query's promise, so that a rejection that nobody awaits fails the transaction. */
+/** Wraps a query's promise, so that the transaction fails if the promise rejects without being awaited. */
 export type QueryWatcher = <Value>(query: Promise<Value>) => Promise<Value>;
 
 /** Defines a named transaction whose function receives the ORM instance that `connect` creates for each run. */

@@ -1,7 +1,7 @@
 /**
- * An SQLite database in WAL mode into which Polder writes pages directly, while ordinary connections read from it. One
- * connection permanently holds SQLite's write lock, which keeps other programs from changing the file or restarting its
- * WAL.
+ * An SQLite database in WAL mode. Polder writes pages into it directly ("publishes" them), while ordinary connections
+ * read from it. One connection permanently holds SQLite's write lock, so other programs cannot change the file or
+ * restart its WAL.
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
@@ -105,7 +105,7 @@ export class PublishedFile {
     return pages;
   }
 
-  /** Appends frames that neither readers nor recovery see before `commit`. */
+  /** Appends frames. Until `commit`, they are invisible to readers and to crash recovery. */
   append(pages: readonly NumberedPage[]): void {
     this.#writeFrames(pages, 0);
   }

@@ -1,6 +1,6 @@
 /**
- * Checks that this system's SQLite sees published pages, which Polder writes directly into the WAL. This works only if
- * file writes and memory maps are coherent.
+ * Checks that this system's SQLite sees the pages that Polder writes directly into the WAL. This works only if file
+ * writes and memory maps are coherent.
  */
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -36,7 +36,7 @@ export class Shadow {
   /** Pages that the connection has committed since `acceptChanges`. */
   readonly #changedPages = new Set<number>();
   #isLent = false;
-  /** Whether all pages that are not marked as stale are known to match the replica. */
+  /** Whether every page outside `#stalePages` is known to match the replica. */
   #isVerified = false;
   /** The file's modification time after this process last wrote it. */
   #modifiedNs = 0n;
@@ -199,7 +199,7 @@ export class Shadow {
       );
     }
     const { pageSize } = this.#replica;
-    // SQLite does not write pages that one transaction has allocated and freed again.
+    // A page that was allocated and freed within one transaction is not in the WAL. Treat it as zeros.
     const read = (pageNumber: number): Uint8Array => wal.readPage(pageNumber) ?? new Uint8Array(pageSize);
     return this.#withNewPages([...this.#changedPages], wal.pageCount, read);
   }

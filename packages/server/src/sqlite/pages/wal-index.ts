@@ -35,7 +35,10 @@ export interface IndexHeader extends WalTail {
 
 export class WalIndex {
   readonly #file: number;
-  /** The block that gets the next frame: page numbers by frame, then a hash table over them. */
+  /**
+   * The current index block, to which the next frame is added. It holds each frame's page number, followed by a hash
+   * table over those numbers.
+   */
   readonly #block = new ArrayBuffer(BLOCK_BYTES);
   readonly #entries = new Uint32Array(this.#block, 0, ENTRIES_PER_BLOCK);
   readonly #slots = new Uint16Array(this.#block, ENTRIES_PER_BLOCK * 4, HASH_SLOTS);

@@ -12,7 +12,8 @@ export const SQLITE = { error: 1, busy: 5, ioError: 10, corrupt: 11, full: 13, n
  * package could say which version it needs.
  */
 export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
-  // Defensive mode, which newer versions of Node switch on, forbids writes to the tables behind a full-text index.
+  // Turn off defensive mode, the default in newer Node versions. It forbids writes to a full-text index's internal
+  // tables.
   return new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, { defensive: false, ...options });
 }
 

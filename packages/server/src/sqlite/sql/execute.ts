@@ -18,7 +18,8 @@ export function executeStatement(
   const statement = sql.prepare(text, { readBigInts, returnArrays: true });
   const toInteger = (value: unknown): number | bigint =>
     readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
-  // Without the empty object, an object as the first value would be read as named parameters, and shift the others.
+  // Pass empty named parameters first. Otherwise a leading object in `values` would be taken for named parameters, and
+  // the other values would shift.
   const rows = statement.all({}, ...values);
   const columns = statement.columns().map(({ name }) => name);
   if (isSelect(text)) return { columns, rows, changes: toInteger(0), lastInsertRowid: toInteger(0) };

@@ -1,6 +1,7 @@
 /**
- * Errors for work that a transaction's function starts outside its scope. Such code often lacks an `await`, and an
- * unhandled rejection would crash the leader, and then each new leader on which the call is retried.
+ * Errors for work that a transaction's function starts outside the transaction's scope. Such code often lacks an
+ * `await`, so these errors must be harmless as unhandled rejections. Otherwise they would crash the leader, and retries
+ * of the call would crash each new leader.
  */
 import { OperationError } from '../../base/errors.ts';
 

@@ -32,8 +32,8 @@ export function createInternalTables(database: DatabaseSync): void {
 }
 
 /**
- * Makes this connection reject changes to Polder's tables. Updates of `polder_state` are allowed, because
- * `STORE_SEQUENCE` is itself an update, and overwrites any other update.
+ * Makes this connection reject changes to Polder's tables. Updates of `polder_state` stay allowed, because
+ * `STORE_SEQUENCE` needs them. A user's update is harmless: `STORE_SEQUENCE` overwrites it.
  */
 export function guardInternalTables(database: DatabaseSync): void {
   for (const [table, change] of GUARDED_CHANGES) {

@@ -23,8 +23,8 @@ export interface StatementOptions {
 }
 
 /**
- * The handle that the function of a transaction or read receives. The handle and its statements throw
- * `TransactionEnded` once the function has finished.
+ * The database handle passed to a transaction or read callback. The handle and its statements throw `TransactionEnded`
+ * once the callback has finished.
  */
 export interface Sql {
   /** With `returnArrays`, rows are arrays, so columns with the same name stay distinct. Needs Node 22.16. */

@@ -1,4 +1,7 @@
-/** The jobs of the child process. They may take a long time, so they must not block the member and must be killable. */
+/**
+ * The jobs that run in the child process. They may take a long time, so they must be killable and must not block the
+ * member.
+ */
 import { truncateSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { adoptDatabase, compareWithConverted } from '../legacy/convert.ts';

@@ -52,7 +52,7 @@ const options = JSON.parse(process.argv[2] ?? '') as SqliteOptions;
 await recordSyncs(options.dataDirectory);
 // A static import would let modules capture fsync before it is intercepted.
 const { replicatedSqlite } = await import('../index.ts');
-// Otherwise Node would write its compile cache only on a normal exit.
+// Write Node's compile cache now. By default it is written only on a normal exit, and this process will be killed.
 flushCompileCache();
 await startMessage;
 

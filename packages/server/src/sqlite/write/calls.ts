@@ -1,6 +1,6 @@
 /**
- * The pending calls that the application has made on this member. Each is sent to the current leader until this member
- * applies its outcome. Members deduplicate calls, so retries are idempotent.
+ * Tracks the application's pending transaction calls on this member. Each call is retransmitted to the current leader
+ * until this member applies its outcome. Members deduplicate calls, so retries are idempotent.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {

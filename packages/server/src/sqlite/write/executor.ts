@@ -22,7 +22,7 @@ import type { WriteLock } from './write-lock.ts';
 const BATCH_BUDGET_MS = 10;
 const MAX_BATCH_RESULT_BYTES = 4 * 1024 * 1024;
 const MAX_CHANGED_BYTES = 256 * 1024 * 1024;
-/** Callers retransmit their calls every second, so a call without a retransmission for this long is abandoned. */
+/** A queued call is dropped if it is not retransmitted within this time. Waiting callers retransmit every second. */
 const CALL_EXPIRY_MS = 10_000;
 const RETRY_MS = 100;
 const MAX_FAILURES = 10;

@@ -8,7 +8,8 @@ import type { ConnectionScope } from '../sql/connection.ts';
 import { nestedCallError } from '../sql/misuse.ts';
 
 /**
- * Used only for `async` functions, because the first use of an AsyncLocalStorage slows down all promises on Node 22.
+ * The scope of the current `async` transaction function. Synchronous functions use `syncScope` instead, because on Node
+ * 22 the first use of an AsyncLocalStorage slows down all promises.
  */
 const asyncScope = new AsyncLocalStorage<ConnectionScope>();
 let syncScope: ConnectionScope | null = null;

@@ -19,8 +19,8 @@ export type TransactionFunction = (sql: Sql, ...args: never[]) => unknown;
 
 const MAX_RESULT_BYTES = 64 * 1024 * 1024;
 /**
- * Number of `process.nextTick` rounds that an asynchronous function may await, as streams do, before it counts as
- * suspended.
+ * An asynchronous function counts as suspended if it is still pending after this many `process.nextTick` rounds. Some
+ * rounds are allowed because streams need them.
  */
 const MAX_TICKS = 1_000;
 const MAX_DROPPED_TEMP_TABLES = 1_000;

@@ -48,8 +48,8 @@ export class LockGrantor {
 }
 
 /**
- * A member's side of the lock. It is also the mutex among local users of the shadow (the private copy of the database
- * on which transactions run), and in that role it is required for safety.
+ * A member's side of the lock. It also serves as the local mutex for the shadow (the private copy of the database on
+ * which transactions run). Unlike the cluster-wide lock, that mutex is required for safety.
  */
 export class WriteLock {
   readonly #sendToLeader: (frame: LockFrame) => void;
@@ -87,8 +87,8 @@ export class WriteLock {
   }
 
   /**
-   * Runs work on the shadow that produces no batch, and so needs only the local mutex. Does nothing if this member
-   * holds or is waiting for the lock.
+   * Runs `work` under the local mutex only, so `work` must not produce a batch. Does nothing if this member holds or is
+   * waiting for the lock.
    */
   async runIfIdle(work: () => Promise<void>): Promise<void> {
     if (this.#waiters.length > 0 || this.#localWork !== null) return;

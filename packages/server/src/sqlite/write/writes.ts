@@ -20,8 +20,8 @@ export const STATEMENTS_TRANSACTION_ID = 'statements';
 const DEFINITION_ID_LENGTH = 16;
 
 /**
- * Returns the function's source text. A bound function has no source text, so it gets a random version that no other
- * member has.
+ * Returns a transaction's default version: the source text of its function. A bound function has no source text, so it
+ * gets a random version that no other member has.
  */
 export function defaultVersion(run: (...args: never[]) => unknown): string {
   const source = Function.prototype.toString.call(run);

@@ -1,8 +1,8 @@
 /**
- * Ensures that only one process uses a data directory. The kernel releases each lock when its process dies, and the
- * lock file names the holder. On Linux there are two locks: an abstract Unix socket named after the directory's inode,
- * and a socket in the directory, which processes in other containers can see. On other systems the lock file itself is
- * locked.
+ * Ensures that only one process uses a data directory. The lock file names the holder, and the kernel releases the lock
+ * when the holder dies. On Linux there are two locks. One is an abstract Unix socket named after the directory's inode.
+ * The other is a socket inside the directory, so that processes in other containers can see it. On other systems the
+ * lock file itself is locked.
  */
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';

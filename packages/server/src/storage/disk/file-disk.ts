@@ -67,11 +67,13 @@ export class FileDisk implements Disk {
   /** For each file, a promise that resolves when its last queued operation is done. It never rejects. */
   readonly #queueTails = new Map<string, Promise<void>>();
   /**
-   * The last operation on each file, if it is an append that was submitted in this tick. A sync can be coalesced with
-   * it.
+   * For each file, the append that a sync can be coalesced with. It must be the file's last operation, and must have
+   * been submitted in this tick.
    */
   readonly #coalescableAppends = new Map<string, CoalescableAppend>();
-  /** Files whose write or sync failed. Their content is unknown, so they are not written again (bug R24 in the zoo). */
+  /**
+   * Files whose write or sync failed. Their content is unknown, so they are never written again (see injected bug R24).
+   */
   readonly #failedFiles = new Map<string, Failure>();
   #onResult: ((token: number, result: DiskResult) => void) | null = null;
   readonly #closeController = new AbortController();
@@ -349,7 +351,8 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Waits for free space if that can resolve the error; otherwise rethrows it. A failed sync is never retried (R24).
+   * Waits for free space if the disk is full, and otherwise rethrows the error. Only for writes: a failed sync must
+   * never be retried (see injected bug R24).
    */
   async #waitForSpace(error: unknown): Promise<void> {
     if (!this.#waitsWhenFull || !isOutOfSpace(error)) throw error;

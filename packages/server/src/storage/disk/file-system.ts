@@ -23,9 +23,13 @@ export interface FileSystem {
   /** Whether this system can open files in mode `locked`. Linux cannot. */
   readonly locksFiles: boolean;
   /**
-   * `append`: creates a missing file. `existing`: fails with ENOENT. `directory`: only for syncing. `replace`: creates
-   * or empties the file. `locked`: creates a missing file, and fails with EAGAIN or EBUSY while another process has it
-   * open in this mode.
+   * Opens a file in one of these modes:
+   * - `append`: creates the file if it is missing.
+   * - `existing`: fails with ENOENT if the file is missing.
+   * - `directory`: opens a directory, only for syncing.
+   * - `replace`: creates or empties the file.
+   * - `locked`: creates the file if it is missing, and locks it. Fails with EAGAIN or EBUSY if another process holds
+   * the lock.
    */
   open(path: string, mode: 'append' | 'existing' | 'directory' | 'replace' | 'locked'): Promise<OpenFile>;
   mkdir(path: string): Promise<string | undefined>;

@@ -1,6 +1,6 @@
 /**
- * Records which member and cluster a data directory belongs to. The file is written durably before anything else, so
- * that a member that has lost its data is never mistaken for its former self (bug R26 in the zoo).
+ * Records which member and cluster a data directory belongs to. The file is written durably before anything else. It
+ * keeps a member that has lost its data from resuming its old identity (see injected bug R26).
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -35,8 +35,8 @@ export interface Identity {
   /** Name of the last disaster recovery that this member has performed. */
   readonly recovered?: string;
   /**
-   * Whether the directory was created to replace a lost directory. Such a member does nothing but request a member id
-   * from the cluster, until it gets one.
+   * Whether the directory was created to replace a lost directory. If so, the member requests a new member id from the
+   * cluster, and does nothing else until it has one.
    */
   readonly replaces?: boolean;
   /**

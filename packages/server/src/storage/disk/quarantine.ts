@@ -54,7 +54,9 @@ export async function quarantineFiles(directory: string, owner: Owner, fileSyste
   }
 }
 
-/** Size matters more than age, because recent folders may be nearly empty while an older folder has the data. */
+/**
+ * Keeps the largest folder rather than the newest: recent folders may be nearly empty while an older one has the data.
+ */
 async function deleteAllButLargest(folders: readonly string[]): Promise<void> {
   const sizedFolders = await Promise.all(folders.map(async (path) => ({ path, bytes: await folderSize(path) })));
   for (const { path } of sizedFolders.toSorted((a, b) => b.bytes - a.bytes).slice(1)) {

@@ -1,6 +1,6 @@
 /**
- * The kind of state that a log's entries change: the key-value store, or a user's state machine. Applying entries of
- * the wrong kind would halt a member permanently, and then its cluster.
+ * The kind of state that a member replicates: the key-value store, or a user's state machine. Applying log entries of
+ * the wrong kind would permanently halt the member, and eventually the cluster.
  */
 import { join } from 'node:path';
 import { firstCommand, PolderError, segmentNumber } from '@polder/core';

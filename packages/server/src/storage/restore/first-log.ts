@@ -20,8 +20,8 @@ export function firstStoreName(term: number): string {
 }
 
 /**
- * This must be the last step of a restore: until the log names the store, the directory looks like that of an empty
- * member.
+ * Writes the first log records, which name the restored store. This must be the last step of a restore: until then, the
+ * directory looks like that of an empty member.
  */
 export async function recordStoreInLog(
   disk: FileDisk,

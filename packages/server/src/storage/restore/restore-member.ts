@@ -19,10 +19,10 @@ export interface RestoreOptions {
   /** Protocol of the new cluster, which may differ from the old one's. Default: "raft". */
   readonly consensus?: string;
   /**
-   * Number of revisions that the new cluster skips. The earlier history counts as compacted, so clients that have seen
-   * revisions after the backup must read again. Default: a billion, more than any cluster creates between two backups.
-   * A value of 0 keeps the revisions and history, which is safe if no client has seen a later revision. All members
-   * must use the same value.
+   * Number of revisions that the new cluster skips. The earlier history then counts as compacted, which forces clients
+   * to resynchronize if they saw revisions newer than the backup. Default: a billion, more than any cluster creates
+   * between two backups. A value of 0 keeps the revisions and history, which is safe if no client has seen a later
+   * revision. All members must use the same value.
    */
   readonly bumpRevision?: number;
 }

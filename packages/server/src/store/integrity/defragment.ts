@@ -31,8 +31,8 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
 }
 
 /**
- * Waits until a running compaction is on disk. Operators defragment right after a compaction, when the removed versions
- * are still in the file.
+ * Waits until the current compaction is durable. Operators tend to defragment right after compacting, while the removed
+ * versions are still in the file.
  */
 async function waitForDurableCompaction(store: OpenStore, signal: AbortSignal): Promise<void> {
   const waitUntil = async (condition: () => boolean): Promise<void> => {

@@ -1,7 +1,7 @@
 /**
- * Collects the members' hashes of all versions up to one revision. The request also names the compacted revision, so
- * the hashes are comparable regardless of how far each member has applied or compacted. A member that cannot compute
- * exactly that hash declines the request.
+ * Collects a hash from each member, covering all key versions up to a given revision. The request also names the
+ * compacted revision, so the hashes are comparable regardless of how far each member has applied or compacted. A member
+ * that cannot compute exactly that hash declines the request.
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,6 +1,6 @@
 /**
- * Paces the background work that protects a member's data: building the checksum indexes, scrubbing, comparing hashes
- * between members, and backfilling checksums. The leader compares hashes regularly. A member whose store has no
+ * Schedules the background work that protects a member's data: building the checksum indexes, scrubbing, comparing
+ * hashes between members, and backfilling checksums. The leader compares hashes regularly. A member whose store has no
  * checksums yet runs its own comparison, and starts the backfill only if all members agree.
  */
 import { performance } from 'node:perf_hooks';

@@ -58,8 +58,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Renews a lease and resolves with its TTL in seconds, or 0 if there is no such lease. Throws `Timeout` if no leader
-   * responded, `NoLeader` if this member is partitioned from the majority, `Aborted` and `Stopped`. After an error, the
+   * Renews a lease and resolves with its TTL in seconds, or 0 if there is no such lease. Throws `Timeout` (no leader
+   * responded), `NoLeader` (this member is partitioned from the majority), `Aborted` or `Stopped`. After an error, the
    * lease may or may not have been renewed.
    */
   keepAlive(id: LeaseId, options: CallOptions = {}): Promise<number> {
@@ -107,8 +107,8 @@ export class LeaseKeeper {
     if (lookup.value.type === 'error') return 0;
     if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
     const { response } = lookup.value;
-    // An expired lease is about to be revoked. Make the caller retry until the revocation is applied, so that a client
-    // that learns of the expiry no longer finds any of the lease's keys.
+    // An expired lease is about to be revoked. Make the caller retry until the revocation is applied. That way, the
+    // lease's keys are gone by the time a client learns of the expiry.
     if (response.type !== 'leaseGet' || !this.#lessor.renew(this.#host.nowUs(), id)) return null;
     return response.lease.ttlSeconds;
   }

@@ -127,7 +127,7 @@ export class Certificates {
     return this.#current;
   }
 
-  /** Returns OpenSSL's code for why the other side's certificate is rejected, or null. */
+  /** Checks the other side's certificate. Returns an OpenSSL error code if it is rejected, and null otherwise. */
   findRejectionCode(certificateDer: Buffer): string | null {
     if (!this.#hasAllowedName(certificateDer)) return 'CERT_NAME_NOT_ALLOWED';
     if (this.#revocations === null) return null;

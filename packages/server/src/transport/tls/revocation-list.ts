@@ -1,7 +1,6 @@
 /**
- * Parses certificate revocation lists (RFC 5280, section 5). OpenSSL could check them too, but it rejects every
- * connection if a list has expired or if only one CA in the chain has a list, and Node has no option to relax those
- * checks.
+ * Parses certificate revocation lists (RFC 5280, section 5). OpenSSL's own check is too strict: it rejects every
+ * connection if a list has expired, or if only one CA in the chain has a list. Node has no option to relax that check.
  */
 import { constants, type KeyObject, verify, type X509Certificate } from 'node:crypto';
 
@@ -77,7 +76,7 @@ function readSerials(der: Buffer, { contentStart, end }: DerElement): Set<string
 }
 
 /**
- * Whether the signature is valid. Tries the common signature algorithms instead of parsing the one that the list names.
+ * Whether the signature is valid. Tries the common signature algorithms instead of parsing the list's algorithm field.
  */
 function isSignatureValid(data: Buffer, key: KeyObject, signature: Buffer): boolean {
   const { asymmetricKeyType: type = '', asymmetricKeyDetails: details } = key;

@@ -450,7 +450,10 @@ const simulatorOnlyScripts = {
     await a.query('commit');
     await probe;
   },
-  /** Two transactions begin with the lines of `SQL`, and book a seat if none is booked. Prints the number of bookings. */
+  /**
+   * Runs two concurrent transactions. Each starts with the lines of `SQL`, then books a seat if none is booked. Prints
+   * the number of bookings.
+   */
   booking: async () => {
     const clients = await connectPair();
     const book = async (client) => {

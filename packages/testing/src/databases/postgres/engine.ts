@@ -1,7 +1,7 @@
 /**
- * Wraps PGlite, which is PostgreSQL compiled to WebAssembly, with an injected clock and random source. PGlite has only
- * one session. Its memory and files are snapshotted once and each run starts from that snapshot, so even table OIDs and
- * transaction IDs do not depend on earlier runs.
+ * Wraps PGlite (PostgreSQL compiled to WebAssembly), and injects a clock and a random source. PGlite has only one
+ * session. Its memory and files are snapshotted once, and each run starts from that snapshot. Even table OIDs and
+ * transaction IDs are therefore independent of earlier runs.
  */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -187,7 +187,8 @@ export class Engine {
         return this.#hasRejectedLibraryLoad ? 0 : dlopen(handle);
       },
     };
-    // Libraries take their imports from the same objects, and Emscripten needs the signature of each function.
+    // Patch the import tables in place, because dynamic libraries use the same tables. Copy each original function's
+    // properties, because Emscripten needs its signature.
     for (const [name, override] of Object.entries(overrides)) {
       for (const importTable of new Set([env, wasi])) importTable[name] = Object.assign(override, importTable[name]);
     }
@@ -264,7 +265,10 @@ async function loadEmptyDatabase({ PGlite }: PgliteModule, folder: string, pglit
   return new Blob([bytes]);
 }
 
-/** Returns a function that restores the current content of the memory, which may have grown by then. */
+/**
+ * Snapshots the memory, and returns a function that restores it. That function takes the memory as an argument, because
+ * the memory may have grown since.
+ */
 function snapshotMemory(memory: Uint8Array): (memory: Uint8Array) => void {
   const zeros = Buffer.alloc(PAGE_BYTES);
   const getPage = (bytes: Uint8Array, offset: number): Uint8Array => bytes.subarray(offset, offset + PAGE_BYTES);

@@ -10,6 +10,7 @@ import type { Tape, Transaction } from './transaction.ts';
 /** The state of executing one client message. */
 export interface Execution {
   readonly transaction: Transaction;
+  /** Records the clock values, random bytes and simulator replies that the message consumes, for later replays. */
   readonly tape: Tape;
   /** SQL statements that reproduce the side effects when the transaction is replayed (see `Step.effects`). */
   readonly effects: string[];

@@ -1,6 +1,7 @@
 /**
- * Replaces the PostgreSQL functions that involve other connections or that wait. The replacements call `polder_ask`,
- * which the simulated server handles on behalf of the current connection.
+ * Replaces the PostgreSQL functions that block or that involve other connections. The replacements call into the
+ * simulator through the SQL function `polder_ask`. The simulated server handles each call on behalf of the current
+ * connection.
  */
 import { HOST_CALL_PREFIX } from './engine.ts';
 
@@ -118,8 +119,8 @@ const MULTIPLEXER_HELPERS = [
       return digest;
     end`,
   ),
-  // Returns the tables in which the running transaction may have deleted rows and that other transactions can still
-  // read.
+  // Returns the tables in which the running transaction may have deleted rows. Excludes tables that it has locked
+  // against readers.
   defineHelper(
     'written() returns oid[]',
     `begin

@@ -75,7 +75,10 @@ export class LockProbe {
     this.#setCancelPending(1);
   }
 
-  /** Returns and clears the lock wait that cancelled a statement since the last call, if any. */
+  /**
+   * If a statement was cancelled since the last call, returns the lock that it was about to wait for, and resets the
+   * probe.
+   */
   takeAwaitedLock(): AwaitedLock | null {
     const awaitedLock = this.#awaitedLock;
     this.#awaitedLock = null;

@@ -3,12 +3,12 @@
  * by replaying its log.
  *
  * - Under READ COMMITTED, queries that have neither written nor locked rows leave nothing behind, so they are pruned.
- * - Otherwise the transaction becomes a prepared transaction, called its *guard*, which holds the real row and table
- *   locks, and hides the writes, until it is rolled back for the replay.
+ * - Otherwise the transaction becomes a prepared transaction, its *guard*. The guard holds the real row and table
+ *   locks and keeps the writes invisible. It is rolled back just before the replay.
  * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the *horizon*,
  *   marks that snapshot and keeps its row versions from being removed.
  * - The guard of a SERIALIZABLE transaction runs under REPEATABLE READ. PostgreSQL never aborts a prepared transaction,
- *   so conflicting transactions would fail on every retry before any had committed. The replay finds conflicts
+ *   so a SERIALIZABLE guard would make conflicting transactions fail on every retry. The replay finds conflicts
  *   with committed transactions, so the first committer wins.
  */
 import type { Engine } from './engine.ts';
@@ -53,8 +53,8 @@ interface Suspension {
    */
   deletedRows: { readonly tables: string; readonly checksum: bigint } | null;
   /**
-   * A description of state, such as a cursor, that a replay could not reproduce after another transaction writes. Null
-   * if there is no such state.
+   * Describes any state, such as a cursor, that can be replayed only as long as no other transaction writes. Null if
+   * there is none.
    */
   fragileState: string | null;
   /** Why the transaction cannot be resumed, or null. */
@@ -75,10 +75,7 @@ export class Multiplexer {
   readonly #suspensions = new Map<Transaction, Suspension>();
   /** The settings currently applied to the engine, as returned by `Settings.apply`. Null if they have changed since. */
   #appliedSettings: string | null = null;
-  /**
-   * The sequence values, `random()` seed and log position at the moment when the running transaction acquired the
-   * engine.
-   */
+  /** The sequence values, `random()` seed and log position, saved when the running transaction acquired the engine. */
   #checkpoint: { readonly sequences: Map<string, string>; readonly seed: number; readonly logIndex: number } | null =
     null;
   #lastGid = 0;
@@ -125,7 +122,7 @@ export class Multiplexer {
     if (mayStayOpen) this.#startSegment(transaction, this.#readSequences());
   }
 
-  /** Whether the running transaction is safe to suspend because it has only read, under READ COMMITTED. */
+  /** Whether the running transaction is safe to suspend, meaning that it uses READ COMMITTED and has only read data. */
   canYield(transaction: Transaction): boolean {
     const { log, status } = transaction;
     if (transaction.hasCommittedMidway || transaction.firstUnsyncedIndex < log.length) return false;
@@ -135,9 +132,9 @@ export class Multiplexer {
   }
 
   /**
-   * Whether the running transaction has run only plain statements (see `plain-statements.ts`) on tables without
-   * triggers or rules, so that concurrent writes cannot change its replay. Always false under SERIALIZABLE, where a
-   * replay may hit conflicts that the original would not have hit.
+   * Whether concurrent writes cannot affect a replay of the running transaction. That requires only plain statements
+   * (see `plain-statements.ts`), on tables without triggers or rules. Always false under SERIALIZABLE, where a replay
+   * may hit new conflicts.
    */
   isPlain(transaction: Transaction): boolean {
     const { log, status, hasCommittedMidway, firstUnsyncedIndex } = transaction;
@@ -326,13 +323,13 @@ export class Multiplexer {
     const [isolation, isPinned, locks] = this.#query('select * from polder_inspect()')[0] as string[];
     suspension.isolation = isolation === 'read uncommitted' ? READ_COMMITTED : (isolation as string);
     transaction.isPinned ||= isPinned === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
-    // A replay also skips zero-row statements, so record their locks, unless a rollback to a savepoint may release
-    // them.
+    // Record the table locks, because a replay also skips statements that matched no rows. Do not record locks that a
+    // rollback to a savepoint could release.
     if (transaction.isPinned && transaction.hasSavepoint) return;
     for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
   }
 
-  /** Above READ COMMITTED, a first query that waits for a lock keeps the snapshot that it took before the wait. */
+  /** Above READ COMMITTED, if the first query blocks on a lock, it must keep the snapshot from before the wait. */
   #keepSnapshot(transaction: Transaction): void {
     if (transaction.status !== 'T' || transaction.log.some(isQuery)) return;
     if (String(this.#query('show transaction_isolation')).startsWith('read ')) return;
@@ -435,7 +432,7 @@ export class Multiplexer {
     const { horizon, isolation: requestedIsolation } = this.#getSuspension(transaction);
     const isolation = isLockOnly ? 'repeatable read' : requestedIsolation;
     const [first] = entries;
-    // A rewind takes a snapshot, after which `SET TRANSACTION` would fail, so the first rewind runs before `BEGIN`.
+    // Rewind the sequences before `BEGIN`: the rewind query takes a snapshot, after which `SET TRANSACTION` would fail.
     const rewindCount = first !== undefined && !isStep(first) && first.kind === 'rewind' ? 1 : 0;
     const options = { ...this.#replayOptions(transaction), isLockOnly };
     replay(this.#engine, entries.slice(0, rewindCount), options);
@@ -483,7 +480,7 @@ export class Multiplexer {
     this.#checkpoint = { sequences, seed, logIndex: transaction.isPinned ? transaction.firstUnsyncedIndex : 0 };
   }
 
-  /** Undoes the rewinds of a replay, and returns the new seed of `random()`. */
+  /** Restores the sequences that a replay has rewound, and returns the new seed of `random()`. */
   #restoreSequences(transaction: Transaction, sequences: ReadonlyMap<string, string>): number {
     const seed = this.#nextRandomSeed();
     const advancedOids = this.#suspensions.get(transaction)?.advancedSequences;

@@ -1,7 +1,7 @@
 /**
- * Recognizes *plain* statements, whose replay has the same effect no matter what other transactions have committed
- * meanwhile: reads, `INSERT … VALUES`, and `UPDATE` or `SELECT … FOR` of one row by a unique key. When in doubt, a
- * statement counts as not plain.
+ * Recognizes *plain* statements. Replaying a plain statement has the same effect no matter what other transactions have
+ * committed meanwhile. These are plain: reads, `INSERT … VALUES`, and an `UPDATE` or locking `SELECT` that finds one
+ * row by a unique key. When in doubt, a statement counts as not plain.
  */
 import { splitStatements } from './sql-script.ts';
 import type { Routines } from './sql-text.ts';

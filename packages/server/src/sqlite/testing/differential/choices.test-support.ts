@@ -2,8 +2,8 @@
 import { SeededRandom } from '../seeded-random.ts';
 
 /**
- * The fraction of seeds that enable each feature. Each seed uses a different subset (swarm testing), so that features
- * that mask each other also run separately. Slow features are enabled rarely.
+ * The fraction of seeds that enable each feature. Each seed uses a different subset (swarm testing), because one
+ * feature can mask bugs in another. Slow features are enabled rarely.
  */
 const FEATURE_PROBABILITIES = {
   keyless: 0.6,
@@ -89,7 +89,10 @@ export class Choices extends SeededRandom {
     return this.list(1, 5, () => this.word()).join(' ');
   }
 
-  /** Returns a string that often equals another label only under the `nocase` or `rtrim` collation. */
+  /**
+   * Returns a random label. Labels often differ only in case or a trailing space, to exercise the `nocase` and `rtrim`
+   * collations.
+   */
   label(): string {
     const label = `${this.word()}${this.below(12)}`;
     return this.pick([label, label, label.toUpperCase(), `${label} `]);

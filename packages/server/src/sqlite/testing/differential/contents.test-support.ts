@@ -10,8 +10,8 @@ export interface Contents {
   /** One line per row and per schema object. These lines must match those of plain SQLite. */
   readonly logical: readonly string[];
   /**
-   * Lines that must be equal among replicas only: random values, and the shadow tables of virtual tables, whose layout
-   * depends on how transactions were batched.
+   * Lines that must match across replicas, but may differ from plain SQLite. They hold random values and the shadow
+   * tables behind virtual tables. The layout of those tables depends on how transactions were batched.
    */
   readonly physical: readonly string[];
   readonly integrity: string;

@@ -44,7 +44,8 @@ export class PlainSqlite {
   }
 
   /**
-   * No call may depend on connection state left by an earlier call, because the next leader would not have that state.
+   * Resets the connection's state. No call may depend on state left by an earlier call, because a new leader would not
+   * have it.
    */
   #resetConnection(): void {
     this.#database.exec('pragma recursive_triggers = off; drop table if exists temp.picked');

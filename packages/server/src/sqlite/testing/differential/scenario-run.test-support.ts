@@ -211,7 +211,7 @@ export class ScenarioRun {
   }
 }
 
-/** The error codes of a call whose member stops. */
+/** The error codes that a call can get when its member stops. */
 const INTERRUPTED_CODES: readonly unknown[] = ['Stopped', 'Unknown'];
 
 /**

@@ -11,7 +11,8 @@ export interface Call {
   /** An index into the available members. */
   readonly memberIndex: number;
   /**
-   * With `mixedVersions`, each member has a different version of the transaction, so followers execute their own calls.
+   * The features that this call uses. With `mixedVersions`, each member has a different version of the transaction, so
+   * followers execute their own calls.
    */
   readonly features: readonly Feature[];
 }
