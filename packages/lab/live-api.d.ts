@@ -1,4 +1,4 @@
-/** The JSON that the Live view exchanges with the server of `polder lab`, which imports these types. */
+/** Types of the JSON that the Live view exchanges with the `polder lab` server. The server imports them too. */
 
 export interface LiveState {
   /** When the members were polled, as `Date.now()`. */
@@ -34,7 +34,7 @@ export interface LiveMember {
   readonly keys: number;
   /** The members that this member is connected to, including itself. */
   readonly reaches: readonly number[];
-  /** Why the member rejects writes for lack of space, or null if it does not. */
+  /** If the member is rejecting writes because it is out of space, the reason. Otherwise null. */
   readonly whyNoSpace: string | null;
   /** The round-trip time from the leader; null for the leader itself, and until it is measured. */
   readonly roundTripMs: number | null;

@@ -1,4 +1,4 @@
-/** Looks up a bug from the zoo (the collection of injected bugs) that can be injected into any Raft cluster. */
+/** Looks up a bug in the zoo (the collection of injected bugs). The bug must be injectable into any Raft cluster. */
 import { BUGS, createEmptyBugHooks } from '@polder/core/simulation';
 import type { Instrumentation } from './engine.ts';
 

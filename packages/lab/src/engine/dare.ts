@@ -25,8 +25,8 @@ const PAUSE_AFTER_LOSS_US = 60_000;
 const TIMEOUT_US = 1_500_000;
 
 /**
- * Creates the Dare's cluster. A lost write must not end the run, and a member that notices the loss in its own data may
- * stop.
+ * Creates the Dare's cluster. Its checks are relaxed: a lost write does not end the run, and a member is allowed to
+ * stop if it notices the loss.
  */
 export function createDareCluster(members: number, instrumentation: Instrumentation): AnySpec {
   const registers = kv.registers();
@@ -160,7 +160,8 @@ export class Writers implements Actor<unknown> {
       ? { f: 'cas', value: [read, Math.max(read, this.#state.highestValue) + 1] }
       : { f: 'read', value: null };
     this.#run.clients?.perform({ client, member, timeoutUs: TIMEOUT_US, key: 'x', ...intent });
-    // Skips the end of the abandoned operation, which must not be mistaken for the response to the new one.
+    // Skip the completion event of the abandoned operation, so that it is not mistaken for the response to the new
+    // operation.
     this.#state.processedEvents = this.#run.clients?.history.length ?? 0;
     writer.member = member;
     writer.askedUs = this.#run.simulation.nowUs;

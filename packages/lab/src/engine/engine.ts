@@ -21,7 +21,8 @@ export interface Engine extends ProtocolAdapter {
   /** Creates a fault-free cluster for the user to break. It runs slowly enough to watch. */
   readonly createCluster: (members: number, instrumentation: Instrumentation) => AnySpec;
   /**
-   * Whether the cluster's clients send their own requests, because the page does not know the protocol's operations.
+   * Whether the cluster's clients generate their own requests. This is needed if the page does not know the protocol's
+   * operations.
    */
   readonly hasOwnClients?: boolean;
   /** Loads the scenarios of `polder hunt`, keyed by their names in traces. The first one is the default. */

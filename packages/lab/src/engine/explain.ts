@@ -1,8 +1,8 @@
-/** Explains what the members did just before a moment, using the simulator's `StoryRecorder`. */
+/** Explains what the members did just before a given event, using the simulator's `StoryRecorder`. */
 import { narrateStory, type ProtocolTypes, StoryRecorder, type Timeline } from '@polder/core/simulation';
 import { replaceIdsWithNames } from '../run/scene.ts';
 
-/** Number of events that are replayed before the moment, so that the recorder learns the members' states. */
+/** Number of earlier events to replay, so that the recorder learns the members' states. */
 const LOOKBACK_EVENTS = 120;
 const MAX_SENTENCES = 3;
 

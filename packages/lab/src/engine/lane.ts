@@ -12,7 +12,7 @@ export interface RecorderSlot {
   recorder: Recorder | null;
 }
 
-/** A change, with the number of events before it. */
+/** A user's change to the run. `event` is the number of events that preceded it. */
 export interface AppliedChange extends TimedChange {
   readonly event: number;
 }
@@ -81,7 +81,10 @@ export class Lane {
     return this.#recorder.takePart();
   }
 
-  /** Rewinds to the last event at or before this time, with exactly the changes made until then. Returns that event. */
+  /**
+   * Rewinds to the last event at or before `atUs`, and returns that event. Only the changes made up to `atUs` stay
+   * applied.
+   */
   #rewind(atUs: number): number {
     const timeline = this.#timeline;
     const event = timeline.seek(this.#recorder.recording.eventAt(atUs));
@@ -129,7 +132,7 @@ export class Lane {
   }
 }
 
-/** Lets members process the inputs that had arrived by this time. Those steps do not count as events. */
+/** Lets members process the inputs that have arrived by `atUs`. This does not advance the event count. */
 function catchUp({ simulation }: AnyRun, atUs: number): void {
   while (simulation.nowUs < atUs && simulation.stepBy(atUs));
 }

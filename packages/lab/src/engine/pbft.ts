@@ -48,7 +48,10 @@ export const engine: Engine = {
   }),
 };
 
-/** Returns the quorum size at which any two quorums share an honest member, if fewer than a third are Byzantine. */
+/**
+ * Returns the quorum size. Any two quorums share an honest member, provided that fewer than a third of the members are
+ * Byzantine.
+ */
 function quorumSize(members: number): number {
   return Math.floor((members + Math.floor((members - 1) / 3)) / 2) + 1;
 }

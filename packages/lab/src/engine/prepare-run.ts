@@ -9,7 +9,7 @@ import { engine as raft } from './raft.ts';
 import type { ProtocolAdapter } from './recorder.ts';
 import { withWatcher } from './watch.ts';
 
-/** The length of the fault phase of a fault-free (`calm`) run. It is effectively infinite, so the run never ends. */
+/** A fault-free (`calm`) run must never end, so it gets an effectively infinite fault phase. */
 const FOREVER_US = 1e12;
 
 const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promise<Engine> } = {

@@ -22,8 +22,8 @@ export const createRaftOptions = ({ getRecorder, bug }: Instrumentation): RaftSi
 };
 
 /**
- * Returns a cluster as a plain `Spec`. Using `Scenario` and `raft` instead would add seed search, shrinking and the
- * explorer to the initial bundle.
+ * Returns a cluster as a plain `Spec`. It avoids `Scenario` and `raft()`, which would pull the multi-seed runner, the
+ * shrinker and the model checker into the initial bundle.
  */
 export function createCluster(
   members: number,

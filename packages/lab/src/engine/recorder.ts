@@ -107,7 +107,7 @@ export class Recorder implements Watcher {
     this.#recordedSteps = simulation.steps;
     this.#pendingPart.events.push(simulation.nowUs);
     this.#pendingPart.hashes.push(simulation.fingerprint);
-    // A member that stops itself processes no further input, so the per-iteration callback will not report it.
+    // A member that has stopped itself processes no further input, so `onBatchProcessed` never reports its state.
     for (const id of simulation.stopped.keys()) this.#recordMember(id);
     this.#recordHistory();
   }
@@ -253,8 +253,8 @@ export class Recorder implements Watcher {
   }
 
   /**
-   * Whether the fault is already recorded. The repairs at the end of the fault phase happen between two steps, so
-   * `#isNewStep` cannot tell.
+   * Whether the fault is already recorded. `#isNewStep` cannot answer this for the repairs at the end of the fault
+   * phase, because they happen between two steps.
    */
   #isFaultRecorded(atUs: number, fault: Fault): boolean {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
@@ -299,7 +299,7 @@ export class Recorder implements Watcher {
     return this.recording.members.map((states) => latestAt(states, atUs) ?? NEW_MEMBER);
   }
 
-  /** Records a member's current state, and the notable moments that follow from it. */
+  /** Records a member's current state, and adds timeline markers for elections and commits. */
   #recordMember(member: number): void {
     const simulatedMember = this.#getRun().simulation.member(member);
     const previous = this.#states[member] ?? NEW_MEMBER;

@@ -1,7 +1,7 @@
-/** Remembers how each canvas was drawn, so that a saved picture can replay the drawing as vector shapes. */
+/** Remembers how each canvas was drawn, so that the SVG export can replay the drawing as vector shapes. */
 import type { Size } from './size.ts';
 
-/** The subset of the canvas API that drawings may use, which the SVG export also implements. */
+/** The subset of the canvas API that drawings may use. The SVG export implements the same subset. */
 export type Pen = Pick<
   CanvasRenderingContext2D,
   | 'fillStyle'

@@ -38,8 +38,8 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     };
   }, []);
   useSignalEffect(() => {
-    // The Dare view (the opening challenge) needs a Dare run, and the Cluster view needs an ordinary run, so the view
-    // is switched to match the run.
+    // Switch to the view that matches the run. The Dare view (the opening challenge) needs a Dare run, and the Cluster
+    // view needs an ordinary run.
     const matchingView = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
     if (view.value !== (matchingView === 'dare' ? 'cluster' : 'dare')) return;
     view.value = matchingView;
@@ -49,7 +49,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   const entry = findViewEntry(view.value);
   usePlaybackLoop(run, entry.isLive === true);
   useSignalEffect(() => {
-    // The address is only updated while paused, because playback would change it constantly.
+    // Update the URL only while paused, because playback would change it constantly.
     if (findViewEntry(view.value).isLive === true || run.isPlaying.value || run.scene.value === null) return;
     writeHash(run.address(view.value));
   });

@@ -29,7 +29,7 @@ export async function share(run: RunStore, address: string, text = ''): Promise<
     return true;
   } catch {
     // The clipboard is only available in secure contexts: on localhost or with HTTPS.
-    run.notice.value = `This browser does not let the page copy. The link is ${url}`;
+    run.notice.value = `This browser blocks access to the clipboard. The link is ${url}`;
     return false;
   }
 }

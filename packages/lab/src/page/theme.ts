@@ -4,7 +4,7 @@ import { readStored, writeStored } from '../run/local-storage.ts';
 
 const STORAGE_KEY = 'polder-theme';
 
-/** Incremented on every theme change, for views that draw on a canvas with the style sheet's colours. */
+/** Incremented on every theme change, so that canvas views know to reread their colours from the style sheet. */
 export const themeVersion = signal(0);
 
 export function initTheme(): void {

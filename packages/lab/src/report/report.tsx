@@ -1,4 +1,6 @@
-/** A saved run: the violation, the ring of replicas, the diagram, and the playback controls. */
+/**
+ * Shows a saved run: the violation, the replicas arranged in a circle (`Ring`), the diagram, and the playback controls.
+ */
 
 import { useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -115,7 +117,7 @@ function TextColumn({ viewer, run, story, content: { hints, link } }: TextColumn
 /** Keeps the playhead and the diagram's selection in sync. */
 function PlaybackBar({ viewer, run }: { readonly viewer: FileViewer; readonly run: RunStore }): JSX.Element {
   usePlaybackLoop(run, false);
-  /** The diagram mark that playback selected last. Any other selection was made by the user. */
+  /** The index of the diagram event (mark) that playback last selected. Any other selection was made by the user. */
   const playbackMark = useRef(-1);
   useSignalEffect(() => {
     const selectedMark = viewer.selectedMark.value;

@@ -14,6 +14,7 @@ export interface ReportState {
   readonly viewer: FileViewer;
   /** null if the file is a history or a log rather than a run. */
   readonly run: RunStore | null;
+  /** The step-by-step account of the run. Each entry, or "moment", is one timestamped line. */
   readonly story: readonly StoryMoment[];
 }
 
@@ -51,7 +52,7 @@ function createRunStore(replayedRun: ReplayedRun): RunStore {
   return run;
 }
 
-/** Returns the time of a mark in the current chart, or null if there is no such mark. */
+/** Returns the time of a mark (an event drawn in the chart), or null if the current chart has no such mark. */
 export function getMarkTime(viewer: FileViewer, mark: number): number | null {
   const chart = viewer.chart.peek();
   const x = chart?.marks[mark]?.x;

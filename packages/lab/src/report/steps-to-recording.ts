@@ -71,8 +71,8 @@ function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Flight[
 }
 
 /**
- * The label and colour of each message kind, as in the lab's ring. Only election messages get a text, because the
- * others are routine.
+ * The label and colour of each message kind, as in the lab's cluster view. Only election messages are labelled, because
+ * the others are routine.
  */
 const LABELS: Readonly<Record<string, readonly [label: string, tone: Tone]>> = {
   requestVote: ['vote?', 'ask'],
@@ -151,7 +151,7 @@ function applyFields(state: MemberState, fields: Fields, hasRoles: boolean): Mem
   return { ...state, role: state.up && role === 'leader' ? role : 'follower', state: lines };
 }
 
-/** A story has only changes, so each field's initial value is inferred from its first change. */
+/** Infers each field's initial value from its first change, because the steps record only changes. */
 function inferInitialFields(steps: readonly StoryStep[]): Fields {
   const seen = new Set<string>();
   let fields: Fields = {};

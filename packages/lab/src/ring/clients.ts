@@ -1,4 +1,7 @@
-/** The clients drawn at the edges of the ring. A speech bubble shows each client's pending request or last response. */
+/**
+ * The clients drawn beside the circle of replicas. A speech bubble shows each client's pending request or last
+ * response.
+ */
 import type { SceneClient } from '../run/scene.ts';
 import { distance, type Layout, lerp, type Point } from './layout.ts';
 
@@ -21,8 +24,8 @@ export function clientShapes(clients: readonly SceneClient[], layout: Layout): C
 }
 
 /**
- * Positions a client next to the replica that is left (`side` -1) or right (`side` 1) of the top replica, clear of the
- * partition line and the replica descriptions.
+ * Positions a client beside a neighbour of the top replica: the left neighbour if `side` is -1, and the right one if it
+ * is 1. The position avoids the partition line and the replicas' descriptions.
  */
 export function clientPosition(side: number, { isNarrow, centre, positions, width }: Layout): Point {
   const halfWidth = getHalfWidth(isNarrow);

@@ -1,4 +1,4 @@
-/** Lays out the replicas on a ring, with the first at the top. */
+/** Lays out the replicas in a circle, with the first at the top. */
 import type { Size } from '../page/size.ts';
 
 export interface Point {
@@ -19,7 +19,7 @@ export interface Layout extends Size {
   readonly centre: Point;
   readonly radiusX: number;
   readonly radiusY: number;
-  /** Radius of a replica's disc, and of the ring around it. */
+  /** Radius of a replica's disc, and of the halo around it. */
   readonly discRadius: number;
   readonly haloRadius: number;
   readonly positions: readonly ReplicaPosition[];
@@ -73,7 +73,7 @@ export function distance(a: Point, b: Point): number {
   return Math.hypot(b.x - a.x, b.y - a.y);
 }
 
-/** Returns the part of the line between two replicas that neither of them covers. */
+/** Returns the endpoints of the line between two replicas, shortened so that it overlaps neither replica. */
 export function chordEndpoints({ positions, haloRadius }: Layout, from: number, to: number): readonly [Point, Point] {
   const a = positions[from - 1] ?? { x: 0, y: 0 };
   const b = positions[to - 1] ?? { x: 0, y: 0 };

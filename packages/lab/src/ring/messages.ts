@@ -51,8 +51,8 @@ export function drawMessages(pen: Pen, messages: readonly MessageShape[], select
 const DIM_OPACITY = 0.3;
 
 /**
- * Draws each replica's remaining election timeout, clockwise from the top. Unless `hoveredId` is 0, the arcs of all
- * other replicas are dimmed.
+ * Draws each replica's remaining election timeout as an arc, clockwise from the top. If a replica is hovered
+ * (`hoveredId` is not 0), the other arcs are dimmed.
  */
 export function drawArcs(
   { context, palette, isNarrow }: Pen,

@@ -1,6 +1,6 @@
 /**
- * The picture of one moment: replicas on a ring, and their messages. It draws any `Scene`, simulated or real. The view
- * decides what is interactive: a part without a callback cannot be pressed.
+ * Draws the cluster at one point in time: the replicas in a circle (the "ring"), and their messages. It accepts any
+ * `Scene`, simulated or real. The view decides what is interactive: a part without a callback cannot be pressed.
  */
 import { useSignal } from '@preact/signals';
 import type { JSX, SVGAttributes } from 'preact';
@@ -22,7 +22,7 @@ import { type SideLabelShape, sideLabelShapes } from './sides.ts';
 export interface RingActions {
   readonly onReplica?: (member: number) => void;
   readonly onLink?: (link: Link) => void;
-  /** Called with all links that a line through the ring crosses. */
+  /** Called when the user drags a line through the ring. `links` are the links that the line crosses. */
   readonly onCut?: (links: readonly Link[]) => void;
   readonly onHeal?: () => void;
   readonly onMessage?: (messageId: number) => void;

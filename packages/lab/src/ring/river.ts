@@ -1,4 +1,4 @@
-/** Draws a network partition as a river between the replicas. */
+/** Draws a network partition as a river between the replicas, which are arranged in a circle (the "ring"). */
 import type { Link } from '../run/recording.ts';
 import { isCut } from '../run/scene.ts';
 import { distance, type Layout, type Point } from './layout.ts';
@@ -13,7 +13,7 @@ export interface River {
   readonly sides: readonly [readonly number[], readonly number[]];
 }
 
-/** Returns the groups of members between which all links are cut in both directions. */
+/** Splits the members into the sides of a partition. Between two sides, every link is cut in both directions. */
 export function partitionGroups(members: number, cuts: readonly Link[]): number[][] {
   const groups: number[][] = [];
   const unassigned = new Set(Array.from({ length: members }, (_, i) => i + 1));
@@ -43,12 +43,12 @@ export function linksIsolating(group: readonly number[], members: number): Link[
   );
 }
 
-/** Caches the last river of each layout, which stays the same over many frames. */
+/** Caches the last river of each layout, because a river stays the same for many frames. */
 const riverCache = new WeakMap<Layout, { readonly cuts: readonly Link[]; readonly river: River | null }>();
 
 /**
- * Returns the river between the two sides of a partition, or null unless there are exactly two sides, each contiguous
- * on the ring.
+ * Returns the river between the two sides of a partition. There must be exactly two sides, each contiguous on the ring.
+ * Otherwise returns null.
  */
 export function getRiver(layout: Layout, cuts: readonly Link[]): River | null {
   const cached = riverCache.get(layout);

@@ -1,4 +1,7 @@
-/** Converts a scene to the shapes of its picture. */
+/**
+ * Converts a scene to the shapes of its picture. The replicas are drawn in a circle (the "ring"), and a partition is
+ * drawn as a river.
+ */
 import type { Link, Membership, Read, Tone } from '../run/recording.ts';
 import { isCut, memberName, type Scene, type SceneFlight, type SceneMember } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
@@ -103,7 +106,10 @@ const MAX_LABELS = 8;
 /** Maximum log entries shown, and maximum characters of each. */
 const MAX_LOG_CELLS = 3;
 const MAX_CELL_LENGTH = 12;
-/** Maximum lines of a replica's state, and characters per line, by the description's position. */
+/**
+ * Limits on a replica's state text: the number of lines (`count`) and the characters per line (`length`). They depend
+ * on whether the text is beside or below the replica.
+ */
 const STATE_TEXT_LIMITS = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 } } as const;
 /**
  * Width in pixels for the log entries under a replica: `few` for rings of up to five replicas, and `many` for larger

@@ -13,7 +13,7 @@ export interface SideLabelShape extends Point {
   readonly hasQuorum: boolean;
 }
 
-/** Caches the label positions of each river, which stays the same over many frames. */
+/** Caches the label positions for each river, because a river stays the same for many frames. */
 const labelPositions = new WeakMap<River, readonly Point[]>();
 
 export function sideLabelShapes(
@@ -41,8 +41,8 @@ const COST = { replica: 20, text: 1, river: 0.2 } as const;
 const GRID_STEP = 8;
 
 /**
- * Returns the point on this side of the river that is close to the side's centre and at which a label hides as little
- * as possible.
+ * Finds a label position on this side of the river. The label should be near the side's centre and cover as little as
+ * possible.
  */
 function findLabelPosition(side: readonly number[], layout: Layout, river: River, hasClients: boolean): Point {
   const [halfX, halfY] = layout.isNarrow ? [46, 19] : [84, 17];

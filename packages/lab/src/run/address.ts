@@ -14,15 +14,15 @@ import { DEFAULT_SETUP, PROTOCOLS, type ProtocolId, type Setup, VARIANTS } from 
 export interface Address {
   readonly view: string;
   readonly plan: Plan;
-  /** The moment that is shown. If null, the run plays from its first election. */
+  /** The virtual time that is shown. If null, the run plays from its first election. */
   readonly atUs: number | null;
   /** The selected replica, such as `B`, or the number of the selected message. */
   readonly selection: string;
-  /** The hash of the run up to this moment, which reveals whether the engine has changed since the link was made. */
+  /** The hash of the run up to `atUs`. A mismatch reveals that the engine has changed since the link was made. */
   readonly runHash: string;
   /** The current view's own state. */
   readonly viewState: string;
-  /** The path of the scenario's code. Only the address that `polder lab --scenario` prints contains it. */
+  /** The path of the scenario's code. Present only in the URL printed by `polder lab --scenario`. */
   readonly code?: string;
 }
 

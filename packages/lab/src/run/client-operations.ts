@@ -1,4 +1,7 @@
-/** The client operations of a run, and how the two client figures beside the ring display them. */
+/**
+ * The client operations of a run. The picture shows them as speech bubbles of two figures, Ann and Ben, beside the
+ * replicas.
+ */
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { Recording } from './recording.ts';
 import type { SceneClient } from './scene.ts';
@@ -55,7 +58,8 @@ export function assignFigures(operations: readonly ClientOperation[], members: n
   for (const { process, member, invokedAtUs } of operations) {
     const isWaiting = (figure: number): boolean =>
       operations.some((other, i) => figures[i] === figure && endTime(other) > invokedAtUs);
-    // The first replica is in the middle, so its client takes the figure that a simultaneous request does not need.
+    // Replica 1 is in the middle, so either figure will do. If another request starts at the same time, leave that
+    // request its nearest figure.
     const simultaneous = operations.find((other) => other.invokedAtUs === invokedAtUs && other.member !== 1);
     const preferredFigure =
       member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);

@@ -9,5 +9,5 @@ export const WRITERS = [
 
 export const DARE_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, course: 'calm', variant: 'dare' };
 
-/** The zoo bug that visitors can switch on. */
+/** The injected bug that visitors can switch on. */
 export const DARE_BUG = 's1-confirms-before-copying';

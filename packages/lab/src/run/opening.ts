@@ -1,7 +1,7 @@
 /**
- * Finds the moment at which a new run opens: an election that is easy to follow. The very first election is noisy,
- * because several members often campaign at the same time. So the first leader is restarted, and the page opens when
- * another member's election timer fires.
+ * Finds the time at which playback of a new run starts. The goal is an election that is easy to follow. The very first
+ * election is noisy, because several members often campaign at once. So the first leader is restarted, and playback
+ * starts when another member's election timer fires.
  */
 import type { Change } from './changes.ts';
 import type { Plan } from './messages.ts';
@@ -41,7 +41,7 @@ export function findOpening(recording: Recording, { setup, changes }: Plan): Ope
   return nextElection === undefined ? { type: 'wait' } : { type: 'show', atUs: nextElection.atUs };
 }
 
-/** The Dare (the lab's opening challenge) opens at the first write request, when a leader exists. */
+/** The Dare (the lab's opening challenge) starts at the first write request. A leader exists by then. */
 function openAtFirstWrite({ history, endUs }: Recording): Opening {
   const firstWrite = history.find(({ f }) => f === 'cas');
   if (firstWrite !== undefined) return { type: 'show', atUs: firstWrite.time };

@@ -5,7 +5,9 @@ import { latestAt, type Recording } from './recording.ts';
 const MESSAGE_CROSSING_SECONDS = 0.85;
 /** The speedup while no labelled message is in flight. */
 const IDLE_SPEEDUP = 2.6;
-/** A gap without messages that exceeds the typical latency by this factor is played in `IDLE_GAP_SECONDS`. */
+/**
+ * An idle gap longer than `LONG_IDLE_GAP_FACTOR * typicalLatencyUs` is compressed to `IDLE_GAP_SECONDS` of playback.
+ */
 const LONG_IDLE_GAP_FACTOR = 40;
 const IDLE_GAP_SECONDS = 1.2;
 
@@ -22,7 +24,7 @@ export function playbackSpeedAt(recording: Recording, atUs: number): number {
     : slowSpeed * IDLE_SPEEDUP;
 }
 
-/** A view's caption for one moment. */
+/** A view's caption for one point in time. */
 export interface Narration {
   readonly text: string;
   /** How long playback pauses when the caption appears, in seconds. */

@@ -97,7 +97,7 @@ export interface Flight {
   /** When each copy arrives. Empty if the message is lost. */
   readonly arrivesUs: readonly number[];
   /**
-   * When the message is lost. `share` is the fraction of the link travelled: from 0 at the sender to 1 at the receiver.
+   * When and where the message is lost, or null. `share` is the position on the link, from 0 (sender) to 1 (receiver).
    */
   readonly lost: { readonly atUs: number; readonly share: number } | null;
   /**
@@ -125,10 +125,10 @@ export interface Cuts {
 
 export type Link = readonly [from: number, to: number];
 
-/** A notable event, at which stepping through the run stops. */
+/** A notable event. Stepping through the run stops at each marker. */
 export interface Moment {
   readonly atUs: number;
-  /** `asks` is the start of a campaign, and `saved` is a commit. */
+  /** `asks` is the start of an election, and `saved` is a commit. */
   readonly type: 'asks' | 'elected' | 'saved' | 'fault' | 'violation';
   /** The member concerned, or 0. */
   readonly member: number;
@@ -140,7 +140,7 @@ export interface Moment {
 /** An event of the clients' history. An invocation also names the member that it was sent to. */
 export type ClientEvent = HistoryEvent & { readonly member?: number };
 
-/** An increment of a recording. Its content follows everything that was sent before. */
+/** The next piece of a recording. It continues where the previous part ended. */
 export interface RecordingPart {
   readonly endUs: number;
   /** The time of each new event. */

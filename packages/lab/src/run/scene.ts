@@ -1,4 +1,4 @@
-/** One moment of a run, as views draw it. */
+/** A scene is the state of a run at one point in time, in the form that views draw. */
 import type { Fault } from '@polder/core/simulation';
 import { type Flight, type Link, type LogEntry, latestAt, type MemberState, type Recording } from './recording.ts';
 import { replaceUnquoted } from './replace-unquoted.ts';
@@ -37,7 +37,7 @@ export interface SceneFlight extends Flight {
   readonly isLost: boolean;
 }
 
-/** A client, drawn as a figure beside the ring. */
+/** A client, drawn as a figure beside the circle of replicas. */
 export interface SceneClient {
   readonly name: string;
   /** At most 24 characters. Empty for no speech bubble. */
@@ -59,7 +59,7 @@ export interface Scene {
   readonly showsTerms?: boolean;
   /** The member that the picture highlights. */
   readonly highlightedMember?: number;
-  /** At most two clients, which a view adds. The ring keeps space for them even if the list is empty. */
+  /** At most two clients, added by the view. The layout reserves space for them even if the list is empty. */
   readonly clients?: readonly SceneClient[];
 }
 
@@ -77,7 +77,7 @@ export function replaceIdsWithNames(text: string): string {
   );
 }
 
-/** Caches each list of cuts as a set, because every frame queries it for every pair of members. */
+/** Caches each list of cut links as a set, because `isCut` is called for every pair of members in every frame. */
 const cutSetCache = new WeakMap<readonly Link[], ReadonlySet<number>>();
 
 export function isCut(cuts: readonly Link[], from: number, to: number): boolean {
@@ -99,7 +99,7 @@ function runningIds(states: readonly (MemberState | null)[]): number[] {
   return states.flatMap((state, id) => (state?.up === true ? [id] : []));
 }
 
-/** Caches each member's reachable set per list of cuts, because most frames make the same query. */
+/** Caches the peers that each member can reach, keyed by the list of cut links. Most frames repeat the same query. */
 const reachCache = new WeakMap<
   readonly Link[],
   { readonly running: string; readonly byMember: Map<number, readonly number[]> }

@@ -19,13 +19,15 @@ export interface Setup {
   readonly members: number;
   readonly seed: number;
   /**
-   * The source of faults. `calm`: none, so that the user can inject them. `hunt`: those of `polder hunt` for this seed.
-   * `trace-…`: those of the encoded trace; see trace-link.ts.
+   * The source of faults:
+   * - `calm`: no generated faults; the user injects them.
+   * - `hunt`: the random faults that `polder hunt` generates for this seed.
+   * - `trace-…`: the faults of the encoded trace (see trace-link.ts).
    */
   readonly course: 'calm' | 'hunt' | `trace-${string}`;
-  /** The ID in `BUGS` of a zoo bug to inject into all Raft members. */
+  /** A bug to inject into all Raft members, given by its ID in `BUGS` (the bug zoo). */
   readonly bug?: string;
-  /** Whether this zoo trace runs without its bug, for comparison. Never encoded in links. */
+  /** Whether to replay a bug's trace without the bug, for comparison. Never encoded in links. */
   readonly keepsRule?: true;
   /** The name of the scenario, if the protocol is `own`. */
   readonly scenario?: string;
@@ -36,8 +38,10 @@ export interface Setup {
  * Fault-free Raft clusters for the lessons and the Dare (the lab's opening challenge). Their runs continue after a
  * violation, to show its consequences.
  *
- * `full-messages`: a message carries entries of only one term, as if it were full. `leases`: leaders serve reads under
- * a lease. `joining`: three members start, and the others wait to be added. `dare`: two clients take turns writing.
+ * - `full-messages`: a message carries entries of only one term, as if it had reached its size limit.
+ * - `leases`: leaders serve reads under a lease.
+ * - `joining`: three members start, and the others wait to be added.
+ * - `dare`: two clients take turns writing.
  */
 export const VARIANTS = ['full-messages', 'leases', 'joining', 'dare'] as const;
 export type Variant = (typeof VARIANTS)[number];

@@ -1,7 +1,7 @@
 /** Starts an engine in a worker. */
 import { RunStore } from './store.ts';
 
-/** Returns the store of a new engine, which has no run yet. */
+/** Starts an engine and returns a `RunStore` connected to it. No run is open yet. */
 export function createWorkerStore(): RunStore {
   const worker = new Worker(new URL('../engine/worker.ts', import.meta.url), { type: 'module' });
   const run = new RunStore({

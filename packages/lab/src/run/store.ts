@@ -1,6 +1,6 @@
 /**
- * The state of the run that the page shows, shared by all views. A view reads the signals and calls the methods;
- * nothing else talks to the engine. `scene` is the current moment, and `recording` the whole run.
+ * The state of the displayed run, shared by all views. Views read its signals and call its methods; only this store
+ * talks to the engine. `scene` is the state at the playhead, and `recording` is the whole run.
  */
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { formatAddress } from './address.ts';
@@ -32,15 +32,15 @@ export interface Engine {
   readonly listen: (onMessage: (message: ToPage) => void) => void;
 }
 
-/** A moment to show as soon as the engine has simulated that far. */
+/** A time to seek to as soon as the engine has simulated that far. */
 interface SeekTarget {
   readonly atUs: number;
-  /** The expected hash of the run at that moment, or empty if it is not known. */
+  /** The expected hash of the run at that time, or empty if it is not known. */
   readonly runHash: string;
   readonly shouldPlay: boolean;
 }
 
-/** Returns the scene at this time, in which lost messages linger briefly. */
+/** Returns the scene at this time. Lost messages stay visible briefly. */
 export function displaySceneAt(recording: Recording, atUs: number): Scene {
   return sceneAt(recording, atUs, LINGER_SECONDS * playbackSpeedAt(recording, atUs));
 }
@@ -56,7 +56,7 @@ export class RunStore {
   readonly #atUs = signal(0);
   readonly #isPlaying = signal(true);
   #pendingSeek: SeekTarget | null = null;
-  /** Whether the engine has yet to reach the moment to show. */
+  /** True until the engine has simulated up to the time that should be shown. */
   readonly #isSeeking = signal(true);
   #isFindingStart = false;
   #areChangesReplayed = false;
@@ -67,16 +67,16 @@ export class RunStore {
   #speedUsPerSecond = 0;
   /** Whether playing stopped because the run was over. */
   #stoppedAtEnd = false;
-  /** The furthest moment that the user has seen in the current run. */
+  /** The furthest playhead position that the user has seen in the current run. */
   #furthestSeenUs = 0;
   #narrator: Narrator | null = null;
   readonly #readingTimer = new ReadingTimer();
-  /** The time at which a link opened this run, or null if the user started or changed the run. */
+  /** If the run was opened from a link, the virtual time in that link. Null if the user started or changed the run. */
   readonly openedFromLinkAtUs = signal<number | null>(null);
 
-  /** The selected replica's letter or message's flight ID. Empty if nothing is selected. */
+  /** The letter of the selected replica, or the ID of the selected message. Empty if nothing is selected. */
   readonly selection = signal('');
-  /** The current view's own state, which is stored in the address. */
+  /** The current view's own state, which is stored in the URL. */
   readonly viewState = signal('');
   /** An error message for the user. Empty if there is none. */
   readonly notice = signal('');
@@ -136,7 +136,7 @@ export class RunStore {
     this.#pendingSeek = { atUs: DEFAULT_OPENING.atUs, runHash: '', shouldPlay: true };
   }
 
-  /** Opens a run at a moment. `runHash` is the expected hash of the run at that moment, or empty. */
+  /** Opens a run at `atUs`. `runHash` is the expected hash of the run at that time, or empty. */
   open(plan: Plan, atUs: number | null, runHash: string): void {
     batch(() => {
       this.#plan.value = plan;
@@ -220,7 +220,10 @@ export class RunStore {
     this.#stoppedAtEnd = true;
   }
 
-  /** Advances to `toUs`, `seconds` after the last call, unless the user needs more time to read the caption. */
+  /**
+   * Advances to `toUs`, unless the user needs more time to read the caption. `seconds` is the real time since the last
+   * call.
+   */
   advance(toUs: number, seconds: number): void {
     const [recording] = this.#recordings.peek();
     // Just after a change, the engine has not caught up with the playhead yet. Playback never goes backwards.
@@ -265,7 +268,7 @@ export class RunStore {
     this.#engine.send({ type: 'change', atUs, change });
   }
 
-  /** Whether the user has not yet seen the moment of this change. */
+  /** Whether this change is still in the future: playback has never reached it. */
   isPlanned({ atUs }: TimedChange): boolean {
     return atUs > Math.max(this.#atUs.value, this.#furthestSeenUs);
   }
@@ -352,7 +355,7 @@ export class RunStore {
     });
   }
 
-  /** Continues the search for the moment at which a new run opens. */
+  /** Continues to look for the time at which playback of a new run should start. */
   #findOpening(): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined) return;

@@ -24,8 +24,8 @@ export function buildLink(address: string, pageUrl: string, publicUrl: string | 
   const [, path] = /^#lessons\b\/?([^?]*)/.exec(address) ?? [];
   const viewState = path === undefined ? '' : (parseFields(address).get('view') ?? path);
   const [, lesson, step = '1'] = /^([\w-]+)(?:\/(\d+))?$/.exec(viewState) ?? [];
-  // Servers never see URL fragments, so a link preview can only show a lesson's title and picture if the link points to
-  // the lesson's own page.
+  // Link to the lesson's own HTML page, so that link previews can show its title and picture. A URL fragment would not
+  // work, because servers never see it.
   return lesson === undefined ? baseUrl + address : new URL(`lessons/${lesson}.html#${step}`, baseUrl).href;
 }
 

@@ -14,18 +14,18 @@ export async function saveRun(run: RunStore, view: string): Promise<void> {
   const isFile = view === 'runs';
   const opened = isFile ? fileViewer.openedFile.peek() : await replayInWorker(run);
   if (opened === null) throw new Error('Open a file first. There is nothing to save yet.');
-  // `told` is the replayed run with its story, or null if the file is a history or a log.
+  // `told` is the replayed run with its recorded steps, or null if the file is a history or a log.
   const { told } = opened;
   const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-MAX_SAVED_STEPS) } };
   const link = isFile ? await currentLink() : run.address(view);
   const content: ReportContent = { shown, hints: [], link: shareableLink(link) };
   const response = await fetch('./report.html');
-  if (!response.ok) throw new Error('The page has no template for runs. Build it with: npm run lab');
+  if (!response.ok) throw new Error('The template report.html is missing. Build it with: npm run lab');
   const page = await renderReport(await response.text(), content);
   download(toFileName(opened.finding.title, 'html'), new Blob([page], { type: 'text/html' }));
 }
 
-/** Replays the run in a worker, which records its story. */
+/** Replays the run in a worker, and records its steps for the report. */
 function replayInWorker(run: RunStore): Promise<OpenedFile> {
   const worker = new Worker(new URL('../views/runs/worker.ts', import.meta.url), { type: 'module' });
   return new Promise<OpenedFile>((resolve, reject) => {

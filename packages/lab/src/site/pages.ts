@@ -1,7 +1,7 @@
 /**
- * Generates what search engines and link previews read: a plain HTML page for each lesson, and each page's meta tags.
- * The build runs this module in Node. `npm run site` later inserts the pictures at the HTML comments "preview" and
- * "picture".
+ * Generates static content for search engines and link previews: a plain HTML page for each lesson, and the meta tags
+ * of every page. The build runs this module in Node. `npm run site` later inserts the pictures at the HTML comments
+ * "preview" and "picture".
  */
 import { escapeMarkup } from '@polder/core/clocks';
 import type { SentenceParts } from '../ring/names.tsx';
@@ -80,7 +80,7 @@ function renderMetaTags({ title, description }: Page, url: string | null): strin
 
 function contentsPage(): Page {
   const title = 'Lessons on Raft, Paxos and replication';
-  const description = 'Guess what a cluster does, then watch it. You need to know nothing before the first lesson.';
+  const description = 'Guess what a cluster does, then watch it. The first lesson assumes no prior knowledge.';
   const items = LESSONS.map((lesson) => `<li>${renderLink(lesson)}: ${escapeMarkup(lesson.about)}</li>`);
   const text = [`<h1>${title}</h1>`, `<p>${description}</p>`, '<ol>', ...items, '</ol>'];
   return { path: 'lessons/index.html', title, description, bodyHtml: text.join('\n') };

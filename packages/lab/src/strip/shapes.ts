@@ -90,7 +90,7 @@ export function stripShapes(input: StripInput): StripShapes {
   };
 }
 
-/** Returns the moments to mark. Commits are omitted in a long run, where they would crowd out everything else. */
+/** Returns the markers to draw. Commits are omitted in a long run, because they would crowd out everything else. */
 function markedMoments(moments: readonly Moment[]): readonly Moment[] {
   const commitCount = moments.filter(({ type }) => type === 'saved').length;
   return commitCount > COMMIT_MARKS_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
@@ -170,7 +170,7 @@ export function formatTime(atUs: number, stepUs: number): string {
 
 const FIRST_WINDOW_US = 1_200_000;
 
-/** Returns the time at the strip's right end, which doubles whenever the run gets close to it. */
+/** Returns the time at the strip's right end. This time doubles whenever the run gets close to it. */
 export function computeWindowEndUs(reachedUs: number, typicalLatencyUs: number): number {
   let endUs = Math.max(1_000, (FIRST_WINDOW_US * typicalLatencyUs) / 13_000);
   endUs = Number(endUs.toPrecision(2));

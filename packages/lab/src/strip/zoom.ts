@@ -22,7 +22,7 @@ export function zoomSpan(
   return { fromUs, toUs: fromUs + lengthUs };
 }
 
-/** Moves a span so that it contains this moment, with most of the span still ahead. */
+/** Scrolls a span so that it contains `atUs`, near its start. */
 export function scrollSpanTo(span: Span, atUs: number): Span {
   if (atUs >= span.fromUs && atUs <= span.toUs) return span;
   const lengthUs = span.toUs - span.fromUs;

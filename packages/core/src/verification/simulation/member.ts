@@ -31,8 +31,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
   #isPaused = false;
   #isTurnQueued = false;
   /**
-   * Events queued for the next turn. A turn is one iteration of the process's event loop, which handles them as a
-   * batch.
+   * Events queued for the next turn. A turn is one iteration of the process's event loop, and handles all queued events
+   * as a batch.
    */
   #inbox: ProcessEvent[] = [];
   /** Events that reached the member while it was paused, in order. */
@@ -140,6 +140,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
     return true;
   }
 
+  /** Saves or restores the state of the member. */
   archive(field: Archive): void {
     this.world.archive(field);
     this.#directoryId = field(varint, this.#directoryId);

@@ -1,6 +1,6 @@
 /**
- * What a program does, in its own terms, such as HTTP requests and file writes. Stories (failure reports) show these
- * actions instead of frames and disk operations.
+ * The application-level actions of a program, such as HTTP requests and file writes. Stories (failure reports) show
+ * these actions instead of frames and disk operations.
  */
 
 /** A line of the user's own program. */
@@ -24,7 +24,7 @@ export interface ActionReport {
   readonly number: number;
   /** The ID of the previous action of the same task. */
   readonly after: number;
-  /** The ID of the action that sent the data which this action receives. */
+  /** If this action receives data, the ID of the action that sent the data. */
   readonly sent: number;
   /** Whether the action sends a message whose arrival will also be reported. */
   readonly isFollowed: boolean;
@@ -35,8 +35,8 @@ export interface ActionReport {
 }
 
 /**
- * An action of a program. `Data` is the type of the data that the program reads or writes: the simulated Node modules
- * report bytes or strings, and stories store strings.
+ * An action of a program. `Data` is the type of the data that the program reads or writes. It is bytes or a string when
+ * a simulated Node module reports the action, and always a string in a story.
  */
 export type ProgramAction<Data = string> =
   /** A file operation has taken effect, or has failed with the code `error`. The path of a directory ends in `/`. */
@@ -109,7 +109,7 @@ export type ProgramAction<Data = string> =
     }
   /** An uncaught error. */
   | { readonly type: 'throw'; readonly data: Data }
-  /** A statement or command for `target`, such as a database, and its outcome. */
+  /** A statement or command, with its outcome. `target` is its receiver, such as a database. */
   | {
       readonly type: 'command';
       readonly target: string;

@@ -123,11 +123,13 @@ export interface ProtocolFormatter<Status> {
 export interface Protocol<Types extends ProtocolTypes> {
   readonly name: string;
   readonly members: number;
-  /** Only members 1 to this number receive client operations. The others are backends. Default: all members. */
+  /** Clients send operations only to members 1 to `askedMembers`. The others are backends. Default: all members. */
   readonly askedMembers?: number;
   /** Members that random faults never stop, pause or damage. Their links can still break. Default: none. */
   readonly reliable?: readonly number[];
-  /** Notes for the campaign summary about kinds of bugs that cannot be found with this protocol. Default: none. */
+  /**
+   * Kinds of bugs that the simulation of this protocol cannot find. The summary of the runs lists them. Default: none.
+   */
   readonly blindSpots?: readonly string[];
   /** How many members may have their disks damaged in one run; default: a minority. */
   readonly damagedMembers?: number;
@@ -143,8 +145,9 @@ export interface Protocol<Types extends ProtocolTypes> {
    */
   readonly damage?: (frame: Uint8Array, word: number) => Uint8Array | null;
   /**
-   * The version of the fault model. The default, 1, keeps the seeds of earlier releases reproducible. With 2, `crash`
-   * and `blackout` also target critical moments, and slow disk operations speed up again when their fault ends.
+   * The version of the fault model. The default, 1, keeps the seeds of earlier releases reproducible. Version 2 makes
+   * two changes: `crash` and `blackout` also target critical points, and slowed disk operations speed up again when the
+   * fault ends.
    */
   readonly faultRules?: 1 | 2;
   /** Lets reports show messages and states. Without it, they show only the kinds of messages and which member leads. */
@@ -199,7 +202,7 @@ export interface ViolationDetails {
 /** The state of a protocol in one run, with its invariant checks. */
 export interface ProtocolRun<Types extends ProtocolTypes> {
   createProcess(environment: Environment<Types['outcome']>): Process<Types['status']>;
-  /** Returns the outcome for a client whose member died while the client waited. */
+  /** Returns the outcome of a request that was in flight when its member crashed. */
   lost(request: Uint8Array): Types['outcome'];
   onAnswered(outcome: Types['outcome']): void;
   /** Whether the member is allowed to stop itself with this error; default: no. */
@@ -219,7 +222,7 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   mayLoseEnd?(member: number): boolean;
   /** Called when a member has crashed. `power` is true for a power loss, and false if only the process has died. */
   onCrashed(member: number, power?: boolean): void;
-  /** Called with a frame that reaches a member which is down. Default: the frame is lost. */
+  /** Called when a frame arrives at a member that is down. Default: the frame is lost. */
   onUnreceived?(member: number, from: number, frame: Uint8Array): void;
   /** Called when a member's disk has lost all or some of its contents, so invariants must no longer rely on them. */
   onWiped(member: number): void;

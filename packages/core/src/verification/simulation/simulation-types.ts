@@ -13,7 +13,7 @@ export interface SimulationOptions<Types extends ProtocolTypes> {
   /** The network latency in the absence of faults. */
   readonly latency?: Latency;
   readonly diskSpeed?: DiskSpeed;
-  /** Whether members may stop by themselves. Otherwise, a member that stops is a violation. */
+  /** Whether members may stop by themselves. If not, such a stop is reported as a violation. */
   readonly mayStop?: boolean;
   /** Names of the protocol's own invariants to check. Default: all. */
   readonly rules?: ReadonlySet<string>;
@@ -36,6 +36,6 @@ export interface Observer extends NetworkObserver {
   /** Called before an event is processed, while the time is still that of the previous event. */
   onEvent(queued: QueuedEvent): void;
   onActivity(member: number, activity: Activity | null): void;
-  /** Called just before a member crashes, and again just after with `isOver` set. */
+  /** Called twice per crash: just before it with `isOver` false, and just after it with `isOver` true. */
   onCrash?(member: number, isOver: boolean): void;
 }

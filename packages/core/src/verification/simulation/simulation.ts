@@ -57,12 +57,12 @@ const CONDITIONS_VALIDATOR = looseFields(
   Object.fromEntries(Object.keys(NORMAL_NETWORK).map((name) => [name, ANYTHING])),
   ...Object.keys(NORMAL_NETWORK),
 );
-/** Limit on queued events. Only message amplification, where each message causes several others, exceeds it. */
+/** Limit on queued events. It is exceeded only by message amplification, where each message causes several others. */
 const MAX_QUEUED_EVENTS = 200_000;
 
 /**
- * Key of a step counter in shared memory, which a watchdog thread uses to detect hangs. It is a global symbol, because
- * the scenario may use another copy of this package.
+ * Key of a step counter in shared memory. A watchdog thread reads the counter to detect hangs. The key is a global
+ * symbol, because the scenario may use another copy of this package.
  */
 const STEP_COUNTER = Symbol.for('polder.pulse');
 
@@ -165,7 +165,7 @@ export class Simulation<Types extends ProtocolTypes> {
     return this.#events;
   }
 
-  /** Number of turns in which members handled their events. Not part of the saved state. */
+  /** Number of event batches (turns) that members have handled. Not part of the saved state. */
   get turns(): number {
     return this.#turns;
   }
@@ -183,8 +183,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * The current position in the run, for reports about an interrupted run. `callback` describes the user function that
-   * has not returned yet, with its arguments.
+   * The current position in the run, for reporting where it was interrupted. `callback` describes the user function
+   * that is still executing, with its arguments.
    */
   get present(): { readonly seed: number; readonly step: number; readonly member: number; readonly callback: string } {
     const callback = this.#activeCallback === null ? '' : describeCallback(this.#activeCallback.call);
@@ -296,10 +296,7 @@ export class Simulation<Types extends ProtocolTypes> {
     while (this.stepBy(endUs));
   }
 
-  /**
-   * Runs until the predicate is true, which it checks after every event. Returns false if that takes longer than
-   * `limitUs`.
-   */
+  /** Runs until the predicate is true, checking it after every event. Returns false if `limitUs` elapses first. */
   runUntil(predicate: () => boolean, limitUs: number): boolean {
     const usage = 'simulation.runUntil(() => simulation.leader() !== 0, seconds(10))';
     checkArgument(FUNCTION, predicate, 'predicate', usage);
@@ -507,6 +504,7 @@ export class Simulation<Types extends ProtocolTypes> {
     return createValidator((id) => this.ids.includes(id as number), `a member id from 1 to ${this.size}`);
   }
 
+  /** Saves or restores the whole simulation. */
   #archive(field: Archive): void {
     this.#nowUs = field(varint, this.#nowUs);
     this.#steps = field(varint, this.#steps);

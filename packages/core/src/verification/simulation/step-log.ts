@@ -1,6 +1,6 @@
 /**
- * Stores each hashed step of a run as a 48-byte record, so that any point in a long run can be described and compared
- * without a rerun.
+ * Stores each step that enters a run's hash as a 48-byte record. Any point in a long run can then be described and
+ * compared without a rerun.
  */
 import { assert, defined } from '../../base/assert.ts';
 import { EVENT_KINDS, type QueuedEvent, type WorldEvent } from './world/event-queue.ts';

@@ -31,7 +31,10 @@ interface Checkpoint {
   /** The length of the step log when the checkpoint was taken. */
   readonly stepCount: number;
   readonly bytes: Uint8Array;
-  /** A pinned checkpoint is never dropped. It holds the initial state, or a change that a rerun would not reproduce. */
+  /**
+   * A pinned checkpoint is never dropped. Checkpoints are pinned at the initial state and after each `change()`,
+   * because a rerun would not reproduce the change.
+   */
   readonly isPinned: boolean;
 }
 

@@ -32,7 +32,8 @@ export const NUMBER_WORDS = [
 const RECENT_EVENTS = 64;
 
 /**
- * Marks the pending writes that are stuck at a member, meaning that no leader with a quorum has them in its log yet.
+ * Marks the pending writes that are stuck at a member. A write is stuck until it reaches the log of a leader that has a
+ * quorum.
  */
 export function withWaitingWrites(scene: Scene, recording: Recording | null): Scene {
   const history = recording?.history ?? [];
@@ -52,7 +53,10 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
   return { ...scene, members };
 }
 
-/** Returns the narration that playback waits for: the main sentence, with a short pause after an election. */
+/**
+ * Returns the caption's headline, so that playback can leave time to read it. After an election, playback also pauses
+ * briefly.
+ */
 export function buildNarration(scene: Scene, recording: Recording): Narration {
   const { headline, isElectionWon } = buildCaption(withWaitingWrites(scene, recording));
   return { text: toPlainText(headline), pauseSeconds: isElectionWon === true ? 2 : 0 };
@@ -136,7 +140,7 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
     if (copies.length >= quorumSize)
       return {
         headline,
-        detail: [`${capitalize(count)} have it. `, leader.id, ' waits until it has heard so from a majority.'],
+        detail: [`${capitalize(count)} have it. `, leader.id, ' waits until a majority has confirmed that.'],
       };
     return {
       headline,
@@ -179,7 +183,7 @@ function describePartition({ members, cuts }: Scene, leader: SceneMember): Capti
   }
   if (cuts.length === 0) return null;
   const headline = ['The network is cut. ', leader.id, ' has a majority and goes on.'];
-  if (unreachable.length === 0) return { headline, detail: ['All replicas that run can hear it.'] };
+  if (unreachable.length === 0) return { headline, detail: ['All running replicas can hear it.'] };
   const waitPhrase =
     waitingMember === undefined || !unreachable.includes(waitingMember) ? 'Writes there wait' : `${write} waits there`;
   const verb = unreachable.length === 1 ? ' is' : ' are';

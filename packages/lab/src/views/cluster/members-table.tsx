@@ -5,7 +5,7 @@ import { memberName, type Scene, type SceneMember } from '../../run/scene.ts';
 
 function describeRole(member: SceneMember): string {
   if (member.title !== undefined && member.title !== '') return member.title;
-  return member.role === 'leader' && !member.hasQuorum ? 'leader that no majority hears' : memberLook(member);
+  return member.role === 'leader' && !member.hasQuorum ? 'leader without a majority' : memberLook(member);
 }
 
 export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element {

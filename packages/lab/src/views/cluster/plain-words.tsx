@@ -24,7 +24,7 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
   const huntDetail =
     failure === undefined
       ? 'The first that breaks one will open here.'
-      : 'It opens as soon as it is as short as possible.';
+      : 'Its run is being shortened, and will open here.';
   return (
     <>
       <div class="caption" aria-live="polite">

@@ -10,7 +10,7 @@ import type { ShrunkRun } from '../zoo/trials.ts';
 /** The scenario that the workers run. `Search` sends this object to the workers as JSON. */
 export interface HuntTarget {
   readonly setup: Setup;
-  /** The path of the script of the user's own scenario, or null. */
+  /** The script path of the user's own scenario, or null. */
   readonly code: string | null;
 }
 

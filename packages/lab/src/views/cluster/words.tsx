@@ -66,7 +66,7 @@ function LazyPlainSidebar({ run, scene }: ViewProps & { readonly scene: Scene })
 function Explanation({ run }: ViewProps): JSX.Element {
   const atUs = run.atUs.value;
   useEffect(() => {
-    // Debounced, so that scrubbing explains only the last moment.
+    // Debounced, so that only the final position is explained when the user scrubs.
     const timer = setTimeout(() => run.explain(), 150);
     return () => clearTimeout(timer);
   }, [atUs]);

@@ -45,8 +45,9 @@ export function startNewRun(run: RunStore, hasBug: boolean): void {
 }
 
 /**
- * Returns the buttons under the caption. The first is the main button, which is never disabled: while no write can be
- * confirmed, it offers to repair the cause. `hasSeenBug` says whether the visitor has already seen a run with the bug.
+ * Returns the buttons under the caption. The first is the main button, and is never disabled. If a fault is blocking
+ * writes, the main button offers to repair that fault. `hasSeenBug` says whether the visitor has already seen a run
+ * with the bug.
  */
 export function listMoves(run: RunStore, scene: Scene, hasSeenBug = false): Move[] {
   const { recording } = run;
@@ -58,7 +59,7 @@ export function listMoves(run: RunStore, scene: Scene, hasSeenBug = false): Move
   return [{ ...main, extraClasses: 'main' }, ...others, ...(offersBug ? [bugMove] : [])];
 }
 
-/** Counts skips, changes, and changes that the visitor has undone by going back in time. */
+/** Counts the visitor's skips and changes, including changes that were undone by going back in time. */
 function countMoves(run: RunStore): number {
   const { changes, first } = run.plan;
   return new Set([...changes, ...(first?.changes ?? [])]).size + (skipCounts.get(run) ?? 0);
@@ -104,7 +105,10 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
   return [stopLeader.extraClasses === 'idle' ? skipMove(run) : stopLeader, networkMove, ...trailingMoves];
 }
 
-/** Whether a client shares its side of the partition with a majority of running members that all reach each other. */
+/**
+ * Whether some client can get a write confirmed. Its side of the partition needs a majority of running members that can
+ * all reach each other.
+ */
 function canConfirm({ members, cuts, quorumSize }: Scene): boolean {
   return partitionGroups(members.length, cuts).some((side) => {
     const running = members.filter(({ id, up }) => up && side.includes(id));

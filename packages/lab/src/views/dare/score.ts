@@ -1,5 +1,5 @@
 /**
- * What Ann and Ben, the two simulated clients, have observed up to a moment. The counters and speech bubbles are
+ * What Ann and Ben, the two simulated clients, have observed up to a given time. The counters and speech bubbles are
  * derived from their history alone.
  */
 import { CLIENTS } from '../../engine/engine.ts';
@@ -49,7 +49,10 @@ export function scoreAt({ history }: Recording, atUs: number): Score {
   return score;
 }
 
-/** A write is lost when a read that began after its confirmation returns a smaller number. */
+/**
+ * Computes the score. A confirmed write counts as lost if a read begins after the confirmation and returns a smaller
+ * number.
+ */
 function computeScore(history: Recording['history']): Score {
   const confirmed: Write[] = [];
   const lost: Loss[] = [];
@@ -91,8 +94,8 @@ export function countStoppedLeaders({ faults, members }: Recording, untilUs: num
 }
 
 /**
- * Returns the next moment at which this leader has acknowledged a write without having replicated it, or null if the
- * recording has no such moment. Looking ahead works because the engine runs a few writes ahead of the playhead.
+ * Returns the next time at which this leader has acknowledged a write but not yet replicated it, or null if there is
+ * none. This can look into the future, because the engine runs a few writes ahead of the playhead.
  */
 export function findUnreplicatedAck(recording: Recording, leader: number, fromUs: number): number | null {
   const write = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {

@@ -14,7 +14,7 @@ export function Welcome(): JSX.Element {
   return (
     <div class="lesson">
       <h1 class="lead-text">
-        Guess what a cluster does, then watch it. You need to know nothing before the first lesson.
+        Guess what a cluster does, then watch it. The first lesson assumes no prior knowledge.
       </h1>
       <p class="answer">
         {finishedCount === 0

@@ -1,4 +1,7 @@
-/** The cues that script a lesson's run, and helpers that query the run's scenes. */
+/**
+ * Cues, which are the actions and waits in a lesson's script. Also helpers that query a scene (the cluster's state at
+ * one time).
+ */
 import { linksIsolating } from '../../ring/river.ts';
 import type { MemberChanges } from '../../run/changes.ts';
 import type { Flight, Moment, Recording } from '../../run/recording.ts';
@@ -67,8 +70,8 @@ export function untilAcknowledged(leader: number, followers: readonly number[]):
 }
 
 /**
- * Returns the first time after `afterUs` at which `predicate` holds. Tests only times at which a member's state
- * changes.
+ * Returns the first time after `afterUs` at which `predicate` holds. The predicate is evaluated only when a member's
+ * state changes.
  */
 function findFirstMatch(recording: Recording, afterUs: number, predicate: (scene: Scene) => boolean): number | null {
   const times = recording.members.flatMap((states) => states.map(({ atUs }) => atUs)).filter((atUs) => atUs > afterUs);

@@ -1,7 +1,7 @@
 /**
  * The types that define a lesson. A lesson presents a run in steps: each step asks a question, and the run then shows
- * the answer. Most lessons use the cluster ring. Their scripts refer to events, never to times; rehearse.ts computes
- * the times. The remaining lessons have their own picture, from `pictures/`.
+ * the answer. Most lessons use the cluster picture, with the replicas in a circle. Their scripts refer to events, never
+ * to times; rehearse.ts computes the times. The remaining lessons have their own picture, from `pictures/`.
  */
 import type { SentenceParts } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
@@ -27,9 +27,9 @@ export type Cue =
 /** The part of the run that the user has seen during a step. */
 export interface Observation {
   readonly recording: Recording;
-  /** The moment of the question. */
+  /** The scene when the question is asked. */
   readonly start: Scene;
-  /** The moment of the answer. */
+  /** The scene when the answer is shown. */
   readonly end: Scene;
 }
 
@@ -48,7 +48,7 @@ export interface Question<Observed = Observation> {
 interface BaseStep<Part, Observed> {
   /** The step's label on the timeline, of one to three words. */
   readonly name: string;
-  /** The cues before the question, which play while the caption is read. */
+  /** The cues that play before the question, while the user reads the caption. */
   readonly introCues: readonly Part[];
   readonly caption: SentenceParts;
   readonly question: Question<Observed>;
@@ -92,16 +92,17 @@ export interface Step extends BaseStep<Cue, Observation> {
   /** A committed value that is lost during the step. The answer highlights its remaining copies. */
   readonly lostValue?: number;
   /**
-   * Two runs (worlds) that the step shows side by side. The checks see the world that uses the step's setup. The other
-   * world gets the same changes at the same times. The `untilWorldsDiverge` cue stops a step at their first difference.
+   * Two runs (worlds) that the step shows side by side. Checks apply to the world whose setup matches the step's. The
+   * other world gets the same changes at the same times. The `untilWorldsDiverge` cue waits for the first difference
+   * between the two.
    */
   readonly worlds?: Worlds<{ readonly setup: Setup; readonly note: string }>;
 }
 
-/** A lesson about a cluster in the ring. */
+/** A lesson that uses the cluster picture. */
 export interface Lesson extends BaseLesson<Step> {
   readonly setup: Setup;
-  /** Whether clients are drawn beside the ring. Set in each lesson that mentions clients. */
+  /** Whether clients are drawn beside the replicas. Set in each lesson that mentions clients. */
   readonly hasClients?: true;
   /** Whether the picture shows Raft terms. Set in each lesson that mentions terms. */
   readonly showsTerms?: true;
@@ -109,7 +110,7 @@ export interface Lesson extends BaseLesson<Step> {
 
 /** The frames that the user has seen during a step with its own picture. */
 export interface ShownFrames<Frame> {
-  /** The moment of the question. */
+  /** The frame when the question is asked. */
   readonly start: Frame;
   /** All frames from the question on. The last one, `end`, shows the answer. */
   readonly frames: readonly Frame[];

@@ -12,7 +12,10 @@ import { json, jsonMap } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 
-/** A follower's acknowledgement. As in `Vote`, `after` is the number of the write that must be durable first. */
+/**
+ * A follower's acknowledgement. Here and in `Vote`, `after` is a write sequence number: the message may be sent only
+ * once that write is durable.
+ */
 interface Acknowledgement {
   readonly term: number;
   readonly index: number;
@@ -106,7 +109,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     this.installed++;
   }
 
-  /** The process has crashed. Messages that still waited for a write were never sent. */
+  /** The process has crashed. Messages that were still waiting for a disk write were never sent. */
   onCrash(member: number): void {
     this.#observedMembers[member] = newObservedMember();
   }
@@ -193,7 +196,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     this.violated('Joint consensus', `${sentence}: voters [${previous}], then [${incoming}]`);
   }
 
-  /** Checks the membership that a snapshot contains, which replaces that of the log (Raft §7). */
+  /** Checks the membership that a member takes from a snapshot. It replaces the membership in the log (Raft §7). */
   onMembers(member: number, { configuration, configurationIndex, commitIndex }: ReplicaStatus): void {
     if (configurationIndex > commitIndex || this.#configurationIndex > commitIndex) return;
     const committed = this.newest;
@@ -272,6 +275,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     }
   }
 
+  /** Saves or restores the checker's state. */
   override archive(field: Archive): void {
     super.archive(field);
     this.#observedMembers = field(json(), this.#observedMembers);
@@ -325,9 +329,9 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   /**
-   * Checks that a new leader's log contains everything that any member knew to be committed in an earlier term. What
-   * matters is the term in which an entry was committed, not the entry's own term: a late vote may elect a leader for
-   * an outdated term, and that leader may lack entries that were committed in later terms.
+   * Checks that a new leader's log contains every entry known to be committed in an earlier term. What matters is the
+   * term in which the entry was committed, not the entry's own term. A late vote may elect a leader for an outdated
+   * term, and that leader may lack entries committed in later terms.
    */
   #checkLeaderCompleteness(member: number, { term, lastIndex }: ReplicaStatus): void {
     let maxCommittedIndex = 0;

@@ -35,8 +35,8 @@ function explore(members: number, options: RaftSimulationOptions, bounds: Explor
 }
 
 /**
- * Raft with the key-value store, as a protocol for `scenario`: `raft(5)` has five members. Its properties name Raft's
- * invariants (Raft paper, Figure 3), for `always`.
+ * Raft with the key-value store, as a protocol for `scenario`. For example, `raft(5)` has five members. Properties such
+ * as `raft.logMatching` are Raft's invariants (Raft paper, Figure 3), which can be passed to `always()`.
  */
 export const raft = Object.assign(createRaftProtocol, {
   electionSafety: { rule: 'Election Safety' },

@@ -32,14 +32,15 @@ const MIN_VOTERS = 3;
 const CHANGE_INTERVAL_US = 350_000;
 /** No changes happen after this time, so that the cluster can settle. */
 const LAST_CHANGE_US = 3_000_000;
-/** Maximum delay until a member learns of a decision: usually the short one, sometimes the long one. */
+/** Upper bounds on how late a member learns of a decision. The long bound applies to one delay in four. */
 const [SHORT_DELAY_US, LONG_DELAY_US] = [40_000, 700_000];
 
 export class AgreedMembers extends Archivable {
   readonly #options: AgreedMembersOptions;
   #decisions: Decision[];
   /**
-   * A cache of the random delays, which members query on every tick. They derive from the seed, so they are not saved.
+   * Caches the random delays, because members query them on every tick. The cache is not saved: it can be recomputed
+   * from the seed.
    */
   readonly #delaysUs: number[][] = [];
   readonly #changeIntervalsUs: number[] = [];

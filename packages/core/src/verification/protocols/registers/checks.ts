@@ -14,10 +14,7 @@ import { DELETED_PREFIX, type InvocationValue, SIBLINGS_PREFIX } from './workloa
 
 const VALID: CheckResult = { result: 'valid', sentence: '' };
 
-/**
- * First process number of the synthetic clients that write the initial values. It is higher than that of any real
- * client.
- */
+/** Synthetic clients write the initial values. Their process numbers start here, above those of all real clients. */
 const INITIAL_WRITER = 10_000_000;
 
 /** The store's initial values, by key. */
@@ -27,7 +24,7 @@ interface ServedOperation {
   readonly operation: Operation;
   /** The request as the client sent it, including the requested level. */
   readonly request: InvocationValue;
-  /** The level at which the operation was served, or null if it was not. */
+  /** The consistency level at which the operation was served, or null if the operation did not succeed. */
   readonly level: Level | null;
   /** The value that was written or read. */
   readonly v: unknown;
@@ -57,7 +54,7 @@ interface RangeResponse {
   readonly more: boolean;
 }
 
-/** Treats a range as a read of each of its keys, including those that it did not find. */
+/** Expands a range read into one read per key in the range, including the keys that were absent. */
 function expandRange(prefix: string, keys: readonly string[], { v, more }: RangeResponse): [string, unknown][] {
   const found = new Map(v);
   const lastKey = v.at(-1)?.[0] ?? '';
@@ -66,8 +63,9 @@ function expandRange(prefix: string, keys: readonly string[], { v, more }: Range
 }
 
 /**
- * Checks that strong operations are linearizable among themselves. Weaker writes, and strong writes that were served at
- * a lower level, are treated as having an unknown outcome, so a strong read may or may not see them.
+ * Checks that operations at the `strong` level are linearizable among themselves. A write served at a weaker level is
+ * treated as having an unknown outcome, even if the client requested `strong`. A strong read may or may not see such a
+ * write.
  */
 export function strongLinearizable(initialValues: InitialValues = new Map()): Check {
   return createEndOfRunCheck('Linearizability of strong operations', (history) => {
@@ -112,8 +110,9 @@ export function strongLinearizable(initialValues: InitialValues = new Map()): Ch
 }
 
 /**
- * Checks the causal consistency of sessions. A client's causal and strong operations that carry its session token must
- * take effect in program order. All other writes may take effect at any time after they begin.
+ * Checks the causal consistency of sessions. An operation is part of a session if it carries the session token and is
+ * served at the `causal` or `strong` level. Such operations must take effect in program order. All other writes may
+ * take effect at any time after they begin.
  */
 export function causalSessions(initialValues: InitialValues = new Map()): Check {
   return createEndOfRunCheck('Causal consistency', (history) => {
@@ -173,7 +172,8 @@ export function keepsInitialData(initialValues: InitialValues): Check {
 }
 
 /**
- * Checks that every response has at least the level that its client accepts, and that reads return only written values.
+ * Checks that every response meets the client's minimum consistency level, and that every value read was actually
+ * written.
  */
 export function validResponses(initialValues: InitialValues = new Map()): Check {
   return createEndOfRunCheck('Honest answers', (history) => {

@@ -26,10 +26,12 @@ export abstract class HostedProcess extends Archivable {
 
   onControl(): void {}
 
+  /** Runs one iteration of the host's event loop. */
   turn(): void {
     this.host.turn();
   }
 
+  /** Saves or restores the host's state. */
   archive(field: Archive): void {
     archiveObject(field, this.host);
   }

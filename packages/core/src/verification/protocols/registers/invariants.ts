@@ -14,8 +14,10 @@ import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import { toHex } from './hexadecimal.ts';
 
 /**
- * Coverage counters. `collected` counts garbage-collected tombstones, `full` counts requests rejected at the sibling
- * limit, and the last four count responses by consistency level.
+ * Coverage counters:
+ * - `collected`: garbage-collected tombstones
+ * - `full`: requests rejected at the sibling limit
+ * - `strong`, `causal`, `eventual`, `weak`: responses at that consistency level
  */
 const COUNTERS = [
   'unknown',
@@ -58,7 +60,7 @@ export class RegistersInvariants extends Archivable {
   readonly #reportViolation: (rule: string, sentence: string) => void;
   readonly #siblingInvariants: SiblingInvariants;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
-  /** The highest acknowledged tag (version timestamp) of each key, separately for each member and for majorities. */
+  /** The highest acknowledged tag (version timestamp) per key and holder. A holder is one member or a majority. */
   #acknowledgedTags = new Map<string, AcknowledgedTag>();
   /** The last counter values of each member's current incarnation. */
   #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
@@ -195,8 +197,8 @@ export class RegistersInvariants extends Archivable {
 }
 
 /**
- * An acknowledged write to a key that keeps siblings (concurrent values). The value must stay until a client that has
- * seen it replaces it, and must never reappear after that.
+ * An acknowledged write to a key that keeps siblings (concurrent values). Only a client that has seen the value may
+ * replace it. Once replaced, the value must never reappear.
  */
 
 interface AcknowledgedSibling {
@@ -216,14 +218,13 @@ export interface SiblingHolder {
 
 export class SiblingInvariants extends Archivable {
   readonly #reportViolation: (rule: string, sentence: string) => void;
-  /** Maps each causal context that a response returned to the sibling values returned with it. */
+  /** For each causal context seen in a response, the sibling values of that response. */
   #valuesByContext = new Map<string, string[]>();
   /** Values that some write tried to replace, even if that write was not acknowledged. */
   #maybeReplaced = new Set<string>();
   #acknowledgedWrites: AcknowledgedSibling[] = [];
   /**
-   * Keys that were written with a context that no response contained, which happens when a trace is shrunk. They are
-   * not checked.
+   * Keys that cannot be checked, because a write used an unknown causal context. This happens when a trace is shrunk.
    */
   #uncheckedKeys = new Set<string>();
 

@@ -17,6 +17,7 @@ type Send = Extract<RegisterEffect, { type: 'send' }>;
 
 interface InFlightMessage {
   readonly from: number;
+  /** The ID of the sender's data directory. */
   readonly directory: number;
   readonly send: Send;
   readonly sentUs: number;
@@ -25,8 +26,8 @@ interface InFlightMessage {
 /** Observes a cluster, without changing it. */
 export interface RegistersTracer {
   /**
-   * Must call `step`, which lets the member handle the event. For a received message, `sentUs` is the time at which it
-   * was sent.
+   * Wraps the handling of one event. The tracer must call `step` to let the member handle it. If the event is a
+   * received message, `sentUs` is the send time.
    */
   onStep(member: number, event: Parameters<Registers['step']>[1], sentUs: number, step: () => void): void;
   onLost(from: number, to: number, message: RegisterMessage): void;
@@ -35,7 +36,9 @@ export interface RegistersTracer {
 
 class Member {
   replica!: Registers;
+  /** The ID of the member's data directory. It changes when the disk is wiped. */
   directory: number;
+  /** How many times the member has started on this data directory. */
   boot = 0;
   /** Records that are durable. */
   log: RegisterRecord[] = [];
@@ -251,7 +254,7 @@ export class RegistersCluster {
     if (untilUs > this.nowUs) this.#advanceClocks(untilUs - this.nowUs);
   }
 
-  /** Delivers every message in flight, and those that follow from them. Disks complete their writes. */
+  /** Delivers messages and completes disk writes until none are left. */
   deliver(): void {
     while (this.#inFlight.length > 0 || this.#syncDisks()) {
       const envelopes = this.#inFlight;
@@ -275,7 +278,7 @@ export class RegistersCluster {
     this.shouldDrop = () => false;
   }
 
-  /** Saves a replica and continues with a new one that loads its bytes. */
+  /** Serializes a replica, and replaces it with a new replica restored from those bytes. */
   reload(id: number): void {
     const member = this.member(id);
     const writer = new ByteWriter();

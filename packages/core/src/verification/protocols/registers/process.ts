@@ -26,7 +26,7 @@ import {
 interface PendingRequest {
   readonly id: number;
   readonly request: RegisterRequest;
-  /** Whether to retry a write once, with the same tag, if its outcome is unknown. */
+  /** Whether to retry a write once if its outcome is unknown. The retry reuses the tag (version timestamp). */
   readonly shouldRetry: boolean;
 }
 
@@ -41,7 +41,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   readonly #environment: Environment<RegisterOutcome>;
   readonly #invariants: RegistersInvariants;
   readonly #agreedMembers: AgreedMembers;
-  /** Called when a membership change is due, with the members that this member believes to be voting. */
+  /** Called when a membership change is due. `voting` lists the active voters, as this member sees them. */
   readonly #onChangeDue: (voting: readonly number[]) => void;
   readonly host: RegistersHost;
   /** Pending client requests, by the host's request ID. */
@@ -84,7 +84,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     this.#syncMembership();
   }
 
-  /** Starts the host once this process is a member, and passes it membership changes. */
+  /** Starts the host once this process is a member. Forwards later membership changes to the host. */
   #syncMembership(): void {
     const knownMembership = this.#agreedMembers.getKnownMembership(this.#environment.member);
     if (knownMembership === null) {
@@ -114,6 +114,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     this.#submit({ id, request, shouldRetry: repeats });
   }
 
+  /** Runs one iteration of the event loop. */
   override turn(): void {
     this.#syncMembership();
     if (!this.#isMember) return;
@@ -139,6 +140,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     return { ...status, member, ready: !isMember || (isUpToDate && status.joined && status.bound) };
   }
 
+  /** Saves or restores the state of the process. */
   override archive(field: Archive): void {
     super.archive(field);
     this.#lastRequestId = field(varint, this.#lastRequestId);

@@ -44,7 +44,7 @@ export function registers(members: number, options: RegistersSimulationOptions =
   };
 }
 
-/** Returns the outcome for a client whose member died while the client waited. */
+/** Returns the outcome of a request that was in flight when its member crashed. */
 export function registerOutcomeAfterCrash(request: RegisterRequest): RegisterOutcome {
   if (isWrite(request)) return { type: 'Unknown', code: 'TimedOut', reached: [], tag: null };
   return { type: 'NotApplied', code: 'TimedOut', reached: [] };
@@ -74,8 +74,8 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   }
 
   /**
-   * Changes the membership. `voting` lists the members that count towards quorums; those still recovering from a lost
-   * disk are excluded.
+   * Changes the membership. `voting` lists the members that count towards quorums. This method ignores any of them that
+   * are still recovering from a lost disk.
    */
   #changeMembers(voting: readonly number[]): void {
     const { epoch, members } = this.#agreedMembers.latest;
@@ -88,6 +88,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     for (const id of members) if (!this.#agreedMembers.latest.members.includes(id)) this.#invariants.onDataLost(id);
   }
 
+  /** Returns the outcome of a request that was lost in a crash. */
   lost(request: Uint8Array): RegisterOutcome {
     return registerOutcomeAfterCrash(decodeClientRequest(request).request);
   }
@@ -240,7 +241,10 @@ export function summarizeState({
   };
 }
 
-/** Returns a reader positioned after the frame header: the configuration and two directory ids. */
+/**
+ * Returns a reader positioned after the frame header. The header holds the configuration ID and the IDs of the sender's
+ * and receiver's data directories.
+ */
 export function skipFrameHeader(frame: Uint8Array): ByteReader {
   const reader = new ByteReader(frame);
   reader.u32();
@@ -273,7 +277,10 @@ export function summarizeContent(message: RegisterMessage): Json {
 
 const DAY_MS = 86_400_000;
 
-/** Versions are ordered by time, then by member. The clocks of simulated members start at midnight. */
+/**
+ * Summarizes a version, including the two fields that order versions: time (`at`) and member (`by`). The date is
+ * omitted, because simulated clocks start at midnight.
+ */
 function summarizeVersion({ key, tag, value }: Version): Json {
   const { physicalMs, logical } = tag.time;
   return { [key]: value === null ? null : text(value), at: `${physicalMs % DAY_MS}.${logical}`, by: tag.member };

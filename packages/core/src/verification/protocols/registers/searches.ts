@@ -89,9 +89,9 @@ export function generalRegisters(
 }
 
 /**
- * Returns a scenario that provokes races. Three members with skewed wall clocks serve many strong operations and
- * eventual writes on one key. Latency is high and anti-entropy is rare. This finds bugs that need a stale response, a
- * slow clock and a weaker write at the same time.
+ * Returns a scenario that provokes races. Three members with skewed wall clocks serve many operations on one key, at
+ * the `strong` and `eventual` consistency levels. Latency is high and anti-entropy is rare. This finds bugs that need a
+ * stale response, a slow clock and an `eventual` write at the same time.
  */
 export function registersRaces(
   options: RegistersSimulationOptions = {},

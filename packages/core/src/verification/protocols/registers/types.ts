@@ -22,8 +22,8 @@ export interface RegistersSimulationOptions {
 }
 
 /**
- * A client's request. If `repeats` is set, a strong write with unknown outcome is retried once, with the same version
- * tag.
+ * A client's request. `repeats` enables one retry of a `strong` write whose outcome is unknown. The retry reuses the
+ * tag (version timestamp).
  */
 export interface RegistersClientRequest {
   readonly request: RegisterRequest;

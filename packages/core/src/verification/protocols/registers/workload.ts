@@ -19,10 +19,10 @@ export interface InvocationValue {
   readonly v: Json;
   /** The client's session token, in hex. Empty if the client has seen nothing. */
   readonly token: string;
-  /** Whether the operation is part of the client's session. Otherwise the client only keeps the token. */
+  /** Whether the operation is part of the client's session. If not, the client keeps its token but does not send it. */
   readonly session: boolean;
   readonly degradeTo: Level | null;
-  /** Maximum number of keys that a range returns. */
+  /** Maximum number of keys that a range read returns. */
   readonly limit?: number;
   /** The client's causal context for a key with siblings, in hex. */
   readonly context?: string;
@@ -34,9 +34,9 @@ export interface LevelsOptions {
   readonly weights?: Readonly<Record<Level, number>>;
   /** Number of keys that are never deleted and whose values are unique. Default: 2. */
   readonly keys?: number;
-  /** Whether clients also use keys that keep siblings. Default: no. */
+  /** Whether clients also use keys with siblings (concurrent values). Default: false. */
   readonly siblings?: boolean;
-  /** Whether clients also read ranges, mostly at the strong level. Default: no. */
+  /** Whether clients also read ranges, mostly at the `strong` level. Default: false. */
   readonly ranges?: boolean;
   readonly timeoutUs?: number;
 }
@@ -47,7 +47,7 @@ const DEFAULT_WEIGHTS: Readonly<Record<Level, number>> = { strong: 45, causal: 3
 export const DELETED_PREFIX = 'deleted/';
 /** Prefix of keys that keep concurrent values. */
 export const SIBLINGS_PREFIX = 'siblings/';
-/** A key that clients only delete and read. Its only value is an initial one. */
+/** A key that has an initial value. Clients read and delete it, but never write a new value. */
 const DELETE_ONLY_KEY = `${DELETED_PREFIX}once`;
 /** The initial data: a key that is never deleted, a key that clients delete, and a key with siblings. */
 export const INITIAL_DATA: ReadonlyMap<string, number> = new Map([

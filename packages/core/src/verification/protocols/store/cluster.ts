@@ -84,8 +84,8 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   }
 
   /**
-   * Decides whether each message is delivered, dropped or held when it is sent. Null delivers all messages. Not part of
-   * the saved state.
+   * Sets a callback that decides at send time whether to deliver, drop or hold each message. With null, all messages
+   * are delivered. The filter is not part of the saved state.
    */
   set filter(filter: ((from: number, to: number, message: Message) => FrameVerdict) | null) {
     this.network.filter =
@@ -104,7 +104,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
     return leader.id;
   }
 
-  /** Sends a write. Returns the ID for `outcome`. */
+  /** Sends a write. Returns a request ID to pass to `outcome()`. */
   propose(member: number, request: KvRequest): number {
     return this.#submit(member, 'propose', request);
   }
@@ -140,7 +140,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
     return status === null ? [] : getVoterIds(status.configuration);
   }
 
-  /** Sends every message that the filter held, `times` times. Returns how many were held. */
+  /** Sends `times` copies of every held message. Returns the number of messages that were held. */
   releaseHeld(times = 1): number {
     checkArgument(COUNT, times, 'times', 'cluster.releaseHeld(2)');
     return this.network.releaseHeld(this.nowUs, times);
@@ -161,7 +161,7 @@ export interface ClusterOptions<Message, Rules> extends StoreOptions<Message, Ru
   /** Number of members. Their IDs are 1 to n. */
   readonly members: number;
   readonly diskSpeed?: DiskSpeed;
-  /** Whether members may stop because of an error. By default, a member that stops is a violation. */
+  /** Whether members may stop because of an error. By default, such a stop is reported as a violation. */
   readonly mayStop?: boolean;
 }
 

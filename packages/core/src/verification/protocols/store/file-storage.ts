@@ -24,7 +24,10 @@ import { DiskQueue } from '../../../log/disk-queue.ts';
 import type { DiskOperation, DiskResult } from '../../../world/world.ts';
 import { RottingEngine, StoreRot } from './store-rot.ts';
 
-/** Disk tokens from this value up belong to this storage. The driver's tokens never get this high. */
+/**
+ * A token identifies a disk operation. Tokens from this value up belong to `FileStorage`; the driver's tokens never get
+ * this high.
+ */
 const FIRST_TOKEN = 2 ** 40;
 /** A transaction's header: magic number, checksum, offset and length. */
 const HEADER_BYTES = 16;
@@ -35,7 +38,7 @@ interface OpenFile {
   readonly engine: MemoryEngine;
   /** Size of the complete and durable transactions. */
   sizeBytes: number;
-  /** Whether the file's name may not be durable yet. */
+  /** Whether the file's directory entry still needs to be synced. */
   isNew: boolean;
   /** Whether a failed write may have left bytes after `sizeBytes`. */
   mayHaveTornTail: boolean;
@@ -255,6 +258,7 @@ export class FileStorage extends Archivable implements Storage {
     return defined(this.#openFiles.get(name), 'the engine is open');
   }
 
+  /** Saves or restores the in-memory state. */
   archive(field: Archive): void {
     archiveObject(field, this.#mainQueue);
     archiveObject(field, this.#removalQueue);

@@ -14,7 +14,7 @@ import type { StoreOutcome } from './types.ts';
 export const HELD_LEASE_ID = 7n;
 const TTL_SECONDS = 1;
 const RENEW_EVERY_US = 200_000;
-/** How long a majority must have been healthy for an expiry to be a violation: the TTL plus one renewal interval. */
+/** An expiry is a violation only if a majority has been healthy for at least this long. */
 const MIN_HEALTHY_US = TTL_SECONDS * 1_000_000 + RENEW_EVERY_US;
 /** Member ID for faults that affect all members. */
 const ALL_MEMBERS = 0;
@@ -22,8 +22,8 @@ const ALL_MEMBERS = 0;
 type DriverApi = Pick<Driver<unknown, KvResult, KvRequest, KvResult>, 'read' | 'propose' | 'status'>;
 
 /**
- * Simulates the client that holds the lease, within one incarnation of a member. Real followers forward renewals to the
- * leader, so renewals are only sent if this member leads.
+ * Simulates the client that holds the lease, within one incarnation of a member. It sends renewals only while this
+ * member is the leader, because real followers forward renewals to the leader.
  */
 export class LeaseHolder extends Archivable {
   readonly #lessor: Lessor;
@@ -60,9 +60,12 @@ export class LeaseHolder extends Archivable {
 /** Checks each expiry of the held lease against the preceding faults. When in doubt, a member counts as unhealthy. */
 export class LeaseLiveness extends Archivable {
   readonly #context: RunContext;
-  /** For each member, the repair types that would end its ongoing faults. Permanent damage is listed as `never`. */
+  /**
+   * Each member's ongoing faults. A fault is stored as the type of repair that ends it, or as `never` if the damage is
+   * permanent.
+   */
   #ongoingFaults = new Map<number, readonly string[]>();
-  /** When a fault of each member last began or ended. */
+  /** For each member, the last time that a fault began or ended. */
   #lastFaultUs = new Map<number, number>();
   /** The log index of the newest grant whose expiry was checked, so that each expiry is checked only once. */
   #lastCheckedGrantIndex = 0;

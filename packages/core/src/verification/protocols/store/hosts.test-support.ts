@@ -27,13 +27,15 @@ interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'sna
 }
 
 /**
- * A test harness of hosts whose members can start with any member list, so that several clusters can form. The
- * simulator's invariants expect a single cluster, so they are disabled here. Tests compare the data instead.
+ * A test harness in which each host can start with its own member list, so several clusters can form. The simulator's
+ * invariants expect a single cluster and are disabled here. Tests compare the data instead.
  */
 export class Hosts {
   readonly simulation: StoreCluster<RaftMessage> | StoreCluster<PaxosMessage>;
   readonly ids: readonly number[];
-  /** The events that each member has reported to its operator: warning codes, or `waits` if it waits to be added. */
+  /**
+   * What each member has reported to its operator. An entry is a warning code, or `waits` (waiting to join a cluster).
+   */
   readonly reports = new Map<number, string[]>();
   /** The member list for each member's next start. */
   readonly #memberLists = new Map<number, readonly number[]>();

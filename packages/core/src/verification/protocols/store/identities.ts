@@ -9,6 +9,7 @@ import { jsonMap } from '../../simulation/json-codecs.ts';
 
 /** The member identity recorded in a host's data directory. */
 export interface Identity {
+  /** The ID of the data directory. */
   readonly directory: number;
   /** The member's ID. An applicant (see `role`) still has its former ID, but does not use it. */
   readonly member: number;
@@ -19,20 +20,20 @@ export interface Identity {
   readonly role: 'founder' | 'applicant' | 'newcomer';
 }
 
-/** Placeholder for the directory that a host is about to create. */
+/** Placeholder ID for the data directory that a host is about to create. */
 const NEXT_DIRECTORY = 0;
 
 export class Identities extends Archivable {
   #identityByHost = new Map<number, Identity>();
   /**
-   * The member ID under which each directory last ran. It identifies the sender of frames that are still in flight
-   * after a replacement.
+   * Maps each data directory's ID to the last member ID that used it. After a replacement, this identifies the sender
+   * of frames still in flight.
    */
   #memberByDirectory = new Map<number, number>();
   /** Each host's latest unread replacement notice, from any leader. */
   #notices = new Map<number, ReplacementNotice>();
 
-  /** Returns the identity with which a host starts on this directory. */
+  /** Returns the identity of a host that is starting. `directory` is the ID of its data directory. */
   onStart(host: number, directory: number): Identity {
     const previous = this.#identityByHost.get(host);
     if (previous?.directory === NEXT_DIRECTORY) this.#identityByHost.set(host, { ...previous, directory });
@@ -58,7 +59,10 @@ export class Identities extends Archivable {
     return this.#memberByDirectory.get(directory);
   }
 
-  /** Called when the host has moved its damaged files aside. It will apply for a new ID with its next directory. */
+  /**
+   * Called when the host has moved its damaged files aside. The host will create a new data directory and request a new
+   * member ID.
+   */
   onFilesQuarantined(host: number): void {
     this.#identityByHost.set(host, { ...this.get(host), directory: NEXT_DIRECTORY, role: 'applicant' });
   }
@@ -87,7 +91,7 @@ export class Identities extends Archivable {
   }
 }
 
-/** Returns the host on which a member runs. An added member stores the host in its context. */
+/** Returns the host on which a member runs. For members added later, the host is stored in the `context` field. */
 export function getAddress({ id, context }: ConfiguredMember): number {
   return withReplacementStage(context, null)[0] ?? id;
 }

@@ -9,7 +9,7 @@ import { WatchHistory } from './watch-clients.ts';
 
 /** The checks shared by all protocols that replicate the store. They observe every member. */
 export abstract class StoreInvariants<Message> extends Archivable implements Observer<Message> {
-  /** Checks what watching clients receive. */
+  /** Checks the events that clients receive from their watches. */
   readonly watches: WatchHistory;
   protected readonly violated: RunContext['violated'];
   /** The leader of each term. */
@@ -45,8 +45,8 @@ export abstract class StoreInvariants<Message> extends Archivable implements Obs
   abstract sweep(): void;
 
   /**
-   * Whether a member that has applied everything up to `index` is idle: its log has no further entry that could still
-   * commit.
+   * Whether a member is idle once it has applied everything up to `index`. Idle means that its log has no further entry
+   * that could still commit.
    */
   abstract restsAt(index: number, status: ReplicaStatus): boolean;
 
@@ -120,6 +120,7 @@ export abstract class StoreInvariants<Message> extends Archivable implements Obs
     this.#acknowledgedIndex = Math.max(this.#acknowledgedIndex, index);
   }
 
+  /** Saves or restores the checker's state. */
   archive(field: Archive): void {
     this.watches.archive(field);
     this.applied = field(json(), this.applied);

@@ -1,4 +1,7 @@
-/** Lets clients compact the history, and write values large enough for a durable store to keep in a separate tree. */
+/**
+ * Workload extensions that compact the history and write large values. A durable store keeps such values in a separate
+ * tree.
+ */
 import { text, utf8 } from '../../../base/bytes.ts';
 import { LARGE_VALUE_BYTES } from '../../../kv/large-values.ts';
 import { done, type Workload } from '../../simulation/workloads/index.ts';
@@ -12,7 +15,8 @@ const COMPACT_ONE_IN = 60;
 const RETAINED_REVISIONS = 45;
 
 /**
- * Makes some values large: pads numbers in a request's puts and comparisons with spaces, which JSON parsing ignores.
+ * Makes some of the values in a request's puts and comparisons large. The values are numbers, and are padded with
+ * spaces that JSON parsing ignores.
  */
 export function withLargeValues<Part>(part: Part): Part {
   if (Array.isArray(part)) return part.map(withLargeValues) as Part;
@@ -24,7 +28,10 @@ export function withLargeValues<Part>(part: Part): Part {
   return Object.fromEntries(fields);
 }
 
-/** Adds an operation that compacts the history up to shortly before the last change of the first key. */
+/**
+ * Adds an operation that compacts the history. It compacts up to `RETAINED_REVISIONS` revisions before the last change
+ * of `key-0`.
+ */
 export function withCompactions(workload: Workload<StoreRequest>): Workload<StoreRequest> {
   return {
     ...workload,

@@ -1,6 +1,6 @@
 /**
- * Checks lease safety against the simulation's true time, which no member knows. A lease must last at least its TTL,
- * counted from when its holder sent the last acknowledged grant or keep-alive.
+ * Checks lease safety against the simulation's true time, which no member knows. A lease must last at least its TTL.
+ * The TTL counts from the send time of the last acknowledged grant or keep-alive.
  */
 import { Archivable, type Archive, varint } from '../../../consensus/codecs.ts';
 import type { KvRequest, KvResult, Lease } from '../../../kv/index.ts';

@@ -1,7 +1,7 @@
 /**
- * Hand-written event sequences (schedules) that test read leases, for any leader-based protocol: the new leader
- * acknowledges a write while the old one still believes that it leads. Each throws a `Violation` if the old leader then
- * serves a stale read.
+ * Hand-written event sequences (schedules) that test read leases in any leader-based protocol. In each schedule, a new
+ * leader acknowledges a write while the old leader still believes that it leads. The schedule throws a `Violation` if
+ * the old leader then serves a stale read.
  */
 
 import { text, utf8 } from '../../../base/bytes.ts';
@@ -46,8 +46,8 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   };
 
   /**
-   * Member 3 restarts just after a heartbeat from leader 1. Member 2, which is cut off from the leader, requests its
-   * vote.
+   * Member 3 restarts just after a heartbeat from leader 1. Member 2 is cut off from the leader, and asks member 3 for
+   * a vote.
    */
   const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = startWithLease(sabotage, seed, recording);

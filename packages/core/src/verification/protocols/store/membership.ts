@@ -22,8 +22,8 @@ const WALK_VOTERS = 5;
 
 export interface Spares {
   /**
-   * The highest ID of any member. The members from the cluster's `nextMember` up to this ID are spares that wait to be
-   * added.
+   * The highest member ID. IDs from the configuration's `nextMember` up to `lastId` belong to spares that have not been
+   * added yet.
    */
   readonly lastId: number;
   readonly directoryOf: (member: number) => number;
@@ -87,8 +87,8 @@ export function planChanges(configuration: Configuration, command: Control, spar
 }
 
 /**
- * Returns a command that makes exactly these changes in one step. Examples of changes: `add 4`, `promote 4`, `demote
- * 1`, `remove 2`.
+ * Returns a command that makes exactly these changes in one step.
+ * Examples: `add 4`, `promote 4`, `demote 1`, `remove 2`.
  */
 export function exactChanges(...changes: readonly string[]): Control {
   return { type: 'changeMembership', step: 'exactly', changes: changes.join(', ') };
@@ -110,8 +110,7 @@ function parseChange(change: string, { directoryOf }: Spares): MembershipChange 
 }
 
 /**
- * Whether the member has claimed its slot in the configuration. The log is not sent to a process whose slot is only
- * reserved.
+ * Whether the member has claimed the slot reserved for it in the configuration. Until then, it receives no log entries.
  */
 export function hasClaimedSlot(configuration: Configuration, id: number): boolean {
   const member = findConfiguredMember(configuration, id);
@@ -149,7 +148,7 @@ function planJoin(configuration: Configuration, { lastId, directoryOf }: Spares)
   return [{ type: 'claim', id, directory: directoryOf(id), context }];
 }
 
-/** Promotes every learner and removes as many voters, in one step. */
+/** Promotes every learner and removes the same number of voters, in one step. */
 function planExchange(configuration: Configuration, randomValue: number, spares: Spares): MembershipChange[] {
   const [incoming, ids] = [getLearnerIds(configuration), getVoterIds(configuration)];
   if (incoming.length === 0) return planAdd(configuration, spares);

@@ -18,7 +18,7 @@ export function intercept<Message>(
   step: (event: ReplicaEvent<Message>, forward: (event: ReplicaEvent<Message>) => void) => void,
 ): Replica<Message> {
   const originalStep = replica.step.bind(replica);
-  // This is a hot path, so a single `forward` closure is reused. It must be called synchronously within `step`.
+  // This is a hot path, so all events share one `forward` closure. `step` must therefore call `forward` synchronously.
   let stepUs = 0;
   const forward = (event: ReplicaEvent<Message>): void => originalStep(stepUs, event);
   replica.step = (nowUs, event) => {
@@ -93,7 +93,7 @@ export interface Observer<Message> {
   onLoaded(member: number, appliedIndex: number): void;
 }
 
-/** Wraps a replica so that `observer` sees each event that it receives, and its status after the event. */
+/** Wraps a replica so that `observer` sees each incoming event, and the replica's status afterwards. */
 export function observeReplica<Message>(member: number, observer: Observer<Message>, replica: Replica<Message>) {
   return intercept(replica, (event, forward) => {
     if (event.type === 'start') observer.onStart(member, event.recovered);
@@ -166,13 +166,14 @@ export class ObservedDurableKv extends DurableKvStateMachine {
     this.#observer = observer;
   }
 
-  /** The applied index changes here only when a store is opened. */
+  /** Handles a completed disk operation. If the applied index changes, the store has just been opened. */
   override settle(outcome: 'done' | 'error'): void {
     const previousIndex = this.appliedIndex();
     super.settle(outcome);
     if (this.appliedIndex() !== previousIndex) this.#observer.onLoaded(this.#member, this.appliedIndex());
   }
 
+  /** Switches to the state from a received snapshot. */
   override adopt(): void {
     super.adopt();
     this.#observer.onLoaded(this.#member, this.appliedIndex());

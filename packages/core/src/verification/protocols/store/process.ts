@@ -69,7 +69,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
   #previousProposal: Uint8Array | null = null;
   #nextMaintenanceUs = 0;
 
-  /** `directoryOf` returns the data directory of a member that may be added. */
+  /** `directoryOf` returns the ID of a spare member's data directory. */
   constructor(
     environment: Environment<StoreOutcome>,
     protocol: LogProtocol<Message, Rules>,
@@ -167,6 +167,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     this.#driver.changeMembership(changes);
   }
 
+  /** Runs one iteration of the member's event loop. */
   turn(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
     this.#leaseHolder?.onTurn(nowUs, this.#driver);
@@ -180,8 +181,8 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
   }
 
   /**
-   * Reads the state outside the driver. Returns null if the state is corrupt, which the store also reports to the
-   * driver.
+   * Reads the state, bypassing the driver. Returns null if the state is corrupt. The store itself reports the
+   * corruption to the driver.
    */
   #readState<Value>(read: () => Value): Value | null {
     if (this.#options.repairs !== true) return read();
@@ -214,6 +215,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     return this.#readState(() => encodeToBytes((writer) => this.#stateMachine.save(writer)));
   }
 
+  /** Saves or restores the state of the process. */
   archive(field: Archive): void {
     this.#requests.archive(field);
     this.#previousProposal = field(orNull(bytes), this.#previousProposal);

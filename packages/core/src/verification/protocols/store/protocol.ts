@@ -42,11 +42,14 @@ export interface StoreProtocolDefinition<Message extends object, Rules, Invarian
   readonly protocol: LogProtocol<Message, Rules>;
   /** The message fields that reports show, in addition to the entries. */
   readonly fields: readonly string[];
-  /** The first `founders` members bootstrap the cluster. The others may be added later. */
+  /**
+   * Creates the invariant checker. `founders` is the number of members that bootstrap the cluster; the others may be
+   * added later.
+   */
   readonly newInvariants: (members: number, violated: RunContext['violated'], founders: number) => Invariants;
 }
 
-/** Returns the store, replicated by a protocol, for `scenario`. */
+/** Returns the replicated store as a protocol that can be passed to `scenario`. */
 export function storeProtocol<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
   definition: StoreProtocolDefinition<Message, Rules, Invariants>,
   members: number,
@@ -133,6 +136,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     });
   }
 
+  /** Returns the outcome of a request that was lost in a crash. */
   lost(request: Uint8Array): StoreOutcome {
     return outcomeAfterCrash(request);
   }
@@ -187,7 +191,10 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     };
   }
 
-  /** A member that a committed configuration has removed stops by itself. If it restarts, it stops again. */
+  /**
+   * Whether this stop is expected. A member stops by itself once its removal is committed, and again after every
+   * restart.
+   */
   mayStop(member: number, error: Error): boolean {
     return error instanceof PolderError && error.code === 'Removed' && this.invariants.isRemoved(member);
   }
@@ -203,9 +210,9 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   /**
-   * Whether the simulator may truncate this member's log. Two cases are excluded, because no protocol survives them.
-   * First, a former sole voter could forget that others have joined, and elect itself. Second, a member could forget a
-   * removal, and form a quorum with voters that do not know that they were removed.
+   * Whether the simulator may truncate this member's log. Two cases are excluded, because no protocol survives them:
+   * 1. A former sole voter could forget that others have joined, and elect itself.
+   * 2. A member could forget a removal, and form a quorum with voters that are unaware of their own removal.
    */
   mayLoseEnd(member: number): boolean {
     const { members, nextMember } = this.#configuration;
@@ -274,6 +281,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     this.invariants.sweep();
   }
 
+  /** Saves or restores the state of the run. */
   archive(field: Archive): void {
     this.invariants.archive(field);
     this.leaseSafety.archive(field);

@@ -16,15 +16,15 @@ import type { StoreOutcome, StoreStatus } from './types.ts';
 /** Member IDs stay below this limit, because the Paxos invariants use one bit per member. */
 export const MAX_MEMBER = 30;
 /**
- * Minimum interval between two replacements of a member. In production it is one hour. At this rate, a run is too short
- * to reach `MAX_MEMBER`.
+ * Minimum interval between two replacements of a member (one hour in production). It is long enough that member IDs
+ * cannot reach `MAX_MEMBER` within a run.
  */
 const REPLACEMENT_INTERVAL_US = 500_000;
 const CHECK_INTERVAL_US = 25_000;
 
 /**
- * Errors that make a directory permanently unusable. `Removed` is one of them, because an empty directory starts under
- * the host's original member ID, which may have been removed.
+ * Errors that make a data directory permanently unusable. They include `Removed`: a host with an empty directory starts
+ * under its original member ID, and that ID may have been removed.
  */
 const WIPE_ERRORS = [...LOG_DAMAGE, 'DirectoryReplaced', 'Removed'];
 /** Errors after which the host, or its service manager, restarts the member with the same directory. */
@@ -47,7 +47,7 @@ export interface ReplacingOptions {
   readonly environment: Environment<StoreOutcome>;
   readonly identities: Identities;
   readonly rules: Partial<ReplacementRules>;
-  /** Creates the member. Its environment uses member IDs where the simulation uses hosts. */
+  /** Creates the member. The simulation addresses hosts, but this environment addresses peers by member ID. */
   readonly createMember: (environment: Environment<StoreOutcome>, isJoining: boolean) => ReplaceableMember;
 }
 
@@ -75,7 +75,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
 
   onFrame(host: number, frame: Uint8Array): void {
     if (this.#isApplicant) return;
-    // A frame begins with its sender's directory.
+    // A frame begins with the ID of the sender's data directory.
     this.#member.onFrame(this.#identities.findSender(new ByteReader(frame).varint()) ?? host, frame);
   }
 
@@ -97,6 +97,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
     this.#member.onControl({ ...command, ...Object.fromEntries(members) });
   }
 
+  /** Runs one iteration of the event loop. */
   turn(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
     if (nowUs >= this.#nextCheckUs) this.#checkReplacements(nowUs);
@@ -143,8 +144,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
       const host = this.#isApplicant ? 0 : this.#identities.findHost(member);
       if (host !== 0 && host !== this.#environment.member) network.send(host, frame);
     };
-    // An applicant (a member that waits for a new ID) receives no frames, so only its own timer makes it poll for a
-    // notice.
+    // An applicant is a member that is waiting for a new ID. It receives no frames, so it needs a timer to poll for the
+    // leader's replacement notice.
     const wakeAt = (atUs: number): void => clock.wakeAt(this.#isApplicant ? Math.min(atUs, this.#nextCheckUs) : atUs);
     return { clock: { ...clock, wakeAt }, disk, network: { send }, random };
   }

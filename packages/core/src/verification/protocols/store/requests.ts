@@ -15,7 +15,7 @@ export function answerOf(outcome: StoreOutcome): ClientResponse {
   return { completion: 'ok', value: toKvAnswer(result.response) };
 }
 
-/** A response in the form in which workloads read it. */
+/** A simplified response, for use by workloads. `mod` is the key's mod revision. */
 export interface KvAnswer {
   readonly [name: string]: Json;
   readonly kvs: readonly { readonly key: string; readonly value: string; readonly mod: number }[];
@@ -45,7 +45,7 @@ export function encodeStoreRequest({ kind, request }: StoreRequest): Uint8Array 
   return writer.finish();
 }
 
-/** Returns the outcome for a client whose member died while the client waited. */
+/** Returns the outcome of a request that was in flight when its member crashed. */
 export function outcomeAfterCrash(request: Uint8Array): StoreOutcome {
   const isRead = request[0] === 1;
   return { type: 'rejected', reason: isRead ? 'NotApplied' : 'Unknown' };
@@ -69,7 +69,7 @@ export interface StoreRequestsOptions {
 
 export class StoreRequests extends Archivable {
   readonly #options: StoreRequestsOptions;
-  /** Pending requests by the driver's ID. Proposals and reads share one ID sequence. */
+  /** Pending requests, by the request ID that the driver assigned. Proposals and reads share one ID sequence. */
   #pendingRequests = new Map<number, PendingRequest>();
 
   constructor(options: StoreRequestsOptions) {
@@ -97,8 +97,8 @@ export class StoreRequests extends Archivable {
   }
 
   /**
-   * Treats a lease read as a keep-alive. As on a real member, that takes a linearizable read followed by a renewal at
-   * the lessor.
+   * Treats a lease read as a keep-alive. As on a real member, a keep-alive consists of a linearizable read followed by
+   * a renewal at the lessor.
    */
   #renewIfKeepAlive(outcome: StoreOutcome): StoreOutcome {
     if (outcome.type !== 'answer' || outcome.answer.type === 'error') return outcome;

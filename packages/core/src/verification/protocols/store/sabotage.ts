@@ -31,6 +31,7 @@ export interface SabotagedMember {
 export interface BugHooks<Message, Rules> {
   readonly rules: Partial<Rules>;
   readonly logRules: Partial<LogRules>;
+  /** Rewrites the ID of the member's data directory. */
   readonly directory: (directory: number) => number;
   readonly outbox: (outbox: Outbox<Message>) => Outbox<Message>;
   /** Wraps the replica. `outbox` is the outbox that the replica uses. */
@@ -49,7 +50,7 @@ export interface BugHooks<Message, Rules> {
   /** Splits a transaction of the durable store into the transactions that are actually written. */
   readonly transactionsOf: (transaction: Transaction) => readonly Transaction[];
   readonly watchRules: Partial<WatchRules>;
-  /** Whether the member serves clients before it has caught up with what was committed when it started. */
+  /** Whether the member serves clients immediately after startup, without first catching up to the commit index. */
   readonly servesAtOnce: boolean;
   readonly disk: (interceptor: DiskInterceptor) => DiskInterceptor;
   readonly outcome: (outcome: StoreOutcome) => StoreOutcome;

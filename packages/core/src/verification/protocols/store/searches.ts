@@ -1,6 +1,6 @@
 /**
- * The campaigns (scenarios run over many seeds) that all log protocols share: their faults, and the cluster
- * configuration of each seed.
+ * Campaigns shared by all log protocols. A campaign is a scenario that is run over many seeds. This file defines the
+ * faults, and chooses a cluster configuration for each seed.
  */
 
 import { KV_RULES } from '../../../kv/rules.ts';
@@ -35,7 +35,7 @@ import { withLeases } from './workloads/leases.ts';
 const SPARE_MEMBERS = 6;
 
 /**
- * Version ("edition") of the general campaign. Edition 2 added the newest key-value rules, large values, compactions, a
+ * Version ("edition") of the default campaign. Edition 2 added the newest key-value rules, large values, compactions, a
  * continuously renewed lease, stalled disks, store corruption and automatic replacement of damaged members.
  */
 const EDITION = 2;
@@ -53,7 +53,7 @@ const NEWEST_RELEASE_OPTIONS: SeededOptions = { supportedRules: () => KV_RULES, 
 /** Creates the protocol for a cluster of the given size. */
 export type ProtocolFactory = (members: number, seededOptions: SeededOptions) => Protocol<StoreTypes>;
 
-/** Returns the general campaign of a protocol, which uses all fault types. */
+/** Returns a protocol's default campaign, which uses all fault types. */
 export function generalSearch(
   name: string,
   createProtocol: ProtocolFactory,
@@ -86,9 +86,12 @@ export function generalSearch(
 }
 
 /**
- * Chooses the cluster for a seed. Half of the seeds have a fixed membership of three or five; the others start with one
- * to five members and may add more. A third use lease reads, and half use a durable store. Half upgrade to the newest
- * rules, write large values and, if their membership is fixed, enable self-replacement.
+ * Chooses the cluster for a seed:
+ * - Half of the seeds have a fixed membership of three or five. The others start with one to five members and may grow.
+ * - A third use lease reads.
+ * - Half use a durable store.
+ * - Half upgrade to the newest key-value rules and write large values. With a fixed membership, these seeds also let
+ * damaged members replace themselves.
  */
 function clusterForSeed(
   createProtocol: ProtocolFactory,
@@ -126,7 +129,7 @@ export function membershipStorm(name: string, createProtocol: ProtocolFactory): 
 
 /**
  * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
- * network and processes fail. The leader decides each step by the current membership.
+ * network and processes fail. The leader chooses each step based on the current membership.
  */
 export function membershipWalkScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (_: number, members = 10): Protocol<StoreTypes> => createProtocol(members, { initial: 1 });
@@ -179,7 +182,8 @@ export function badDisksScenario(name: string, createProtocol: ProtocolFactory):
 }
 
 /**
- * Returns all faults for a protocol that replicates the store. Each seed uses a random subset, chosen in this order.
+ * Returns all faults for a protocol that replicates the store. Each seed uses a random subset. Reordering the list
+ * changes the subset that a seed gets.
  */
 function allFaults(edition: number): Swarm {
   return swarm(

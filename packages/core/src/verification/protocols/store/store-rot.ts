@@ -1,6 +1,6 @@
 /**
- * Simulates bit rot that only the store's checksums can detect: the engine and its file keep a record that differs from
- * the one written.
+ * Simulates bit rot that only the store's checksums can detect. The same corrupted record is stored in both the engine
+ * and its file.
  */
 import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
 import { Archivable, type Archive, orNull, varint } from '../../../consensus/codecs.ts';

@@ -42,10 +42,16 @@ export interface StoreOptions<Message, Rules> {
   /** Returns the member list with which a member starts. Called at each start. Default: the initial members. */
   readonly startedWith?: (member: number) => readonly number[];
   readonly timing?: Partial<Timing>;
-  /** Number of entries after which a member creates a snapshot, and number of older entries that it then keeps. */
+  /**
+   * A member creates a snapshot every `snapshotEntries` entries, and retains `trailingEntries` entries before the
+   * snapshot.
+   */
   readonly snapshotEntries?: number;
   readonly trailingEntries?: number;
-  /** The same limits in bytes of commands; a snapshot is created when either limit is reached. */
+  /**
+   * The same two limits, measured in command bytes. Reaching either `snapshotEntries` or `snapshotBytes` triggers a
+   * snapshot.
+   */
   readonly snapshotBytes?: number;
   readonly trailingBytes?: number;
   /** Size of a snapshot's chunks in bytes. Small chunks split even a small state into several. */
@@ -59,8 +65,9 @@ export interface StoreOptions<Message, Rules> {
   readonly checkpoints?: CheckpointOptions;
   readonly maxOverlayBytes?: number;
   /**
-   * Returns the newest version of the store's rules that a member's binary supports. Called at each start of the
-   * member, and by the leader. Default: no member supports upgrades, and the cluster stays at version 0.
+   * Returns the newest version of the store's semantics that a member's binary supports. The member calls this at each
+   * start, and the leader calls it for its peers. Default: no member supports upgrades, and the cluster stays at
+   * version 0.
    */
   readonly supportedRules?: (member: number) => number;
   /** Whether some of the numbers that clients write are padded to large values. Default: no. */
@@ -85,7 +92,7 @@ export const FAST_TIMING: Partial<Timing> = {
   proposalTimeoutUs: 500_000,
 };
 
-/** Small snapshots and segments, so that members fall behind the log within seconds, and logs are compacted. */
+/** Small snapshots and segments. Within seconds, logs are compacted and lagging members need a snapshot. */
 export const SMALL_LOG_OPTIONS = {
   snapshotEntries: 60,
   trailingEntries: 20,

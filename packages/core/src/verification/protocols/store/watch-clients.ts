@@ -23,7 +23,7 @@ import { type ReportedChange, RevisionChecker, type RevisionCheckerState } from 
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**
- * The `keen` client reads its watch immediately. The `slow` client lags, so the store must look up its changes in older
+ * The `keen` client reads its watch immediately. The `slow` client lags, so the store must serve it from older
  * revisions.
  */
 const READERS = ['keen', 'slow'] as const;
@@ -32,7 +32,7 @@ type Reader = (typeof READERS)[number] | 'new';
 const SLOW_READER_LAG = 40;
 /** Interval, in revisions, at which the `new` client reopens its watch. */
 const REOPEN_INTERVAL = 16;
-/** Every this many revisions, a client reads at a revision that is up to `MAX_HISTORICAL_AGE` revisions old. */
+/** Interval between historical reads, in revisions. Each goes back at most `MAX_HISTORICAL_AGE` revisions. */
 const HISTORICAL_READ_INTERVAL = 4;
 const MAX_HISTORICAL_AGE = 50;
 
@@ -59,12 +59,12 @@ export class WatchHistory extends Archivable {
    */
   #versions: readonly Version[] = [];
   #checker: RevisionChecker;
-  /** For each member, the newest revision known anywhere when it started. */
+  /** For each member, the cluster's newest revision at the time the member started. */
   #revisionAtStart = new Map<number, number>();
   #eventCount = 0;
   /**
-   * Members whose store may have undetected corruption. Their watch clients pause: these clients are not saved with the
-   * run, so they must not affect when the corruption is detected.
+   * Members whose store may have undetected corruption. Their watch clients are paused. Watch clients are not saved
+   * with the run, so they must not influence the time at which the corruption is detected.
    */
   corruptedMembers = new Set<number>();
 
@@ -109,8 +109,8 @@ export class WatchHistory extends Archivable {
   }
 
   /**
-   * Whether the member may serve clients at this revision. It must first catch up with what was committed when it
-   * started, which real members learn from a quorum.
+   * Whether the member may serve clients at this revision. It must first catch up with everything committed before it
+   * started. Real members ask a quorum how far that is.
    */
   serves(member: number, revision: number): boolean {
     return revision >= (this.#revisionAtStart.get(member) ?? 0);
@@ -135,7 +135,7 @@ export class WatchHistory extends Archivable {
         'Watch',
         `member ${member} notifies a watch of revision ${nonexistent.revision}, which does not exist`,
       );
-    // Not counted for `new` watches, which start at different moments after a run is saved and loaded.
+    // Do not count the events of `new` watches, because their start times change if a run is saved and restored.
     if (watch !== getNames(member).new) this.#eventCount += changes.length;
     this.#checker.add({ type: 'changes', watch, changes, through: notification.through });
   }
@@ -280,7 +280,7 @@ export class WatchReaders {
     }
   }
 
-  /** Reads the most recently changed key, and sometimes an earlier one at its historical revision. */
+  /** Reads the most recently changed key. Sometimes also reads a key at an older revision. */
   #issueReads(store: VersionedStore): void {
     const { revision } = store;
     if (revision % REOPEN_INTERVAL === 0) {
@@ -338,7 +338,10 @@ function stringToKey(name: string, zeros: number): Uint8Array {
   return bytes;
 }
 
-/** Returns the checksum in base 36. V8 converts numbers below 2^31 much faster, so the last digit is separate. */
+/**
+ * Returns the checksum in base 36. The last digit is converted separately, because V8 converts numbers below 2^31 much
+ * faster.
+ */
 function hashValue(value: Uint8Array | null): string {
   const sum = crc32c(value ?? EMPTY_BYTES);
   return Math.floor(sum / 36).toString(36) + ((sum % 36) | 0).toString(36);

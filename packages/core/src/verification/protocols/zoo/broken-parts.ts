@@ -143,7 +143,10 @@ export class RewrittenStateMachine extends WrappedStateMachine<KvResult, KvReque
   }
 }
 
-/** Makes a replica treat each write as durable immediately. The outbox wrapper tracks the latest write. */
+/**
+ * Makes a replica treat each write as durable immediately. The outbox wrapper tracks the sequence number (`mark`) of
+ * the latest write.
+ */
 export function assumeDurable(): Pick<RaftSabotage, 'outbox' | 'replica'> {
   const latestWriteByOutbox = new WeakMap<Outbox<RaftMessage>, { mark: number }>();
   return {

@@ -41,8 +41,8 @@ export interface Bug {
         readonly raft?: Partial<RaftSabotage>;
       }
     /**
-     * The bug is in a separate, naive system (`zoo/seed/`) rather than in the production code, so the default scenario
-     * cannot find it.
+     * The bug is in one of the naive implementations in `zoo/seed/` (no relation to random seeds). The default scenario
+     * runs only production code, so it cannot find the bug.
      */
     | { readonly type: 'seed'; readonly seeds: SeedRunner };
   /** The scenario or schedule behind `caughtBy.seeds`. It is used to produce the story (failure report) of a seed. */
@@ -52,7 +52,10 @@ export interface Bug {
 export type Reproduction =
   /** A scenario with the bug injected. Its runs can be recorded and shrunk like any other. */
   | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
-  /** A hand-written schedule. `tell` runs a seed and returns its story, which is empty if there is no violation. */
+  /**
+   * A hand-written event sequence. `tell` runs a seed and returns the steps of the failure report, or no steps if there
+   * is no violation.
+   */
   | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly StoryStep[] };
 
 /** Runs one seed with the bug injected. Returns the violation that the bug causes, or null. */
@@ -76,8 +79,8 @@ export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes>
   /** What the bug changes in every member. */
   readonly change: Change;
   /**
-   * Set for a bug that random faults seldom expose. Gives the reason, and a schedule or scenario that exposes the bug.
-   * A schedule reports the bug by throwing a `Violation`.
+   * Present if random faults seldom expose the bug. `why` gives the reason. `schedule` or `search` is a hand-written
+   * event sequence or a scenario that does expose it. A schedule reports the bug by throwing a `Violation`.
    */
   readonly needs?: { readonly why: string } & (
     | { readonly schedule: (buggyConfig: BuggyConfig, seed: number, recording?: Recording) => void }
@@ -137,7 +140,7 @@ function scheduleRunner(runSchedule: (seed: number, recording?: Recording) => vo
   return { runSeed: (seed) => findViolation(seed), reproduction: { type: 'schedule', tell } };
 }
 
-/** Turns a schedule that returns a description of a violation, or null, into one that throws. */
+/** Adapts a schedule that returns its violation as a string, so that it throws a `Violation` instead. */
 export function throwingSchedule<BuggyConfig>(
   rule: string,
   schedule: (buggyConfig: BuggyConfig, recording?: Recording) => string | null,

@@ -1,6 +1,6 @@
 /**
- * Records a schedule (a hand-written event sequence) as a story (a failure report), so that a failing schedule is
- * reported in the same way as a failing random run.
+ * Records a schedule, which is a hand-written event sequence. The result is a "story": the same step-by-step failure
+ * report that a random run produces.
  */
 
 import type { Json } from '../../simulation/protocol.ts';
@@ -42,14 +42,16 @@ export class Recording {
 /** A message that takes longer than this was held back or queued. The normal latency is below a millisecond. */
 const LATE_THRESHOLD_US = 5_000;
 /**
- * Number of final deliveries to keep before a violation, because a schedule may detect a violation from messages alone.
+ * The report always includes this many deliveries just before a violation. A schedule may detect a violation from
+ * messages alone, without any state change.
  */
 const LAST_DELIVERIES = 2;
 
 /**
- * Selects the steps worth showing. Every fault and request of a schedule is deliberate, so all of them are kept, along
- * with every state change. Routine messages are dropped. A message is kept if it changes a state or completes a
- * request, or if it is the first of its kind to be lost or late since the last fault, request or election.
+ * Selects the steps worth showing. All faults and requests are kept, because a schedule causes them deliberately. So
+ * are all state changes. A message is kept only if:
+ * - it changes a state or completes a request, or
+ * - it is the first lost or late message of its kind since the last fault, request or election.
  */
 function selectMilestones(steps: readonly StoryStep[]): readonly StoryStep[] {
   const keptIds = new Set<number>();

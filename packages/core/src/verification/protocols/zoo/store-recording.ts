@@ -1,6 +1,6 @@
 /**
- * Records a hand-written event sequence (a schedule) for a failure report. It lets a `StoryRecorder` observe a cluster
- * that is driven through its methods, without a `Run`.
+ * Records a hand-written event sequence (a schedule) for a failure report. `StoryRecorder` normally observes a `Run`.
+ * This adapter lets it observe a cluster that a schedule drives through direct method calls.
  */
 import { text } from '../../../base/bytes.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';

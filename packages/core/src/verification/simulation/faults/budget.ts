@@ -1,6 +1,6 @@
 /**
- * The fault budget. A quorum of copies of each entry must survive, so each run damages the disks of at most a minority
- * of the members. Within the budget, every violation is a bug. Beyond it, violations and stopped members are expected.
+ * The fault budget. Each entry must survive on a quorum, so a run damages the disks of at most a minority of the
+ * members. Within the budget, every violation is a bug. Beyond it, violations and stopped members are expected.
  */
 import { FAULTS, type Fault } from './fault.ts';
 

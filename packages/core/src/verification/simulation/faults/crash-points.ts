@@ -34,7 +34,7 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   readonly #onReached: (steps: readonly PlannedStep[]) => void;
   #pendingPlans: PendingPlan[] = [];
   #snapshots: MemberSnapshot[];
-  /** The last receiver of each kind of message that was sent in this turn. */
+  /** The messages sent in the current turn: maps each message kind to its last receiver. */
   readonly #receiverByKind = new Map<number, number>();
   #hasResponded = false;
 
@@ -47,9 +47,9 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   }
 
   /**
-   * Starts the steps at the next crash point of this kind. With `any`, picks a kind that no other plan waits for, so
-   * rare kinds are hit as often as frequent ones. At least half of the picks wait for a sent message, because a message
-   * may acknowledge data that is not durable yet.
+   * Starts the steps at the next crash point of the requested kind. For `any`, it picks a kind that no other plan is
+   * waiting for, so rare kinds are hit as often as frequent ones. It picks `sent` at least half of the time, because a
+   * message may acknowledge data that is not durable yet.
    */
   scheduleAt(requestedPoint: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
     const sendPoints = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));
@@ -77,6 +77,7 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
     this.#hasResponded ||= this.#simulation.protocol.answerOf(outcome).completion === 'ok';
   }
 
+  /** Saves or restores the pending plans. */
   archive(field: Archive): void {
     this.#pendingPlans = field(json(), this.#pendingPlans);
     this.#snapshots = field(json(), this.#snapshots);

@@ -11,8 +11,8 @@ import {
 } from './source.ts';
 
 /**
- * Bit rot affects only files of at least this size, and only their first quarter, because a member can distinguish bit
- * rot from a torn write only if intact records follow the damage.
+ * Minimum size of a file for bit rot. Only the first quarter of the file is affected. Both limits ensure that intact
+ * records follow the damage. Otherwise a member could not distinguish bit rot from a torn write.
  */
 const ROT_MIN_BYTES = 8_192;
 const STORE_PREFIX = 'store-';
@@ -82,7 +82,7 @@ export const disk = {
     });
   },
 
-  /** A bit flips in a record of Polder's store, where only the record's own checksum can detect it. */
+  /** A bit flips in a record of Polder's store. Only the record's own checksum can detect this. */
   storeRot(): FaultSource {
     return createFaultSource('store rot', 1, (context, draw) => {
       const member = pickRandom(context.ids, draw);
@@ -126,8 +126,8 @@ export const disk = {
       const newestSegment = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
       if (newestSegment === undefined) return [];
       const [file, size] = newestSegment;
-      // Spare the start of the first segment, which holds the peers' directory IDs. A member that loses those IDs
-      // ignores all peers and must be replaced.
+      // Keep the start of the first segment intact, because it holds the IDs of the peers' data directories. A member
+      // that loses those IDs ignores all peers and must be replaced.
       const maxBytes = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
       const bytes = Math.min(1 + draw(size), maxBytes);
       return planImmediately({ type: 'crash', member, power: true }, { type: 'truncate', member, file, bytes });

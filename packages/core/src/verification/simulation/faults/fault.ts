@@ -1,7 +1,9 @@
 /**
- * All faults, as the plain records that traces store. Each kind is one entry of `FAULTS`, from which its type, its
- * script parser and its rendering are derived. A fault that does not apply, such as crashing a member that is down, is
- * a no-op, so a trace stays playable when shrinking removes other faults.
+ * All faults, as plain records that traces can store. Each kind of fault is one entry in `FAULTS`. The TypeScript type,
+ * the script parser and the description are derived from that entry.
+ *
+ * A fault that does not apply is a no-op, such as crashing a member that is already down. This keeps a trace playable
+ * after shrinking has removed other faults.
  */
 import { checkArgument, objectWith, oneOf } from '../../../base/argument-checks.ts';
 import type { DiskOperation } from '../../../world/world.ts';
@@ -47,13 +49,13 @@ interface FaultDefinition<Payload> {
   readonly kind: FaultKind;
   /** The fault type that ends this fault, such as `heal` for a partition. Absent if the fault is instantaneous. */
   readonly until?: string;
-  /** Ends, on all members, every active fault whose `until` is in this list. */
+  /** Other faults that this fault ends on all members, identified by their `until`. */
   readonly ends?: readonly string[];
   /** Whether the fault is a repair rather than a failure. Default: never. */
   readonly repairs?: (fault: Payload) => boolean;
   /** Applies the fault now. */
   readonly happens: <Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Payload) => void;
-  /** Returns a short description. `subject` refers to the affected member at the start of the sentence. */
+  /** Returns a short description. `subject` names the affected member, for use at the start of the sentence. */
   readonly sentence: (fault: Payload, subject: { readonly name: string; readonly possessive: string }) => string;
 }
 
@@ -140,7 +142,8 @@ export const FAULTS = {
     },
   ),
   /**
-   * Repairs every link. With `all`, as at the end of the fault phase, also resets network conditions, disks and clocks.
+   * Repairs every link. If `all` is set, it also resets network conditions, disks and clocks. That happens at the end
+   * of the fault phase.
    */
   heal: defineFault(
     { all: { ...booleanField, isOptional: true } },
@@ -182,9 +185,10 @@ export const FAULTS = {
     },
   ),
   /**
-   * Arms a `crash` inside a synchronous SQLite call. Each write, sync and delete is a step, and so is the return from
-   * the call. The crash happens just before step number `step`, in the next event that has that many steps. This way,
-   * the crash still hits the same statement when shrinking removes other operations.
+   * Arms a `crash` inside a synchronous SQLite call. Each write, sync and delete counts as one step, and so does the
+   * return from the call. The fault waits for the next event with at least `step` steps, and crashes the member just
+   * before that step. Counting per event means that the crash still hits the same statement after shrinking has removed
+   * other operations.
    */
   crashInCall: defineFault(
     { member, step: integerField(1, 1_000_000), power: { ...booleanField, default: false } },
@@ -308,8 +312,8 @@ export const FAULTS = {
         `${subject.possessive} clock drifts by ${driftPpm} ppm and jumps by ${stepMs} ms`,
     },
   ),
-  // A member with a damaged disk may stop, which is safe (zoo rule R24). So the disk faults call `markDamaged`, after which
-  // stopping is not a violation.
+  // It is safe for a member with a damaged disk to stop (rule R24 in zoo/README.md). The disk faults therefore call
+  // `markDamaged`, so that such a stop is not reported as a violation.
   diskError: defineFault(
     {
       member,
@@ -471,7 +475,7 @@ export function describeFault(fault: Fault): string {
   return getDefinition(fault).sentence(fault, { name, possessive: `${name}'s` });
 }
 
-/** Describes a fault for a diagram, whose column already names the affected member. */
+/** Describes a fault for a diagram. The member's name is omitted, because the diagram's column already shows it. */
 export function labelFault(fault: Fault): string {
   return getDefinition(fault).sentence(fault, { name: '', possessive: '' }).trimStart();
 }

@@ -66,7 +66,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
       assert(bound >= 1, 'the bound of a random choice must be at least 1');
       return simulation.decisions.nextInt(STREAM_IDS.nemesis, 0, Math.floor(bound));
     };
-    // With `aims`, crashes wait by default for a crash point, such as an unsynced write.
+    // `aims` makes targeted crashes the default. They wait for a crash point, such as an unsynced write.
     this.#context = { ...createFaultContext(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
     this.#crashPoints = new CrashPoints(simulation, (steps) => {
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
@@ -105,6 +105,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
     this.#crashPoints.onOutcome(outcome);
   }
 
+  /** Saves or restores the state of the nemesis. */
   archive(field: Archive): void {
     this.#pendingSteps = field(jsonMap(), this.#pendingSteps);
     this.#usedSources = field(jsonSet(), this.#usedSources);

@@ -19,7 +19,7 @@ export const network = {
       spikePerMillion: draw(200_000),
       spikeUs: draw(context.paceUs * 2),
     })),
-  /** The mean latency rises to at most about half of `paceUs`, the time scale of the scenario's faults. */
+  /** Latency rises. Its mean is at most about `paceUs / 2`, where `paceUs` is the protocol's typical timeout. */
   slow: (): FaultSource =>
     createNetworkFault('slow network', 1, (context, draw) => ({
       latency: { type: 'exponential', minUs: 100, meanUs: 1 + draw(context.paceUs / 2) },

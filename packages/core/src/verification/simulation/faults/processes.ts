@@ -25,12 +25,13 @@ function randomDelay(maxUs: number, draw: RandomInt): number {
 /**
  * A member crashes.
  *
- * With `loseUnsynced`, it also loses power, so unsynced writes may be lost or torn. By default, two of three crashes
- * are power losses.
+ * `loseUnsynced` makes every crash a power loss, so unsynced writes may be lost or torn. By default, two out of three
+ * crashes are power losses.
  *
- * With `targeted`, two of three crashes wait for a critical moment, such as a message that is sent before a value is
- * durable, and the member restarts soon. This is the default for participants. Unless `targeted` is false, half of the
- * crashes of a program that uses SQLite happen inside an SQLite call.
+ * `targeted` makes two out of three crashes wait for a critical point, such as a message being sent before a value is
+ * durable. The member then restarts soon. This is the default for protocols built with `participants()`.
+ *
+ * If a program uses SQLite, half of its crashes happen inside an SQLite call, unless `targeted` is false.
  */
 export function crash(
   options: {
@@ -183,7 +184,10 @@ export function leaderChurn(): FaultSource {
   });
 }
 
-/** A partitioned leader, with entries that no one else has, rejoins while its successor crashes. */
+/**
+ * The leader is partitioned away and accumulates entries that no one else has. It rejoins just as its successor
+ * crashes.
+ */
 export function leaderReturns(): FaultSource {
   return createFaultSource('leader returns', 1, (context, draw) => {
     const recoverAfterUs = context.paceUs + draw(context.paceUs * 3);

@@ -12,8 +12,8 @@ export interface FaultContext {
   /** Whether the member runs and takes part in the protocol. */
   isReady(id: number): boolean;
   /**
-   * Counts the points within one event at which the `crashInCall` fault can crash the member. `latest` is the count for
-   * the last event that had any, and `most` is the maximum over all events.
+   * Counts the points at which the `crashInCall` fault could crash the member during one event. `latest` is the most
+   * recent nonzero count, and `most` is the maximum over all events.
    */
   steps?(id: number): { readonly latest: number; readonly most: number };
   /** Whether some of the member's disk operations hang. Default: no. */
@@ -34,15 +34,18 @@ export interface PlannedStep {
   readonly source?: string;
 }
 
-/** A fault, or an instruction that depends on the cluster's state and is resolved to a fault when it is due. */
+/**
+ * A concrete fault, or an instruction such as "crash the leader". An instruction depends on the cluster's state, so it
+ * is resolved only when it is due.
+ */
 export type FaultAction =
   | Fault
   | { readonly type: 'crashLeader' }
   | { readonly type: 'isolateLeader' }
   | { readonly type: 'recoverAll' }
   /**
-   * Only valid inside `await`. Cuts off the member to which the message was sent, or the leader if there was no
-   * message.
+   * Only valid inside `await`. Cuts off the receiver of the message that triggered the crash point. If there was no
+   * such message, cuts off the leader.
    */
   | { readonly type: 'isolatePeer' }
   /**

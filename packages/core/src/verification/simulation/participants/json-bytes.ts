@@ -3,7 +3,10 @@ import { text, utf8 } from '../../../base/bytes.ts';
 
 /** Byte arrays shorter than this are faster to decode than to cache. */
 const MIN_CACHED_LENGTH = 1_024;
-/** Maps long byte arrays to the strings that they encode. This works because sender and receiver share one process. */
+/**
+ * Caches the source string of each long byte array. The receiver can use the cache because it runs in the same process
+ * as the sender.
+ */
 const decodedStrings = new WeakMap<Uint8Array, string>();
 
 /** Encodes a value as UTF-8 JSON. If a message `kind` is given, it becomes the first byte and must be below 128. */

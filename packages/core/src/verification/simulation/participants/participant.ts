@@ -16,8 +16,8 @@ export interface Participant<M extends Message> {
   /** The participant's entire in-memory state. Loading a saved run replaces it, so keep no state elsewhere. */
   state: unknown;
   /**
-   * Called on every start with the values recovered from disk. These include every value for which `onStored` was
-   * called, and possibly values that were stored later.
+   * Called on every start with the values recovered from disk. They include every value that `onStored` confirmed, and
+   * possibly later, unconfirmed values.
    */
   onStart(stored: Readonly<Record<string, Json>>): void;
   onMessage(from: number, message: M): void;
@@ -81,14 +81,14 @@ export interface ParticipantsOptions<M extends Message, State> {
   readonly members: number;
   /** All message types. Traces use them to label frames. */
   readonly messages: readonly M['type'][];
-  /** Creates a member, at each start and whenever a saved world is loaded. */
+  /** Creates a member. Called at each start, and whenever a saved run is loaded. */
   readonly create: (self: Self<M>) => Participant<M>;
-  /** Invariants, checked after every event and in explorations. Each returns true or describes the violation. */
+  /** Invariants, checked after every event and during model checking. Each returns true or describes the violation. */
   readonly always?: readonly StateInvariant<State>[];
   /**
-   * Whether a member in this state still remembers an output that it has sent. Return true for outputs that the member
-   * may forget. An output that was remembered just before a crash must still be remembered after `onStart`. Otherwise
-   * the member violates the invariant `Memory`.
+   * Whether `state` still reflects an output that the member has sent, such as a vote. Return true for outputs that the
+   * member may forget. If this returns true just before a crash, it must also return true after `onStart`. Otherwise
+   * the member violates the durability invariant, `Memory`.
    */
   readonly remembers?: (output: MemberOutput<M>, state: State) => boolean;
   /** Used by `eventually`. Returns null if the members are idle and agree, or else a description of what is missing. */

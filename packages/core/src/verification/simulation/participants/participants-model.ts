@@ -1,5 +1,5 @@
 /**
- * Turns participants (user-defined protocol members) into a model for the explorer. A state consists of each member's
+ * Turns participants (user-defined protocol members) into a model for the model checker. A state consists of each member's
  * memory, disk and timers, and the messages in flight.
  */
 import { assert, defined, unreachable } from '../../../base/assert.ts';
@@ -39,8 +39,8 @@ interface WorldState {
 }
 
 /**
- * `draws` are the random values that the participant gets in this step, in order. A delivery with `isDuplicated` leaves
- * a copy of the message in flight.
+ * One step of the model. `draws` lists the random values that the participant gets in this step, in order. If
+ * `isDuplicated` is set, a copy of the delivered message stays in flight.
  */
 type Action = { readonly draws: readonly number[] } & (
   | { readonly type: 'deliver'; readonly envelope: string; readonly isDuplicated: boolean }
@@ -52,7 +52,7 @@ type Action = { readonly draws: readonly number[] } & (
 
 /** How many values are sampled from a large random range, to see whether the choice affects only timer delays. */
 const SAMPLE_COUNT = 16;
-/** For a random choice with more possible values than this, only the samples are tried. */
+/** Random ranges up to this size are tried exhaustively. Larger ranges are only sampled. */
 const MAX_EXHAUSTIVE_VALUES = 1_000;
 const TOO_MANY_DRAWS = 'some combinations of random numbers, because a step draws too many';
 /** Default state limit. Without one, a large exploration would end only when memory runs out. */

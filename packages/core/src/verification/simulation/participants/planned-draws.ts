@@ -4,11 +4,11 @@ import { assert } from '../../../base/assert.ts';
 export const MAX_DRAWS = 32;
 
 /**
- * Supplies predetermined random numbers to one step of a participant, so that the model checker can enumerate their
- * values. A *draw* is one request for a random number.
+ * Supplies predetermined random numbers to one step of a participant, so that the model checker can enumerate all
+ * outcomes. A *draw* is one request for a random number.
  */
 export class PlannedDraws {
-  /** The bound of the first draw that had no planned number, or 0. The step is aborted at that draw. */
+  /** If a draw ran out of planned values and aborted the step, that draw's upper bound. Otherwise 0. */
   unplannedBound = 0;
   /** The delays of the timers that the step has set. */
   readonly timerDelaysUs: number[] = [];
@@ -17,7 +17,8 @@ export class PlannedDraws {
   #drawCount = 0;
 
   /**
-   * `fallback` says what a draw does once the planned values run out: abort the step, or return the min or max value.
+   * `fallback` decides what a draw does once the planned values run out: `missing` aborts the step, `least` returns the
+   * minimum, and `most` returns the maximum.
    */
   constructor(plannedValues: readonly number[], fallback: 'missing' | 'least' | 'most' = 'missing') {
     this.#plannedValues = plannedValues;
@@ -33,7 +34,7 @@ export class PlannedDraws {
     throw new Error('no random number is planned');
   }
 
-  /** Runs `action`, and swallows the error with which an unplanned draw aborts the step. */
+  /** Runs `action`. An unplanned draw aborts the step by throwing, and that error is swallowed here. */
   run(action: () => void): void {
     try {
       action();

@@ -96,6 +96,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
 
   onControl(): void {}
 
+  /** Called after each batch of events. Schedules the wake-up for the earliest timer. */
   turn(): void {
     const nextDeadlineUs = Math.min(Number.POSITIVE_INFINITY, ...this.#timerDeadlinesUs.values());
     this.#environment.world.clock.wakeAt(nextDeadlineUs);
@@ -125,6 +126,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
     return utf8(JSON.stringify(this.#participant.state));
   }
 
+  /** Saves or restores the state of the process. */
   archive(field: Archive): void {
     this.#participant.state = field(json(), this.#participant.state);
     this.#timerDeadlinesUs = field(jsonMap(), this.#timerDeadlinesUs);
@@ -187,7 +189,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
   }
 
   /**
-   * Copies a response value, because the member may mutate the original while the history must not change. `undefined`
+   * Copies a response value, so that the history does not change if the member later mutates the original. `undefined`
    * becomes null.
    */
   #copyResponseValue(value: Json | undefined): Json {

@@ -18,6 +18,7 @@ const HEADER_PLACEHOLDER = new Uint8Array(HEADER_BYTES);
 /** Extra buffer space for two string lengths and some multi-byte characters. */
 const SPARE_BYTES = 64;
 
+/** The steps of opening the file. `cutting` truncates a torn record at its end. */
 type Phase = 'listing' | 'reading' | 'cutting' | 'open';
 
 export interface StorageHooks {
@@ -35,7 +36,7 @@ export class Storage extends Archivable {
   #phase: Phase = 'listing';
   #recoveredValues: [string, Json][] = [];
   #fileExists = false;
-  /** For each disk operation in progress, the name of the value that becomes durable when it completes, or null. */
+  /** One entry per disk operation in progress: the name of the value that the operation makes durable, or null. */
   #pendingOperations: (string | null)[] = [];
 
   constructor(hooks: StorageHooks) {
@@ -67,6 +68,7 @@ export class Storage extends Archivable {
     if (valueName !== null && valueName !== undefined) this.#hooks.onStored(valueName);
   }
 
+  /** Saves or restores the in-memory state. */
   archive(field: Archive): void {
     this.#phase = field(json(), this.#phase);
     this.#recoveredValues = field(json(), this.#recoveredValues);

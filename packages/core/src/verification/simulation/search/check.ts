@@ -23,7 +23,10 @@ export interface CheckResult {
   readonly result: 'valid' | 'invalid' | 'unknown';
   /** One sentence that says what is wrong, or why the result is unknown. Empty if the history is valid. */
   readonly sentence: string;
-  /** One event from each offending operation. If given, the failure report of a program omits all other operations. */
+  /**
+   * One event from each offending operation. If given, the failure report of a `program` scenario shows only these
+   * operations.
+   */
   readonly operations?: readonly Pick<HistoryEvent, 'index'>[];
 }
 
@@ -46,7 +49,7 @@ export interface Check {
   begin(model: string): HistoryChecker;
 }
 
-/** Limits the search to about one second per key. Beyond that, the result is `unknown`. */
+/** Limits the linearizability search to about one second per key. Beyond that, the result is `unknown`. */
 const MAX_STATES = 100_000;
 
 const VALID: CheckResult = { result: 'valid', sentence: '' };
@@ -54,9 +57,9 @@ const VALID: CheckResult = { result: 'valid', sentence: '' };
 export const NO_OP_CHECKER_NAME = '';
 
 /**
- * Checks linearizability: some order of the operations, each placed between its invocation and its response, must
- * explain every response. The run ends at the first response that cannot be explained. A history that needs more work
- * than `maxStates` allows (see `LinearizabilityChecker`) is undecided.
+ * Checks linearizability. Each operation must appear to take effect at one point between its invocation and its
+ * response. The run ends at the first response that no such order explains. If the search exceeds `maxStates` (see
+ * `LinearizabilityChecker`), the result is `unknown`.
  */
 export function linearizable(options: { readonly maxStates?: number } = {}): Check {
   checkArgument(
@@ -147,8 +150,7 @@ export function check<State = unknown>(
   const usage = "check('Unique', (history) => ({ result: 'valid', sentence: '' }))";
   checkArgument(STRING, name, 'name', usage);
   checkArgument(FUNCTION, judge, 'judge', usage);
-  // The callback gets a copy, because a check that mutates the history would change what other checks and the report
-  // see.
+  // The callback gets a copy of the history, so that it cannot affect other checks or the report by mutating it.
   return createEndOfRunCheck(name, (history, model, states) =>
     judge(deepCopy(history), model, states as States<State>),
   );

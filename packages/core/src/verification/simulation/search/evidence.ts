@@ -14,7 +14,8 @@ import type { CampaignReport } from './search.ts';
 import type { Spec } from './spec.ts';
 
 /**
- * What was checked, whether the checks detect wrong responses, and how much new behaviour the last seeds still found.
+ * The evidence behind a pass: the properties checked, the checks' ability to detect wrong responses, and the growth of
+ * coverage.
  */
 export interface Evidence {
   /** Names of the invariants, history checks and liveness properties that were checked. */
@@ -115,8 +116,8 @@ export function vacuityWarnings(report: CampaignReport): readonly string[] {
 }
 
 /**
- * The size k of the bottom-k sketch from which coverage is estimated. The sketch holds hashes of event orders (the
- * kinds of the last four events at one member), each with the first seed that produced it.
+ * Coverage is estimated with a bottom-k sketch, and this is k. The sketch holds hashes of event orders, each with the
+ * first seed that produced it. An event order is the sequence of the last four event kinds at one member.
  */
 
 const SAMPLE_SIZE = 256;

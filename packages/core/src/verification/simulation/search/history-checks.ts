@@ -1,6 +1,6 @@
 /**
- * Feeds a run's history to its checks. This module imports no checker, so that bundles without checks, such as the
- * browser lab, contain no checker code.
+ * Feeds a run's history to its checks. This module deliberately imports no checker. That keeps checker code out of
+ * bundles that do not need it, such as the browser lab.
  */
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
@@ -86,7 +86,9 @@ export interface MutationCounts {
 }
 
 export const NO_MUTATIONS: MutationCounts = { tried: 0, noticed: 0 };
-/** Only a prefix of the history is checked again, because some checks are slow. */
+/**
+ * After a mutation, only this many events from the start of the history are rechecked, because some checks are slow.
+ */
 const PREFIX_EVENTS = 300;
 const MAX_ATTEMPTS = 4;
 /** The random stream for mutations, which is separate from the run's. */

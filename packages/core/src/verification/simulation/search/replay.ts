@@ -106,8 +106,8 @@ export function explainNoEffect<Types extends ProtocolTypes>(
 }
 
 /**
- * Describes the frames of the trace that were not sent. `fates` records what happened to each frame in the replay,
- * omitting frames of a kind that the protocol does not know.
+ * Describes the trace's frames that were not sent in the replay. `fates` holds the outcome of each frame. It has no
+ * entries for frames whose kind is unknown to the protocol.
  */
 export function describeMissingFrames(
   frames: readonly TracedFrame[],
@@ -143,8 +143,8 @@ export function describeUnknownOperations<Request>({ script }: Trace, workload: 
 }
 
 /**
- * Samples the workload as a single client whose operations all succeed, until all `wantedNames` have occurred. Returns
- * the names that occurred, or null if the workload cannot be sampled this way.
+ * Generates operations from the workload until all `wantedNames` have occurred. It acts as a single client, and assumes
+ * that every operation succeeds. Returns the names that occurred, or null if the workload cannot be sampled this way.
  */
 function sampleOperationNames<Request>(
   workload: Workload<Request>,

@@ -1,4 +1,6 @@
-/** Counts the HTTP responses that clients received, to warn if no request succeeded in any run. */
+/**
+ * Counts the HTTP responses that clients received. The counts are used to warn if every request in every run failed.
+ */
 
 /** Numbers of responses by route, such as `GET /orders/:id`, and then by status. */
 export type ResponseCounts = Readonly<Record<string, Readonly<Record<string, number>>>>;

@@ -1,4 +1,7 @@
-/** The default settings and the deadlines of a run. */
+/**
+ * The default settings and the deadlines of a run. `troubleUs` is the length of the fault phase. `paceUs` is the time
+ * unit for scheduling faults, roughly the protocol's election timeout.
+ */
 import { milliseconds, seconds } from './spec.ts';
 
 export const DEFAULTS = {
@@ -12,12 +15,12 @@ export const DEFAULTS = {
 /** About 1 in N seeds gets the extra fault from `Scenario.afterwards`, once the members are idle. */
 export const EXTRA_FAULT_ONE_IN = 4;
 /**
- * The liveness deadline, in multiples of `paceUs`. It applies separately to two waits after the fault phase: for
- * operations to succeed again, and then for pending operations to get their responses.
+ * The liveness deadline, in multiples of `paceUs`. After the fault phase, the run first waits for operations to succeed
+ * again. Then it waits for pending operations to get their responses. Each wait gets the full deadline.
  */
 export const LIVENESS_FACTOR = 60;
 /**
- * Grace period after the fault phase, in multiples of `paceUs`. During this period, members may still leave an
- * operation unanswered, because they are starting up, are electing a leader, or have lost a message.
+ * Grace period after the fault phase, in multiples of `paceUs`. During this period, an operation may still go
+ * unanswered: members may be starting up or electing a leader, or a message may have been lost.
  */
 export const GRACE_FACTOR = 10;

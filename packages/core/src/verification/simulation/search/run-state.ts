@@ -17,8 +17,11 @@ import type { View } from './spec.ts';
 import type { ScriptStep, Trace, TracedViolation } from './trace.ts';
 
 /**
- * `probing` checks that operations succeed again, `answering` drains pending operations, and `settling` waits for each
- * liveness property.
+ * The stages of a run:
+ * - `trouble` injects faults.
+ * - `probing` checks that operations succeed again.
+ * - `answering` drains pending operations.
+ * - `settling` waits for each liveness property.
  */
 export type Stage = 'trouble' | 'probing' | 'answering' | 'settling' | 'over';
 
@@ -28,7 +31,7 @@ export interface StageProgress {
   endUs: number;
   /** How long the stage may last, in microseconds. */
   limitUs: number;
-  /** During `probing`, the number of successful operations when the stage began. */
+  /** How many operations had succeeded at the start of the `probing` stage. */
   okBefore: number;
   /** During `settling`, the index of the `eventually` property that must hold next. */
   propertyIndex: number;
@@ -146,7 +149,8 @@ export interface TimedOutOperation extends Invocation {
 
 /**
  * Returns an operation that began at `sinceUs` or later and still has no response, or null. Also returns null if no
- * response is required: while a member is down or has lost data, or if the protocol does not set `answersAll`.
+ * response is required. That is the case if a member is down or has lost data, or if the protocol does not set
+ * `answersAll`.
  */
 export function findUnanswered<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
@@ -182,8 +186,8 @@ export interface RunReport {
   readonly responses?: ResponseCounts;
   /**
    * Opaque names of the operations that timed out or have an unknown outcome. Shrinking uses them to avoid introducing
-   * new timeouts. Missing for protocols that need not answer every operation, because their checks must handle unknown
-   * outcomes anyway.
+   * new timeouts. The field is absent if the protocol need not answer every operation: the checks of such a protocol
+   * must handle unknown outcomes anyway.
    */
   readonly unanswered?: readonly string[];
   readonly seed: number;
@@ -224,8 +228,9 @@ export interface RunReport {
    */
   readonly trace: Trace | null;
   /**
-   * For a replay without a violation, a message for each frame, fault and operation of the trace that did not happen,
-   * for example because a message type was renamed. If there are any, the replay does not prove that a bug is fixed.
+   * Describes each frame, fault and operation of the trace that did not happen in the replay, for example because a
+   * message type was renamed. Filled only if the replay had no violation. Unless this list is empty, the replay does
+   * not prove that a bug is fixed.
    */
   readonly unplayed: readonly string[];
 }

@@ -85,7 +85,7 @@ export class Run<Types extends ProtocolTypes> {
   #view: LiveView<Types>;
   #trace: Trace | null;
   #tracePlayer: TracePlayer<Types> | null = null;
-  /** The value of `simulation.turns` when the members were last found not to have converged; -1 if never checked. */
+  /** The value of `simulation.turns` at the last failed convergence check, or -1 if there was none. */
   #lastUnsettledTurn = -1;
 
   constructor(spec: Spec<Types>, seed: number, options: RunOptions = {}) {
@@ -158,7 +158,7 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /**
-   * Performs work that members do outside `step`, as asynchronous code does, and then checks the invariants. Returns
+   * Runs `action`, then checks the invariants. This is for asynchronous members, which do work outside `step`. Returns
    * false if the run is over. Like `step`, it never throws a `Violation`.
    */
   complete(action: () => void): boolean {
@@ -326,7 +326,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.#explainUnsettled() === null;
   }
 
-  /** Enters a stage. After the fault phase, running members must make progress while a majority runs (zoo rule D7). */
+  /** Enters a stage. After the fault phase, the cluster must make progress if a majority is running (zoo rule D7). */
   #enterStage({ stage, propertyIndex }: Pick<StageProgress, 'stage' | 'propertyIndex'>): void {
     const progress = this.#state.progress;
     const isReprobing = progress.stage === 'answering' && stage === 'probing';

@@ -1,4 +1,7 @@
-/** Runs one seed of a campaign, and tests the scenario itself: whether it checks anything and is deterministic. */
+/**
+ * Runs one seed of a campaign (a series of seeds). Also tests the scenario itself, which must be deterministic and must
+ * check something.
+ */
 import { firstDivergence } from '../divergence.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { Timeline } from '../timeline.ts';
@@ -76,7 +79,7 @@ export function* runWithSelfTests<Types extends ProtocolTypes>(
 }
 
 /**
- * Whether the campaign also tests the scenario itself with this seed. It depends only on the seed, not on how seeds are
+ * Whether the scenario's self-tests run with this seed. The answer depends only on the seed, not on how seeds are
  * spread over threads.
  */
 function isSelfTestSeed(seed: number): boolean {
@@ -87,11 +90,11 @@ function createScenarioError(seed: number, rule: string, sentence: string): Foun
   return { seed, rule, sentence, atUs: 0, ofScenario: true };
 }
 
-/** Rerunning the beginning of a long run is enough, because nondeterminism soon changes the events. */
+/** Only this many events of a long run are rerun. That is enough, because nondeterminism shows up early. */
 const RERUN_EVENTS = 2 * EVENTS_PER_HASH;
 
 const DIVERGED_MESSAGE = 'it diverged';
-/** The hint for asynchronous members, whose clocks and random numbers are simulated. */
+/** Error hint for asynchronous members. It does not mention clocks or random numbers, because those are simulated. */
 const ASYNC_CAUSES_HINT = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
 
 /** Reruns the seed. Returns how the second run differs from `firstReport`, or null if it does not. */

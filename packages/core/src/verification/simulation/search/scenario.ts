@@ -133,9 +133,9 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds a fault that is injected in about a quarter of the seeds, once all members are idle and agree. Use it for
-   * faults that destroy acknowledged data, which a cluster survives only while the other members still have that data.
-   * Afterwards, the members must make progress again. Requires an `eventually`.
+   * Adds a fault that is injected in about a quarter of the seeds, once all members are idle and agree. The members
+   * must then make progress again. Use it for faults that destroy acknowledged data: a cluster survives those only if
+   * the other members still have the data. Requires an `eventually`.
    */
   afterwards(source: FaultSource): Scenario<Types> {
     checkArgument(FAULT_SOURCE, source, 'fault', '.afterwards(crash())');

@@ -76,7 +76,7 @@ export function unreachedConditions(report: CampaignReport): string[] {
  * campaign proves nothing about these faults.
  */
 export function findUnfiredFaultSources(report: CampaignReport): string[] {
-  checkArgument(REPORT, report, 'report', 'idleFaults(scenario.run({ seeds: 100 }))');
+  checkArgument(REPORT, report, 'report', 'findUnfiredFaultSources(scenario.run({ seeds: 100 }))');
   const { struck = {} } = report;
   return Object.keys(struck).filter((name) => struck[name] === 0);
 }
@@ -127,9 +127,9 @@ export function runCampaign<Types extends ProtocolTypes>(spec: Spec<Types>, opti
 }
 
 /**
- * Yields the runs of a campaign for the caller to execute. If a run throws, pass the error to the generator's `throw`.
- * The generator rethrows the error, with the violations of earlier seeds in a `violations` property and the first of
- * them in the message.
+ * Yields the runs of a campaign for the caller to execute. If a run throws, pass the error to the generator's
+ * `throw()`. The generator adds the violations of earlier seeds to the error as `violations`, appends the first
+ * violation to the message, and rethrows.
  */
 export function* campaign<Types extends ProtocolTypes>(
   spec: Spec<Types>,

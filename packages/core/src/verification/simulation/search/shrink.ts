@@ -8,11 +8,12 @@ import type { RunReport } from './run-state.ts';
 import { generateVariations, type ScriptStep, type Trace, type TracedFrame } from './trace.ts';
 
 /**
- * Number of timing variations to try per candidate. `perRemovedGroup` applies to a candidate without one group of
- * operations, and `lastQuarterOnly` to the candidate that keeps only the last quarter of the operations.
+ * Number of timing variations to try per candidate:
+ * - `perRemovedGroup`: after removing one group of operations
+ * - `lastQuarterOnly`: after removing all but the last quarter of the operations
  */
 const VARIATION_COUNTS = { perRemovedGroup: 8, lastQuarterOnly: 30 } as const;
-/** The maximum number of events over all variations of one candidate, so that only short runs get many variations. */
+/** The event budget for all variations of one candidate. As a result, only short runs get many variations. */
 const MAX_VARIATION_EVENTS = 1_000;
 
 /** Options of `Scenario.shrink`. */
@@ -53,9 +54,9 @@ export interface ShrinkResult {
 }
 
 /**
- * A generator that yields traces to replay, the original first, and is resumed with each report. The caller thus
- * decides how to replay them, for example asynchronously or in several threads. If a replay throws, pass the error to
- * the generator's `throw`: a trace that does not fit the scenario is skipped, and any other error is rethrown.
+ * A generator that yields traces to replay, starting with the original. The caller replays each trace however it likes
+ * (asynchronously, or in another thread), and resumes the generator with the report. If a replay throws, pass the error
+ * to the generator's `throw()`. `TraceDoesNotFit` skips the trace; any other error is rethrown.
  */
 type ShrinkSearch<Result> = Generator<Trace, Result, RunReport>;
 
@@ -126,9 +127,9 @@ class Shrinker {
   }
 
   /**
-   * Whether an operation that got a response in the original run now times out or has an unknown outcome. Such a
-   * candidate is rejected, because a check that mishandles unknown outcomes would fail on it for a different reason
-   * than the original bug.
+   * Whether the candidate introduces a timeout or an unknown outcome that the original run did not have. Such a
+   * candidate is rejected. It might fail only because a check mishandles unknown outcomes, not because of the original
+   * bug.
    */
   #hasNewTimeout({ unanswered = [] }: RunReport): boolean {
     return unanswered.some((name) => !this.#originalTimeouts.has(name));
@@ -166,8 +167,8 @@ class Shrinker {
 
   /**
    * Tries a candidate, and then variations of it with jittered timing. Removing an operation shifts the random numbers
-   * of all later operations, so without jitter, many unrelated operations would seem necessary for a timing-sensitive
-   * violation.
+   * of all later operations. Without jitter, a timing-sensitive violation would seem to depend on many unrelated
+   * operations.
    */
   *#tryWithJitter(candidate: Trace, maxVariations: number): ShrinkSearch<boolean> {
     if (yield* this.#tryCandidate(candidate)) return true;
@@ -179,8 +180,8 @@ class Shrinker {
   }
 
   /**
-   * Adds the operations after the fault phase to the trace, so that it no longer depends on the workload. The trace of
-   * a liveness violation stays unchanged, because that violation appears only while clients keep sending.
+   * Extends the trace with the operations that ran after the fault phase, so that it no longer depends on the workload.
+   * The trace of a liveness violation stays unchanged, because that violation appears only while clients keep sending.
    */
   *#completeTrace(): ShrinkSearch<void> {
     const { trace } = this.#bestReport;
@@ -246,7 +247,7 @@ class Shrinker {
     }
   }
 
-  /** Removes everything after the violation, and shortens the fault phase to what the script needs. */
+  /** Removes everything after the violation, and shortens the fault phase (`troubleUs`) to what the script needs. */
   *#shortenTime(): ShrinkSearch<void> {
     const { violation, script, troubleUs } = this.#bestTrace;
     const atUs = violation?.atUs ?? troubleUs;

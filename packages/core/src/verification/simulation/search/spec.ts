@@ -15,7 +15,7 @@ export interface ScenarioOptions<Types extends ProtocolTypes> {
   readonly name?: string;
   /**
    * The protocol, or a function that returns it for a seed. When a trace is replayed, the function also receives the
-   * trace's number of members and its edition.
+   * trace's member count and `edition` (see below).
    */
   readonly replicas: Protocol<Types> | ((seed: number, members?: number, edition?: number) => Protocol<Types>);
   /**
@@ -109,7 +109,7 @@ export interface Spec<Types extends ProtocolTypes> {
 
 /**
  * Returns the spec of a scenario that has no workload, faults or checks yet. Code that only needs a `Run` can use it
- * instead of `Scenario`, so that bundlers can drop search and shrinking.
+ * instead of `Scenario`, so that bundlers can drop the campaign and shrinking code.
  */
 export function createSpec<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Spec<Types> {
   const { faultPhaseUs, ...rest } = resolveAliases(options);

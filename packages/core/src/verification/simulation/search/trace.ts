@@ -1,8 +1,9 @@
 /**
- * A trace records a run as explicit decisions in JSON: client operations and faults with their virtual times, and the
- * frames that network faults affected. A frame is identified by its sender, receiver and kind, and by its index among
- * such frames since a given time. So a trace stays playable when unrelated code changes. Frames that the trace does not
- * list are delivered normally.
+ * A trace records the decisions of a run as JSON. It lists client operations and faults with their virtual times, and
+ * the frames affected by network faults. Frames that are not listed are delivered normally.
+ *
+ * A frame is identified as "the nth frame of this kind from A to B since time T". This keeps a trace playable when
+ * unrelated code changes.
  */
 
 import { checkArgument, STRING } from '../../../base/argument-checks.ts';
@@ -155,7 +156,9 @@ export function buildTrace<Types extends ProtocolTypes>(
   };
 }
 
-/** Each gap between steps is scaled by 0.5 to 2, plus up to 100 µs so that zero gaps vary too. */
+/**
+ * Each gap between steps is scaled by a factor of 0.5 to 2. Up to 100 µs is then added, so that gaps of zero vary too.
+ */
 const SCALE_PERMILLE = { min: 500, max: 2_000 } as const;
 const MAX_JITTER_US = 100;
 

@@ -107,8 +107,8 @@ function asRecord(value: unknown): Readonly<Record<string, unknown>> {
 }
 
 /**
- * Returns the protocol for a seed or a trace. Throws `TraceDoesNotFit` if the trace has a different number of members
- * or a newer edition.
+ * Returns the protocol for a seed or a trace. Throws `TraceDoesNotFit` if the trace has a different number of members,
+ * or was recorded with a newer version (`edition`) of the scenario.
  */
 export function resolveProtocol<Types extends ProtocolTypes>(
   spec: Spec<Types>,

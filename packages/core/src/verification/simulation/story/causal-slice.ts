@@ -7,8 +7,8 @@ import { hasProgramActions, sliceProgramStory } from './program-slice.ts';
 import type { StoryStep } from './step.ts';
 
 /**
- * Returns the steps needed to understand the violation, in order: its causal past, the members' reactions to those
- * steps, and the faults. Returns all steps if there is no violation.
+ * Returns the steps needed to understand the violation, in their original order. These are its causal past, the
+ * members' reactions to that past, and the faults. Returns all steps if there is no violation.
  */
 export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   const violation = steps.find(({ event }) => event.type === 'violation');
@@ -116,8 +116,8 @@ function isInputStep(step: StoryStep | undefined): boolean {
 const MAX_EVENTS = 400;
 
 /**
- * Minimizes an invalid history, and returns the positions of the remaining operations' invocations. An operation is
- * dropped if the check gives the same verdict without it. Returns null if no check finds the history invalid.
+ * Minimizes an invalid history. An operation is dropped if the check gives the same verdict without it. Returns the
+ * position at which each remaining operation was invoked, or null if no check finds the history invalid.
  */
 export function minimizeHistory(
   history: readonly HistoryEvent[],

@@ -115,8 +115,8 @@ export interface FormatStoryOptions {
   /** Default: 120. */
   readonly widthColumns?: number;
   /**
-   * Maximum number of moments (points in time) in the text, and of lines in the diagram. The latest moments are kept.
-   * Default: 40, or 60 for a program.
+   * Maximum number of timestamped entries (moments) in the text. The diagram is limited to the same number of lines.
+   * The latest entries are kept. Default: 40, or 60 for a Node program.
    */
   readonly maxMoments?: number;
 }
@@ -164,5 +164,5 @@ function formatListing(sourceLines: readonly SourceLine[]): string[] {
           `  ${(i === 0 ? formatLocation(line) : '').padEnd(columns)}  ${toPrintable(code.replaceAll('\t', '  '))}`,
       ),
   );
-  return lines.length === 0 ? [] : ['', 'These lines of the program:', '', ...lines];
+  return lines.length === 0 ? [] : ['', 'Source lines mentioned above:', '', ...lines];
 }

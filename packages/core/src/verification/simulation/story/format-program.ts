@@ -34,8 +34,9 @@ interface Moment extends StoryMoment {
 }
 
 /**
- * Formats the steps as sentences, in order. Consecutive steps of one member become one moment. If there are more than
- * `maxMoments`, recurring moments are collapsed. If that is not enough, moments are omitted, but never the last ones.
+ * Formats the steps as sentences, in order. Consecutive steps of one member become one moment (a line of the report).
+ * If there are more than `maxMoments`, recurring moments are collapsed. If that is not enough, earlier moments are
+ * omitted; the end is always kept.
  */
 export function narrateStory(
   steps: readonly StoryStep[],
@@ -45,7 +46,10 @@ export function narrateStory(
   return formatProgramSteps(steps, maxMoments).map(({ atUs, text }) => ({ atUs, text }));
 }
 
-/** Programs are repetitive, so recurring moments are collapsed whenever `maxMoments` is finite. */
+/**
+ * Formats a program's steps. Programs are repetitive, so recurring moments are collapsed whenever `maxMoments` is
+ * finite.
+ */
 function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
   const allMoments = groupIntoMoments(steps);
 
@@ -112,8 +116,10 @@ function groupIntoMoments(steps: readonly StoryStep[]): Moment[] {
 }
 
 /**
- * Whether another step already shows this action. A client's request is shown when it arrives, its response is shown as
- * the result, and an SQL statement stands for its file writes.
+ * Whether another step already covers this action:
+ * - A client's request is shown on arrival at the server.
+ * - The response is shown as the operation's result.
+ * - A database's file writes are represented by the SQL statement.
  */
 function isRedundant({ deed, byClient, tookUs }: ActionEvent): boolean {
   if (deed.type === 'file') return deed.isInternal === true;
@@ -161,8 +167,8 @@ function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) =>
         : `has the state ${formatJson(initialization.after)}`;
     }
     if (event.type !== 'did') return [];
-    // Avoid repetition: a request that is answered immediately is named only once, and so is a source line that does
-    // several things.
+    // Avoid repetition. If a request is answered immediately, name it only once. If a source line causes several
+    // actions, cite it only once.
     if (event.deed.type === 'request' && event.deed.action === 'receive') receivedRequestLine = event.deed.line;
     const callChain = formatCallChain(event.lines);
     const isNewCallChain = callChain !== lastCallChain;
@@ -233,7 +239,7 @@ function collapseRecurring(
   });
 }
 
-/** Returns a key that is equal for moments of one origin that differ only in data and numbers. */
+/** Returns a grouping key made of the moment's origin and text, ignoring data and numbers. */
 function keyIgnoringValues({ origin, dedupText }: Moment): string {
   return `${origin} ${dedupText?.replace(/`[^`]*`|\d+/g, '')}`;
 }

@@ -7,7 +7,7 @@ import type { ClientOperation } from '../workloads/index.ts';
 import { abridge } from './causal-slice.ts';
 import type { StateChange, StoryMessage, StoryStep } from './step.ts';
 
-/** The text for one point in time. */
+/** A "moment": one timestamped entry of the report. */
 export interface StoryMoment {
   readonly atUs: number;
   readonly text: string;

@@ -1,6 +1,6 @@
 /**
- * Turns the actions that programs report into the events of a story (the report of a failed run), and determines what a
- * crash does to files.
+ * Converts a program's actions into the events of a story (the report of a failed run). Also determines how a crash
+ * changed the program's files.
  */
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { ClientOperation } from '../workloads/index.ts';
@@ -12,7 +12,10 @@ type ReadFile = (path: string) => Uint8Array | null;
 
 /** Data up to this length is shown in full. */
 const MAX_UNTRUNCATED_LENGTH = 240;
-/** Longer data is shortened to this many characters at each end and on each side of a relevant position. */
+/**
+ * Longer data is cut down to excerpts. This many characters are kept at each end, and on each side of a relevant
+ * position.
+ */
 const CONTEXT_CHARACTERS = 40;
 const MAX_EXCERPTS = 4;
 /** Keys and values of this many recent operations are kept visible in shortened data. */
@@ -22,7 +25,7 @@ const RECENT_OPERATIONS = 6;
 interface ChangedFile {
   /** The source lines of the last change. */
   lines: readonly SourceLine[];
-  /** Whether the file belongs to a database, so that only its size is meaningful to readers. */
+  /** Whether the file belongs to a database. If so, reports show only its size. */
   readonly isInternal: boolean;
   sync: Extract<StoryEvent, { type: 'lost' }>['sync'];
 }
@@ -31,7 +34,10 @@ interface ChangedFile {
 export class ProgramActionLog {
   /** The keys and values of the latest operations, newest first. */
   #recentKeysAndValues: readonly (readonly string[])[] = [];
-  /** The most recent data for each member and file or request, used to find the first difference. */
+  /**
+   * The most recent data of each file or request, per member. New data is compared with it to find the first
+   * difference.
+   */
   readonly #latestData = new Map<string, string>();
   readonly #changedFiles = new Map<number, Map<string, ChangedFile>>();
   /** What the changed files of a member contained just before its crash. */

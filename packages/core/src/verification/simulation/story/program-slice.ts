@@ -1,7 +1,9 @@
 /**
- * Computes the causal slice of a program's story (the report of a failed run): the steps that may have led to the
- * violation. In a step, `asked` is the ID of the client invocation that caused it, and a `did` event holds a program
- * action in `deed`.
+ * Computes the causal slice of a Node program's story. A story is the report of a failed run, and its causal slice is
+ * the set of steps that may have led to the violation.
+ *
+ * A step's `asked` field is the ID of the client invocation that caused the step. A `did` event holds a program action
+ * in its `deed` field.
  */
 import { omitDatabaseSetup } from './start-up.ts';
 import type { StoryEvent, StoryStep } from './step.ts';
@@ -16,8 +18,8 @@ export function hasProgramActions(steps: readonly StoryStep[]): boolean {
 }
 
 /**
- * Returns the causal slice. `ignoredOperations` are known to be irrelevant, and are given by the ID of their first
- * step.
+ * Returns the causal slice. `ignoredOperations` lists the operations known to be irrelevant, each by the ID of its
+ * first step.
  */
 export function sliceProgramStory(
   steps: readonly StoryStep[],
@@ -73,8 +75,8 @@ function isHistoryViolation(steps: readonly StoryStep[], violation: StoryStep): 
 }
 
 /**
- * Whether an event is noise: an access to package files, which never change, or the start of a sync, which matters only
- * for what a crash loses.
+ * Whether an event is noise. Accesses to package files are noise, because those files never change. So is the start of
+ * a sync, which is needed only to work out what a crash loses.
  */
 function isNoise(event: StoryEvent): boolean {
   // Arming a crash is noise, because the crash itself appears in the story when it happens.
@@ -114,9 +116,9 @@ function findCausalPast(steps: readonly StoryStep[], violation: StoryStep): Read
 }
 
 /**
- * Omits the setting and clearing of timers, so that a wait is shown only when it ends. There are two exceptions: a
- * timer that is still pending at a crash or at the end of the run, and concurrent timers set by the same source line,
- * which may interfere with each other.
+ * Omits the steps that set or clear a timer, so that only its expiry is shown. There are two exceptions:
+ * - timers that are still pending at a crash or at the end of the run
+ * - concurrent timers set by the same source line, because they may interfere with each other
  */
 function omitTimerNoise(steps: readonly StoryStep[]): readonly StoryStep[] {
   const getTimerKey = (member: number, { lines: [line] }: ActionEvent): string =>

@@ -71,8 +71,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   /** The arrival times of the message that was sent last. */
   #lastArrivalsUs: number[] = [];
   /**
-   * Messages that a schedule's filter holds back. Each has the `arrivesUs` array of its step, which is filled in when
-   * the message is released.
+   * Messages held back by a schedule's filter. `arrivesUs` is shared with the message's `sent` step, and is filled in
+   * on release.
    */
   readonly #heldByFilter = new Map<Uint8Array, { readonly message: InFlightMessage; readonly arrivesUs: number[] }[]>();
   /** Events that wait for a paused member, each with the step that caused it. */
@@ -406,8 +406,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   /**
-   * Records the violation with its causes: the clients' responses for a failed history check, and the members' states
-   * for an invariant.
+   * Records the violation with its causes. If a history check failed, the causes are the responses to clients. If an
+   * invariant failed, they are the members' latest state changes.
    */
   #onViolation({ rule, sentence, atUs }: TracedViolation): void {
     const { timeUs, event } = this.#currentEvent ?? { timeUs: -1, event: { member: 0 } };

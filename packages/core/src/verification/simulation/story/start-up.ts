@@ -1,6 +1,6 @@
 /**
- * Filters a story (the report of a failed run), removing the statements that drivers, ORMs and migration tools use to
- * set up a database.
+ * Removes database setup statements from a story (the report of a failed run). Drivers, ORMs and migration tools issue
+ * such statements at startup.
  */
 import type { StoryStep } from './step.ts';
 
@@ -13,11 +13,11 @@ const TABLELESS_QUERY =
 const TRANSACTION_CONTROL = /^\s*(?:begin|start transaction|commit)\b/i;
 
 /**
- * Removes the setup statements that precede the first ordinary statement. If the story has client requests, only their
- * statements count as ordinary.
+ * Removes the setup statements that precede the first ordinary statement. If the story has client requests, a statement
+ * counts as ordinary only if it serves a request.
  *
- * Nothing is removed if there is no ordinary statement, or if the setup may have caused the failure: a setup statement
- * failed, or the same row was inserted twice.
+ * Nothing is removed if there is no ordinary statement. Nor is anything removed if the setup may have caused the
+ * failure, that is, if a setup statement failed or the same row was inserted twice.
  */
 export function omitDatabaseSetup(steps: readonly StoryStep[]): readonly StoryStep[] {
   const isOrdinaryStatement = (step: StoryStep): boolean => getStatement(step) !== null && !isSetupStatement(step);

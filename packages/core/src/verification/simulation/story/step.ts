@@ -1,4 +1,4 @@
-/** The data of a story, the report of a failed run: what happened, in order. */
+/** The types that make up a story: the step-by-step report of a failed run. */
 
 import type { Fault } from '../faults/index.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';

@@ -15,8 +15,8 @@ export interface ClientsOptions<Request> {
   /** The maximum think time between a response and the next request, in microseconds. */
   readonly thinkUs: number;
   /**
-   * The maximum time that a client waits for a response, in microseconds. Each operation gets a random shorter timeout.
-   * After a timeout, the operation may or may not have happened.
+   * The maximum time that a client waits for a response, in microseconds. Each operation gets a random timeout below
+   * this value. After a timeout, the operation may or may not have happened.
    */
   readonly timeoutUs: number;
   readonly onOperation: (operation: ScriptedOperation) => void;
@@ -59,9 +59,9 @@ interface Client {
 const FIRST_PROBE_VALUE = 1_000_000_000;
 
 /**
- * Simulated clients. Each performs one operation at a time, at any member, and records it in the history. After an
- * unknown outcome, a client continues under a new process number, because a process in a history has only one operation
- * in flight.
+ * Simulated clients. Each performs one operation at a time, at any member, and records it in the history. As in Jepsen,
+ * the history identifies a client by a process number, and a process has at most one operation in flight. So a client
+ * takes a new process number after an unknown outcome.
  */
 export class Clients<Types extends ProtocolTypes> extends Archivable implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
@@ -104,7 +104,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
     return this.#lastFailure;
   }
 
-  /** Returns the member that a process of the history contacted last. */
+  /** Returns the member that the client with this process number contacted last. */
   memberOf(process: number): number {
     return this.#getClient(process % this.#options.clients).member;
   }
@@ -120,8 +120,8 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
   }
 
   /**
-   * Starts generating operations. The `prober` role uses a separate random stream and value range, so that probes
-   * behave the same in a run and in its replay.
+   * Starts generating operations. The `prober` role is for the liveness probes after the fault phase. It uses a
+   * separate random stream and value range, so that probes behave the same in a run and in its replay.
    */
   begin(role: 'client' | 'prober' = 'client'): void {
     this.#isActive = true;
@@ -179,6 +179,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
     this.#finishOperation(i, client, completion === 'info' && client.mayChangeState ? 'info' : 'fail', null);
   }
 
+  /** Saves or restores the clients and their history. */
   archive(field: Archive): void {
     this.#clients = field(json(), this.#clients);
     this.#history = field(json(), this.#history);

@@ -35,7 +35,7 @@ export interface WorkloadContext {
 /** Defines which operations clients perform, and how each operation maps to one or more requests. */
 export interface Workload<Request> {
   readonly name: string;
-  /** Name of the checker's model that defines what the operations mean. */
+  /** The name of the checker model, such as `register`. The model defines the semantics of the operations. */
   readonly model: string;
   /** Names of operations that are left out of the history, because no checker model supports them. */
   readonly unrecorded?: ReadonlySet<string>;

@@ -76,7 +76,7 @@ export class SimulatedDisk extends Archivable {
   #durableDirectory = new Map<string, Content>();
   #directoryChanges: DirectoryChange[] = [];
   #injectedFailures: InjectedFailure[] = [];
-  /** By file name, the offset at which the next append lands instead of at the end. */
+  /** Pending misdirected writes: maps a file name to the wrong offset at which its next append will land. */
   #misdirectedOffsets = new Map<string, number>();
   #isFull = false;
   // The next two fields are not saved: only simulated user programs use them, and those runs are never saved.
@@ -84,8 +84,9 @@ export class SimulatedDisk extends Archivable {
   #armedCrash: { readonly step: number; readonly power: boolean } | null = null;
 
   /**
-   * Applies an operation and returns its result. Call it when the operation completes, in order for each file. With
-   * `openFile`, a data operation applies to that open file, even if it was renamed or removed.
+   * Applies an operation and returns its result. Call this when the operation completes. Operations on the same file
+   * must be applied in order. If `openFile` is given, a data operation applies to that file, even after a rename or
+   * removal.
    */
   execute(operation: DiskOperation | Write, openFile?: DiskFile): DiskResult {
     const type = operation.type === 'write' ? 'append' : operation.type;
@@ -145,8 +146,8 @@ export class SimulatedDisk extends Archivable {
   }
 
   /**
-   * The number of crash points (see `onStep`) in the most recent event that had any, and the maximum in any event. Both
-   * start at 0.
+   * Counts of crash points per event (see `onStep`). `latest` is the most recent nonzero count, and `most` is the
+   * maximum. Both start at 0.
    */
   get steps(): { readonly latest: number; readonly most: number } {
     return this.#crashPointCounts;
@@ -252,8 +253,9 @@ export class SimulatedDisk extends Archivable {
     this.#misdirectedOffsets.clear();
   }
 
+  /** Saves or restores the disk. */
   archive(field: Archive): void {
-    // Several names may link to one content, so each content is saved once, under an index.
+    // Several names may link to the same `Content`, so each `Content` is saved once and referenced by index.
     const contents: Content[] = [];
     const contentByIndex: Codec<Content> = {
       encode: (writer, content) => {

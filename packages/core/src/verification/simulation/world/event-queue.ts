@@ -121,6 +121,7 @@ export class EventQueue extends Archivable {
     this.#heap.sort((a, b) => (isBefore(a, b) ? -1 : 1));
   }
 
+  /** Saves or restores the queue. */
   archive(field: Archive): void {
     this.#sequence = field(varint, this.#sequence);
     this.#timerSequence = field(varint, this.#timerSequence);

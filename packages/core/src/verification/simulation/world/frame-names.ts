@@ -1,6 +1,6 @@
 /**
- * A trace identifies a frame by its *name*: its link, its kind, and its index among such frames, counted from a time
- * shortly before the frame was sent. This name stays valid when a change adds or removes earlier frames.
+ * A trace identifies a frame by its *name*: "the nth frame of this kind on this link since time T". T is shortly before
+ * the frame was sent, so the name stays valid if a code change adds or removes earlier frames.
  */
 import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { json, jsonMap } from '../json-codecs.ts';
@@ -46,14 +46,15 @@ export class FrameNames extends Archivable {
     return name;
   }
 
+  /** Saves or restores the state. */
   archive(field: Archive): void {
     this.#latestFrameByStream = field(jsonMap(), this.#latestFrameByStream);
     this.#lastStepUs = field(json(), this.#lastStepUs);
   }
 
   /**
-   * Picks the time to count from: the latest script step if it came after the previous frame, or else the midpoint
-   * between the two frames.
+   * Picks the time from which frames are counted. If a client or fault acted after the previous frame, it is the time
+   * of that action. Otherwise it is the midpoint between the two frames.
    */
   #pickSinceUs(previousUs: number, nowUs: number): number {
     return this.#lastStepUs > previousUs ? this.#lastStepUs : nowUs - ((nowUs - previousUs - 1) >> 1);

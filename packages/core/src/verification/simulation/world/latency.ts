@@ -11,12 +11,13 @@ export type Latency =
   /** `minUs` plus an exponentially distributed time, which models queueing delay. */
   | { readonly type: 'exponential'; readonly minUs: number; readonly meanUs: number }
   /**
-   * A Pareto distribution, which has the heavy tail of disks and shared networks. `alphaThousandths` 1,510 means an
-   * alpha of 1.51.
+   * A Pareto distribution. Its heavy tail is typical of disks and shared networks. `alphaThousandths` is alpha × 1,000,
+   * so 1510 means 1.51.
    */
   | { readonly type: 'pareto'; readonly minUs: number; readonly alphaThousandths: number }
   /**
-   * Member i + 1 is in `regions[i]`. Each frame takes half of the regions' round trip, and up to `jitterPercent` more.
+   * Member i + 1 is in `regions[i]`. Each frame takes half the round-trip time between the two regions, plus up to
+   * `jitterPercent` percent.
    */
   | { readonly type: 'regions'; readonly regions: readonly Region[]; readonly jitterPercent: number }
   /** One of several distributions, chosen by weight; for example, usual latencies and a tail. */
@@ -46,7 +47,7 @@ export type Region = (typeof REGIONS)[number];
 /** Cloud regions whose round trips are known. */
 export const REGIONS = ['virginia', 'oregon', 'ireland', 'frankfurt', 'singapore', 'sydney', 'saopaulo'] as const;
 
-/** Round trips between public cloud regions in milliseconds, as rounded medians; 1 within a region. */
+/** Median round-trip times between public cloud regions, rounded to milliseconds. Within a region, the time is 1 ms. */
 const ROUND_TRIP_MS: readonly (readonly number[])[] = [
   [1, 62, 68, 90, 216, 198, 114],
   [62, 1, 124, 145, 165, 139, 175],
@@ -89,8 +90,8 @@ export function sampleUs(latency: Latency, from: number, to: number, randomBits:
 }
 
 /**
- * Uses one random number for two choices: the weight interval that contains it selects the part, and its position
- * within that interval selects the value.
+ * Samples a mixture with a single random number. The random range is split into one interval per part, by weight. The
+ * interval that the number falls into selects the part. The position within that interval selects the value.
  */
 function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number, randomBits: number): number {
   let remainder = randomBits;

@@ -59,6 +59,7 @@ export class MemberClock extends Archivable {
     return atUs;
   }
 
+  /** Saves or restores the clock. */
   archive(field: Archive): void {
     this.#anchorUs = field(varint, this.#anchorUs);
     this.#anchorLocalUs = field(varint, this.#anchorLocalUs);

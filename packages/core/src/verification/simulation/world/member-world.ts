@@ -218,6 +218,7 @@ export class MemberWorld extends Archivable implements World {
     this.#files = new SimulatedDisk();
   }
 
+  /** Saves or restores the clock and the disk. */
   archive(field: Archive): void {
     this.#epoch = field(varint, this.#epoch);
     this.#diskFreeAtUs = field(varint, this.#diskFreeAtUs);

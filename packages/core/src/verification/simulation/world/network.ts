@@ -1,7 +1,7 @@
 /**
- * A network that loses, delays, reorders, duplicates and corrupts frames. Links can be cut in one direction. What
- * happens to a frame depends only on the seed, the link, the frame's kind and its index within that kind, and so is
- * unaffected by changes to unrelated code (rule D1 in zoo/README.md).
+ * A network that loses, delays, reorders, duplicates and corrupts frames. Links can be cut in one direction. A frame's
+ * fate depends only on the seed, the link, the frame's kind, and its index among frames of that kind. Changes to
+ * unrelated code therefore do not affect it (rule D1 in zoo/README.md).
  */
 import { assert } from '../../../base/assert.ts';
 import { scaleRandom } from '../../../base/random.ts';
@@ -64,7 +64,7 @@ export interface NetworkObserver {
   onSent(from: number, to: number, frame: Uint8Array): void;
   /** Called with the arrival time of each copy of the most recently sent frame. Not called for a lost frame. */
   onCopy(atUs: number): void;
-  /** Called if a filter holds the frame that was sent last. */
+  /** Called if a filter holds back the most recently sent frame. */
   onHeld?(): void;
   /** Called when a held frame is released, before `onCopy` is called for that frame. */
   onReleased?(frame: Uint8Array): void;
@@ -229,6 +229,7 @@ export class SimulatedNetwork extends Archivable {
     return this.#heldFrames.length;
   }
 
+  /** Saves or restores the state of the network. */
   archive(field: Archive): void {
     this.#conditions = field(json(), this.#conditions);
     this.#blockedLinks = field(bytes, this.#blockedLinks);

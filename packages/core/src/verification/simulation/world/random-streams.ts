@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { type Random, randomAt, scaleRandom } from '../../../base/random.ts';
 import { Archivable, type Archive, sortedMap, varint } from '../../../consensus/codecs.ts';
 
-/** IDs of the simulation's own random streams, one per purpose ("concern"). The replicas' streams have IDs below 1,000. */
+/** IDs of the simulation's own random streams, one per purpose. The replicas' streams have IDs below 1,000. */
 export const STREAM_IDS = {
   networkLoss: 1001,
   networkLatency: 1002,
@@ -66,6 +66,7 @@ export class RandomStreams extends Archivable {
     return { below: (streamId, bound) => this.nextInt(streamId, key, bound) };
   }
 
+  /** Saves or restores the counters. */
   archive(field: Archive): void {
     this.#draws = field(varint, this.#draws);
     this.#counters = field(sortedMap(varint), this.#counters);

@@ -8,7 +8,7 @@ const EXPONENTIAL: Setting = { ...crowd, title: 'Wait longer each time', growth:
 const JITTERED: Setting = { ...crowd, title: 'Wait longer, and at random', growth: 'exponential', jitter: 'full' };
 const RANDOM: Setting = { ...crowd, title: 'Wait at random, up to one second', growth: 'constant', jitter: 'full' };
 
-/** The question comes just before the service restarts. */
+/** Returns the cues that play before the question. They end just before the service restarts. */
 const buildIntroCues = (...worlds: readonly Setting[]): readonly Part[] => [
   { type: 'begin', worlds, atS: 0.5 },
   { type: 'run', untilS: 3.3 },

@@ -87,7 +87,7 @@ export const breaker: PictureLesson<'calls'> = {
           ],
           ['One', (seen) => countSent(seen, LOWER_WORLD) === 1],
           [
-            'Every second one',
+            'Half of them',
             (seen) => countSent(seen, LOWER_WORLD) > 1,
             'Half-open is a state between open and closed, not a share of the calls.',
           ],

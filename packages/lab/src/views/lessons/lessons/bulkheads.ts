@@ -85,7 +85,7 @@ export const bulkheads: PictureLesson<'calls'> = {
         ],
       },
       answerCues: [runToEnd],
-      explanation: say`Calls that never end fill any number of workers. Twice as many only buy three more seconds.`,
+      explanation: say`Calls that never end fill any number of workers. Doubling them buys only three more seconds.`,
       claims: {
         'payments stop three seconds later': (seen) =>
           Math.round(paymentsStopAtS(worldInQuestion(seen)) - paymentsStopAtS(upperWorld(seen))) === 3,

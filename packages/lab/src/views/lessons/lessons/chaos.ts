@@ -15,7 +15,7 @@ const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: DISK
 const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: DISK_BUG, faults: 'power' };
 const FAILING_RUN = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
 
-/** Counts the failing runs of this search. Returns NaN unless all 20 have finished. */
+/** Counts the failing runs of this test. Returns NaN unless all 20 have finished. */
 function countFailures({ end }: ShownFrames<Frame>, { title }: Test): number {
   const failed = end.searches.find(({ test }) => test.title === title)?.failedBySeed;
   return failed?.length === 20 ? failed.filter(Boolean).length : Number.NaN;
@@ -71,7 +71,7 @@ export const chaos: PictureLesson<'seeds'> = {
           [
             'Some',
             (seen) => isSomeButNotAll(countFailures(seen, NO_FAULTS)),
-            'Luck with delays is not enough: the leader must be replaced.',
+            'Unlucky timing is not enough: the leader must be replaced.',
           ],
           [
             'All',

@@ -135,7 +135,7 @@ export const clocks: PictureLesson<'clocks'> = {
         ],
       },
       answerCues: [{ type: 'mark', events: [receiveYes as typeof receiveLunch], showsHistory: true }],
-      explanation: say`The last number is for ${C}, and it is 0. What ${A} does know is framed: two earlier events of its own, and two of ${B}.`,
+      explanation: say`The last number is for ${C}, and it is 0. What ${A} does know is outlined: two earlier events of its own, and two of ${B}.`,
       claims: {
         'the last event of A has 3 2 0': ({ start }) => formatVector(start, A, 'Yes') === '3 2 0',
         'it knows two earlier events of A, and two of B': ({ end }) =>

@@ -161,7 +161,7 @@ export const elections: Lesson = {
           [
             'They cannot agree without A',
             ({ end }) => candidateIds(end).length > 0 && leaderIds(end).length === 0,
-            'An election needs three votes, and the old leader’s need not be one of them.',
+            'An election needs three votes, and none has to come from the old leader.',
           ],
         ],
       },

@@ -145,7 +145,7 @@ export const figure8: Lesson = {
         ],
       },
       answerCues: [untilWorldsDiverge],
-      explanation: say`${B} counts copies only of writes from its own term, such as x = 3. Next, you will see why.`,
+      explanation: say`${B} only counts copies of writes from its own term, such as x = 3. Next, you will see why.`,
       claims: {
         'x = 1 is from term 2': ({ start: before }) => member(before, B).log[0]?.term === 2,
         'B leads in term 4, the term of x = 3': ({ start: before }) =>
@@ -248,7 +248,7 @@ export const figure8: Lesson = {
     },
   ],
   takeaways: [
-    'A leader counts copies only of writes from its own term.',
+    'A leader only counts copies of writes from its own term.',
     'Once such a write is saved, so is all that comes before it in the log.',
     'This is Figure 8 of the Raft paper. Without the rule, a cluster loses saved writes, though rarely.',
   ],

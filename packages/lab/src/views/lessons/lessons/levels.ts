@@ -16,6 +16,7 @@ const read = (member: number, level: Level, ...others: readonly Level[]): Part =
   return { type: 'read', member, level, levels: [...others, level] };
 };
 
+/** The value at each replica, concatenated. `moment` is the frame's snapshot of the replicas. */
 const storedValues = ({ moment }: Frame): string => moment.versions.map(({ value }) => value).join('');
 
 /** The value that a read returns, or null if it is rejected. */
@@ -111,7 +112,7 @@ export const levels: PictureLesson<'registers'> = {
         ],
       },
       answerCues: [read(A, 'causal', 'eventual')],
-      explanation: say`With causal, you always find what you have written or read before. The client says what it knows, and ${A} waits until it knows that, too.`,
+      explanation: say`A causal read always sees what you have written or read before. The client says what it knows, and ${A} waits until it knows that, too.`,
       claims: {
         'only D has x = 3': ({ start }) => storedValues(start) === '22232',
         'an eventual read gets 2': ({ end }) => readValue(end, A, 'eventual') === '2',

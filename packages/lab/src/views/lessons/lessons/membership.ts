@@ -37,7 +37,7 @@ const TWO_LEARNERS: readonly Cue[] = [
   wait(30),
   changeMembers(C, { add: [E] }),
 ];
-/** D and E are promoted during a partition, so only C's side learns of it. */
+/** D and E are promoted during a partition, so only C's side learns of the promotion. */
 const PROMOTION: readonly Cue[] = [
   untilReplicaHas(E, 1),
   wait(40),
@@ -45,7 +45,7 @@ const PROMOTION: readonly Cue[] = [
   wait(10),
   changeMembers(C, { promote: [D, E] }),
 ];
-/** The side with the old configuration elects A. */
+/** A and B still have the old configuration, and elect A. */
 const SPLIT: readonly Cue[] = [...PROMOTION, untilElected(A), wait(25)];
 const WRITES: readonly Cue[] = [
   write(A, 2),

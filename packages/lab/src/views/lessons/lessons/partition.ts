@@ -75,7 +75,7 @@ export const partition: Lesson = {
           [
             'No, C is the leader',
             ({ end }) => leaderIds(end).length === 0,
-            'A leader that the majority cannot hear is replaced, whatever it thinks itself.',
+            'A leader that the majority cannot hear is replaced, even if it thinks it leads.',
           ],
           [
             'No, x = 1 comes first',

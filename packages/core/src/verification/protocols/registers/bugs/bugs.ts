@@ -1,10 +1,11 @@
 /**
- * Injected bugs in the leaderless registers. Each disables one rule in every member, and its name starts with that
- * rule's number in zoo/README.md. `breaks` describes the bug and `change` injects it. `needs` explains why the general
- * campaign is unlikely to find it, and names a schedule or campaign that does.
+ * Injected bugs in the leaderless registers. Each bug disables one rule in every member. The bug's name starts with the
+ * number of that rule in zoo/README.md. `breaks` describes the bug, and `change` injects it. Some bugs are unlikely to
+ * be found by the default random scenario (the "general campaign"). Their `needs` field explains why, and names a
+ * schedule or scenario that finds them.
  *
  * Terms: a tag is the timestamp that orders versions. A dot identifies one write, as in dotted version vectors.
- * Siblings are concurrent values of one key.
+ * Siblings are concurrent values of one key. A strong range is a range read at the `strong` consistency level.
  */
 
 import type { RegisterRules } from '../../../../registers/rules.ts';
@@ -88,7 +89,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
         keepsTag: false,
       },
       needs: {
-        why: 'an unknown write must be seen, overwritten and then retried',
+        why: 'a write with an unknown outcome must be seen, overwritten and then retried',
         schedule: throwingSchedule('Registers', retryAfterOverwrite),
       },
     },

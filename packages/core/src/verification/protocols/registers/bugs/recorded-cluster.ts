@@ -11,7 +11,7 @@ import { summarizeContent, summarizeState } from '../protocol.ts';
 
 type Event = Parameters<Registers['step']>[1];
 
-/** Returns a three-member cluster. If `recording` is given, it records everything after the members have joined. */
+/** Returns a three-member cluster. Once the members have joined, all events go to `recording`, if given. */
 export function newCluster(settings: ClusterSettings, recording: Recording | undefined): RegistersCluster {
   const cluster = new RegistersCluster(3, settings);
   if (recording !== undefined) cluster.tracer = new RecordingTracer(cluster, recording);
@@ -21,7 +21,7 @@ export function newCluster(settings: ClusterSettings, recording: Recording | und
 class RecordingTracer implements RegistersTracer {
   readonly #cluster: RegistersCluster;
   readonly #recording: Recording;
-  /** Pending requests by ID, which also serves as the client number. */
+  /** Pending requests by request ID. The recording also uses this ID as the client number. */
   readonly #pendingRequests = new Map<number, ClientOperation>();
   /**
    * For each member, the recorded step in which it last received a version. The member's state changes only once that

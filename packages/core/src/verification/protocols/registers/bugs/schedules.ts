@@ -1,6 +1,6 @@
 /**
- * Hand-written schedules for the registers. Each returns a description of the violation, or null. A tag is the
- * timestamp that orders versions.
+ * Hand-written schedules for the registers. Each returns a description of the violation, or null. Strong, causal and
+ * eventual are consistency levels. A tag is the timestamp that orders versions.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';
@@ -104,8 +104,8 @@ export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: R
 }
 
 /**
- * The cluster grows from three to five members, one at a time. An original member that has not learned of the changes
- * reads from a member that missed the newest write.
+ * The cluster grows from three to five members, one at a time. Member 3 does not learn of the changes, and reads from a
+ * member that missed the newest write.
  */
 export function readWithOldMembership(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
@@ -139,8 +139,8 @@ export function clockAhead(rules: Partial<RegisterRules>, recording?: Recording)
 export function tagFromTheFuture(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   const time = { physicalMs: 9_000_000_000, logical: 0 };
-  // Use the ID of a lost data directory in the tag, because member 2 would know that its current directory never wrote
-  // it.
+  // The tag carries the ID of a lost data directory. With the current ID, member 2 would know that it never issued this
+  // tag.
   const tag = { time, member: 2, incarnation: 200, boot: 1 };
   const dot = { origin: '2#200', sequence: 1 };
   const version = { key: 'x', tag, dot, dependencies: VectorClock.empty, value: utf8('future'), siblings: null };
@@ -202,8 +202,8 @@ export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording
 }
 
 /**
- * A session that has seen a write (the cause) writes a sibling (a concurrent value). A member that lacks the cause
- * receives that sibling as part of another member's version.
+ * A session sees a write (the cause) and then writes a sibling (a concurrent value). Member 3 lacks the cause, but
+ * receives the sibling as part of a version from member 2.
  */
 export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);

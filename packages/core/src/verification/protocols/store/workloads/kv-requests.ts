@@ -1,6 +1,6 @@
 /**
- * Shorthand constructors of key-value store requests and of the workload steps that send them. A step's `changes` flag
- * is true for writes.
+ * Shorthands for building key-value requests, and the workload steps that send them. A step's `changes` flag is true
+ * for writes.
  */
 import { utf8 } from '../../../../base/bytes.ts';
 import type { Compare, KvRequest, RequestOp } from '../../../../kv/index.ts';

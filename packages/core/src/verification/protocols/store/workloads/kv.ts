@@ -174,8 +174,9 @@ export const kv = {
       model: 'lock',
       begin: (choice) => {
         const last = choice.last();
-        // Each acquisition has its own value, so a release with unknown outcome never frees a later acquisition. If
-        // that release did take effect, every retry fails, so a client sometimes moves on to another lock.
+        // Each acquisition has its own value, so a release with an unknown outcome never frees a later acquisition. If
+        // such a release did take effect, every retry fails. To avoid getting stuck, the client sometimes moves on to
+        // another lock.
         if (last?.f === 'acquire' && choice.draw(4) > 0) return { f: 'release', key: last.key, value: last.value };
         const key = chooseKey(options, choice);
         // A lock stays locked if its holder never learns that the acquisition succeeded, so switch to new keys
@@ -214,8 +215,8 @@ export const kv = {
   },
 
   /**
-   * Transactions that read lists and append to them, as Elle's method requires: `txn [['append', k, v], ['r', k, null],
-   * …]`.
+   * Transactions that read lists and append to them, in the format of the Elle checker:
+   * `txn [['append', k, v], ['r', k, null], …]`.
    */
   transactions(options: { readonly keys?: number } = {}): KvWorkload {
     const { keys = 3 } = options;

@@ -16,13 +16,13 @@ import { proposeStep, readStep } from './kv-requests.ts';
 const LEASE_KEY = 'lease';
 /** The shortest TTL that the store accepts, because a run is short. */
 const TTL_SECONDS = 1;
-/** Lease IDs above 2^53, as most are in practice. */
+/** Lease IDs start above 2^53, because most real lease IDs are that large. */
 const FIRST_ID = 2n ** 62n;
 
 /**
- * Makes `share` percent of the operations use leases: `grant`, `attach` a key, `keepAlive` and `revoke`. Keys attached
- * to a lease disappear when it expires, which no checker model covers. So these operations are left out of the history,
- * and the protocol's own invariants check the leases.
+ * Turns `share` percent of the operations into lease operations: `grant`, `attach` (a key), `keepAlive` and `revoke`.
+ * No checker model covers keys that disappear with their lease, so these operations are left out of the history. The
+ * protocol's own invariants check the leases instead.
  */
 export function withLeases(workload: Workload<StoreRequest>, share = 15): Workload<StoreRequest> {
   const usage = 'withLeases(kv.registers(), 15)';

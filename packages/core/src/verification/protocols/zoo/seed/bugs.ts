@@ -1,6 +1,6 @@
 /**
- * The bugs of a naive store and a naive Raft. These are called the "seed" systems, which is unrelated to random seeds.
- * Each entry injects one bug, and the last entry of each system injects them all.
+ * The bugs of a naive store and a naive Raft, called the "seed" systems (no relation to random seeds). Each entry
+ * injects one bug, except that the last entry of each system injects them all.
  */
 import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
 import type { Scenario } from '../../../simulation/search/scenario.ts';
@@ -13,8 +13,8 @@ type Change = Partial<BugSwitches>;
 const ALL_BUGS = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as Change;
 
 /**
- * Defines the bugs of one naive system. They are marked `seed` rather than `general`, because their scenario does not
- * run the production code.
+ * Defines the bugs of one naive system. Their `caughtBy.type` is `seed` rather than `general`, because their scenario
+ * does not run the production code.
  */
 function defineSeedBugs(
   search: (change: Change) => Scenario<ParticipantTypes>,

@@ -301,7 +301,8 @@ export const stateMachineSafety: StateInvariant<RaftState> = {
 
 /**
  * Describes why a healed cluster has not settled, or returns null if it has one leader and identical logs. The log need
- * not be fully committed: a new leader appends no no-op entry (section 8), so old entries wait for the next write.
+ * not be fully committed. This Raft omits the new leader's no-op entry (section 8), so old entries commit only with the
+ * next write.
  */
 export function describeLag(states: readonly RaftState[]): string | null {
   const leaderCount = states.filter(({ role }) => role === 'leader').length;

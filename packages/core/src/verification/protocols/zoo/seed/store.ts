@@ -23,13 +23,13 @@ export type StoreMessage =
   | { readonly type: 'write'; readonly key: string; readonly record: DataRecord }
   | { readonly type: 'written'; readonly key: string; readonly record: DataRecord };
 
-/** A strong operation. It first queries the newest version, then writes. */
+/** An operation at the `strong` level. It first queries the newest version, then writes. */
 interface Operation {
   readonly id: number;
   readonly intent: ClientOperation;
   /** The quorum size. */
   readonly required: number;
-  /** The members that have answered in this phase, including this one. */
+  /** The members that have responded in the current phase, including the local member. */
   heard: number[];
   /** The newest version that was reported. */
   newest: DataRecord | null;
@@ -40,7 +40,7 @@ interface Operation {
 export interface StoreState {
   data: { [key: string]: DataRecord };
   operations: Operation[];
-  /** For each peer, the keys whose newest local version the peer has not acknowledged. */
+  /** For each peer, the keys that still need to be sent: the peer has not acknowledged their newest local version. */
   owed: { [peer: number]: string[] };
   /** The peers that this member currently considers reachable. */
   reached: number[];
@@ -258,8 +258,8 @@ export class NaiveStore implements Participant<StoreMessage> {
 }
 
 /**
- * Describes why a healed store has not converged, or returns null: all members must hold the same version of each
- * replicated key.
+ * Describes why a healed store has not converged. Returns null if all members hold the same version of each replicated
+ * key.
  */
 export function describeDivergence(states: readonly StoreState[]): string | null {
   const keys = new Set(states.flatMap(({ data }) => Object.keys(data)));

@@ -1,8 +1,11 @@
-/** The bugs of a naive store (S1 to S7) and a naive Raft (S8 and S9), with one switch for each. */
+/**
+ * One switch for each bug of the naive store (S1 to S7) and the naive Raft (S8 and S9). The IDs refer to the rules in
+ * zoo/README.md.
+ */
 export interface BugSwitches {
   /** S1: a majority is counted over the reachable members only. */
   readonly countsOnlyReachable: boolean;
-  /** S2: unreachable members are sent nothing, not even after they are reachable again. */
+  /** S2: an unreachable member misses writes, and is not sent them once it is reachable again. */
   readonly skipsSyncAfterPartition: boolean;
   /** S3: a write that reached too few members is reported as failed, and its key is deleted. */
   readonly rollsBackByDeleting: boolean;
