@@ -13,8 +13,8 @@ const rolldownOptions = { checks: { bundlerTimings: false } };
 const SEPARATE_MODULES = /worker\.ts$|[\\/]site[\\/]forward\.ts$|\.(html|css)$/;
 
 /**
- * Puts the modules that the page or a worker needs at startup into one chunk, which compresses better than one chunk
- * per set of lazy importers.
+ * Bundles the startup modules of the page or a worker into one chunk. By default they would be split by importer,
+ * and many small chunks compress worse.
  */
 const codeSplitting = {
   groups: [{ name: 'startup', test: (id: string) => !SEPARATE_MODULES.test(id), tags: ['$initial' as const] }],

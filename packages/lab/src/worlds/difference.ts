@@ -38,8 +38,8 @@ interface VisibleEvent {
 }
 
 /**
- * Returns the first difference up to `untilUs`, or null. An event that occurs in both worlds within one message latency
- * is not a difference, because a rule shifts many events by a few imperceptible milliseconds. Both recordings must
+ * Returns the first difference up to `untilUs`, or null. Two matching events count as the same if they are at most one
+ * message latency apart, because breaking a rule shifts many events by a few milliseconds. Both recordings must
  * therefore extend a little beyond `untilUs`.
  */
 export function findFirstDifference(recordings: Worlds<Recording>, untilUs: number): Difference | null {
@@ -103,7 +103,8 @@ function responseEvents({ f, key, value, end }: ClientOperation, request: number
   const result = end.type === 'ok' ? 'is saved' : 'has failed';
   const writeResult = end.type === 'info' ? 'gets no answer' : `hears that ${text} ${result}`;
   const verbPhrase = f !== 'read' ? writeResult : end.type === 'ok' ? readResult : 'gets no answer';
-  // A replica that does not answer a read immediately asks the others, and the picture should show those messages.
+  // Show a read slightly later. In the other run, the replica may query its peers first, and those messages should be
+  // visible.
   const displayAtUs = end.atUs + (f === 'read' ? Math.round(messageUs / 2) : 0);
   const wording = { actor: ['a client'], verbPhrase: [verbPhrase], absentVerbPhrase: 'still waits' };
   return [{ atUs: end.atUs, displayAtUs, matchKey: `request ${request}`, member: 0, request, ...wording }];

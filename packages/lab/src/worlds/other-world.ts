@@ -1,6 +1,6 @@
 /**
- * Runs the second of two side-by-side runs (worlds) in its own engine. That run has no playhead of its own: views show
- * it at the playhead of the page's run.
+ * Simulates the second of two side-by-side runs (worlds) in a separate engine. The second run has no playback position
+ * of its own. It follows the page's main run.
  */
 import { effect } from '@preact/signals';
 import type { Plan } from '../run/messages.ts';
@@ -12,8 +12,8 @@ let otherStore: RunStore | null = null;
 let openedKey = '';
 
 /**
- * Returns the recording of this plan, or null until the recording reaches `untilUs`; the calling component then
- * re-renders. Only one such run exists at a time, so all views must request the same plan. Errors are shown in
+ * Returns the recording of this plan, or null if it has not yet reached `untilUs`. The calling component re-renders
+ * once it has. Only one such run exists at a time, so all views must request the same plan. Errors are shown in
  * `run.notice`.
  */
 export function getOtherRecording(run: RunStore, plan: Plan, untilUs: number): Recording | null {

@@ -10,7 +10,7 @@ import type { Difference, Worlds } from './difference.ts';
 import './worlds.css';
 
 export interface TwoWorldsProps {
-  /** The same moment of both runs, or null until both are known. */
+  /** Snapshots of both runs at the same time, or null until both are available. */
   readonly scenes: Worlds<Scene> | null;
   readonly difference: Difference | null;
   /** What the replicas of each world do, in a few words. */
@@ -58,8 +58,8 @@ function preventLineBreaks(part: SentenceParts[number]): SentenceParts[number] {
 }
 
 /**
- * Hides a lost message's label. In a small ring, the labels of all the messages dropped at the partition would cover
- * the replicas.
+ * Hides a lost message's label. The diagrams are small, so the labels that pile up at a partition would cover the
+ * replicas.
  */
 function hideLostLabel(flight: SceneFlight): SceneFlight {
   return flight.isLost ? { ...flight, label: '' } : flight;

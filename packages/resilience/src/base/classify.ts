@@ -9,7 +9,7 @@ import { classifyServiceError, getErrorStatus, statusOf } from './service-error.
 interface ClassTraits {
   /** Whether `retry` retries outcomes of this class by default. */
   readonly retry: boolean;
-  /** Whether the work may have been executed, so that only idempotent work is retried. */
+  /** Whether the work may have been executed. If so, only idempotent work is retried. */
   readonly ambiguous: boolean;
   /** What the outcome says about the target's health. `nothing` means no evidence either way. */
   readonly targetHealth: 'works' | 'fails' | 'nothing';
@@ -53,7 +53,7 @@ const TRAITS = {
 
 export type OutcomeClass = keyof typeof TRAITS;
 
-/** Bounds the walk through an error's causes, well above what any library produces. */
+/** The maximum number of nested causes to inspect. It is well above what any library produces. */
 const MAX_CAUSES = 30;
 
 const BUG_NAMES = new Set([
@@ -74,7 +74,9 @@ export function getTraits(outcomeClass: OutcomeClass): ClassTraits {
   return TRAITS[outcomeClass];
 }
 
-/** Classifies an error. Clients wrap errors, so an inconclusive one is classified by its causes. */
+/**
+ * Classifies an error. Client libraries often wrap errors, so the causes decide if the error itself is inconclusive.
+ */
 function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_CAUSES) return 'failed';
   seen.add(error);
@@ -141,8 +143,8 @@ const POLICY_CLASSES: ReadonlyMap<string, OutcomeClass> = new Map<ResilienceCode
 const AMBIGUOUS_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
 
 /**
- * A 503 response that is returned (not thrown) counts as `refused`, because a caller who opts into retrying returned
- * responses knows whether the request is safe to retry.
+ * Classifies an HTTP status. A 503 response counts as `refused` if it is returned rather than thrown. Retrying returned
+ * responses is opt-in, so the caller knows whether the request is safe to retry.
  */
 function classifyStatus(status: number | undefined, defaultClass: OutcomeClass): OutcomeClass {
   if (status === undefined || status < 400) return defaultClass;
@@ -161,9 +163,9 @@ const TRANSIENT_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
 ]);
 
 /**
- * Whether a retry may fix the failure: refused or broken connections, timeouts, unreadable responses, and the statuses
- * 408, 425, 429, 500, 502, 503, 504, 520 and 524, in an error or a returned response. An unclassified error is not
- * transient.
+ * Whether a retry may fix the failure. This is true for refused or broken connections, timeouts and unreadable
+ * responses. It is also true for an error or response with status 408, 425, 429, 500, 502, 503, 504, 520 or 524. An
+ * unclassified error is not transient.
  */
 export function isTransient(outcome: Outcome<unknown>): boolean {
   checkOutcome(outcome, 'isTransient');
@@ -171,9 +173,9 @@ export function isTransient(outcome: Outcome<unknown>): boolean {
 }
 
 /**
- * Whether the outcome counts against the target's health. Aborts, client errors (4xx, or a violated database
- * constraint), transaction conflicts, programming errors and rejections by local policies do not. Returned responses
- * count by their status.
+ * Whether the outcome counts against the target's health. The following do not count: aborts, client errors (4xx, or a
+ * violated database constraint), transaction conflicts, programming errors, and rejections by local policies. A
+ * returned response is judged by its status.
  */
 export function isTargetFailure(outcome: Outcome<unknown>): boolean {
   checkOutcome(outcome, 'isTargetFailure');
@@ -186,8 +188,8 @@ export type Verdict = 'success' | 'failure' | 'ignored';
 const VERDICTS = { works: 'success', fails: 'failure', nothing: 'ignored' } as const;
 
 /**
- * Returns the verdict for the pipeline stage at this depth. The predicate `isFailure` selects the failures. By default,
- * they are the errors for which `isTargetFailure` holds.
+ * Returns the verdict for the pipeline stage at `depth`. `isFailure` decides which outcomes are failures. Without it,
+ * an error is a failure if `isTargetFailure` returns true.
  */
 export function getVerdict(call: Call, depth: number, isFailure: OutcomePredicate | undefined): Verdict {
   if (!call.ok && call.isCancelledFromOutside(depth)) {

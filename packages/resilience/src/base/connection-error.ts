@@ -1,6 +1,6 @@
 /** Recognises how client libraries report a refused or lost connection, and an unreadable response. */
 
-/** Codes that prove that the request was never sent. */
+/** These codes prove that the request was never sent. */
 const NOT_SENT_CODES = new Set([
   'ECONNREFUSED',
   'ENOTFOUND',
@@ -14,7 +14,7 @@ const NOT_SENT_CODES = new Set([
   'FailedToOpenSocket',
 ]);
 
-/** Codes of a connection that broke after the request may have been executed. */
+/** These codes mean that the connection broke, possibly after the request was executed. */
 const CONNECTION_LOST_CODES = new Set([
   'ECONNRESET',
   'ECONNABORTED',
@@ -63,8 +63,8 @@ const CONNECTION_LOST_NAMES = new Set([
 ]);
 
 /**
- * Messages that prove that the request was never sent, from sources that set no error code (system calls, pg-pool,
- * Deno, Safari). Only exact phrases match, because a wrapper's generic "could not connect" proves nothing.
+ * These messages prove that the request was never sent. They come from sources that set no error code (system calls,
+ * pg-pool, Deno, Safari). Only exact phrases match, because a wrapper's generic "could not connect" proves nothing.
  */
 const NOT_SENT_TEXT = new RegExp(
   [
@@ -80,7 +80,7 @@ const NOT_SENT_TEXT = new RegExp(
   ].join('|'),
 );
 
-/** Messages with which the runtimes' `fetch` reports a missing or truncated response, mostly in a TypeError. */
+/** The messages that `fetch` uses in each runtime for a missing or truncated response. Most arrive in a TypeError. */
 const FETCH_FAILED = new RegExp(
   `^(${[
     'fetch failed', // Node
@@ -114,7 +114,7 @@ const CONNECTION_LOST_TEXT = new RegExp(
   'i',
 );
 
-/** Messages of JSON parsers for an HTML page or a truncated response. The second is Safari's `response.json()`. */
+/** Matches JSON parse errors, as caused by an HTML page or a truncated response. The second pattern is Safari's. */
 const BAD_JSON = /JSON|^The string did not match the expected pattern/;
 
 /** Returns `refused` if the request was never sent, and `unknown` if it may have been executed. */
@@ -130,8 +130,8 @@ export function classifyConnectionError(name: unknown, code: unknown, text: stri
 }
 
 /**
- * Whether the message describes a lost connection. A programming error may mention a connection by coincidence, so if
- * `isBug` is set, only the known `fetch` messages match.
+ * Whether the message describes a lost connection. Set `isBug` if the error's type suggests a programming error. Such a
+ * message may mention a connection by coincidence, so only the known `fetch` messages then match.
  */
 export function mentionsLostConnection(text: string, isBug: boolean): boolean {
   return FETCH_FAILED.test(text) || (!isBug && CONNECTION_LOST_TEXT.test(text));
@@ -142,7 +142,7 @@ const INVALID_REQUEST_CODE = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LE
 const INVALID_REQUEST_TEXT =
   /^(unknown scheme|bad port|unexpected redirect|not implemented|about scheme|invalid method)/;
 
-/** Whether the cause of a failed `fetch` lies in its arguments, so that a retry would fail in the same way. */
+/** Whether `fetch` failed because of invalid arguments. A retry would then fail in the same way. */
 export function isInvalidRequest(cause: unknown): boolean {
   const { code, message } = (cause ?? {}) as { readonly code?: unknown; readonly message?: unknown };
   return INVALID_REQUEST_CODE.test(String(code)) || INVALID_REQUEST_TEXT.test(String(message));

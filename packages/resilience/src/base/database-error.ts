@@ -48,8 +48,9 @@ const SQLSTATE_OUTCOMES: ReadonlyMap<string, OutcomeClass> = new Map([
 ]);
 
 /**
- * SQLSTATE classes that the caller causes: unsupported features, bad data, violated constraints, rejected logins,
- * missing databases and schemas, syntax and permissions, exceeded statement limits, and errors raised by a procedure.
+ * SQLSTATE classes for which the caller is at fault: unsupported features, bad data, violated constraints, rejected
+ * logins, missing databases and schemas, syntax and permission errors, exceeded statement limits, and errors raised by
+ * a procedure.
  */
 const CLIENT_CLASSES = new Set(['0A', '21', '22', '23', '28', '3D', '3F', '42', '44', '45', '54', 'P0']);
 
@@ -112,7 +113,10 @@ const ORACLE_OUTCOMES: readonly (readonly [RegExp, OutcomeClass])[] = [
   [/^ORA-(00001|009\d\d|01031|014\d\d|017\d\d|018[2-8]\d|0229\d|06502|12899|20\d{3})$/, 'client'],
 ];
 
-/** SQLite's result codes, from 0. Extended codes begin with these names, or have these numbers in their low byte. */
+/**
+ * The names of SQLite's primary result codes, indexed by code. An extended code has the primary name as its prefix, and
+ * the primary code in its low byte.
+ */
 const SQLITE_NAMES = [
   ...['OK', 'ERROR', 'INTERNAL', 'PERM', 'ABORT', 'BUSY', 'LOCKED', 'NOMEM', 'READONLY', 'INTERRUPT', 'IOERR'],
   ...['CORRUPT', 'NOTFOUND', 'FULL', 'CANTOPEN', 'PROTOCOL', 'EMPTY', 'SCHEMA', 'TOOBIG', 'CONSTRAINT', 'MISMATCH'],

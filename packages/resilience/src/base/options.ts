@@ -66,8 +66,8 @@ type WithDefaults<Options, Defaults> = Omit<Options, KeysWithDefault<Defaults>> 
 
 /**
  * Returns a copy of the options with defaults applied, so that later changes to the caller's object have no effect.
- * Throws MISCONFIGURED for a non-object and for unknown options, which types do not catch in JavaScript or
- * configuration files.
+ * Throws MISCONFIGURED for a non-object or an unknown option. The runtime check is needed because options may come from
+ * plain JavaScript or a configuration file.
  */
 export function withDefaults<Options extends object, Defaults extends DefaultsOf<Options>>(
   policy: string,
@@ -104,7 +104,7 @@ export function withDefaults<Options extends object, Defaults extends DefaultsOf
   return Object.fromEntries(entries) as WithDefaults<Options, Defaults>;
 }
 
-/** Deprecated option names of released versions, and the names that replace them. */
+/** Maps deprecated option names to their replacements. */
 const ALIASES = { least: 'min', most: 'max' } as const;
 
 /** Returns the options with deprecated names replaced. Throws MISCONFIGURED if both names of an option are given. */

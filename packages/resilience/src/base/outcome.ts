@@ -14,10 +14,7 @@ export interface Success<T> {
   readonly value: T;
   /** Set when a fallback or a stale cache supplied the value. */
   readonly degraded?: Degradation;
-  /**
-   * Set when `retry` or `hedge` classified the value as a failure, and returns it because no further attempt is
-   * allowed.
-   */
+  /** Set when `retry` or `hedge` considers the value a failure but may make no further attempt, and so returns it. */
   readonly gaveUp?: GiveUpReason;
 }
 
@@ -26,7 +23,9 @@ export interface Failure {
   readonly error: unknown;
 }
 
-/** Whether a policy acts on an outcome: retries it, counts it as a failure, replaces it. */
+/**
+ * Decides whether a policy acts on an outcome, for example by retrying it, counting it as a failure, or replacing it.
+ */
 export type OutcomePredicate = (outcome: Outcome<unknown>) => boolean;
 
 /** Why a policy rejected or ended a call. */
@@ -95,8 +94,8 @@ export function isResilienceError(error: unknown): error is ResilienceError {
 }
 
 /**
- * Creates the error for a rejected call. An error that `tryRun` returns rather than throws gets no stack trace, because
- * capturing the trace is 90% of an error's cost.
+ * Creates the error for a rejected call. If `willThrow` is false, as in `tryRun`, the error gets no stack trace.
+ * Capturing the trace accounts for 90% of an error's cost.
  */
 export function createRejection<Code extends ResilienceCode>(
   code: Code,

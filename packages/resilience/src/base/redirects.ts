@@ -1,7 +1,8 @@
 /**
- * Detects redirects. HTTP clients follow redirects, so "connection refused" or a 429 may come from the second request,
- * after a POST was executed. The error does not show this, but Node's diagnostics channels for undici and `node:http`
- * do. The channels do not identify the caller, so one redirect makes every attempt in flight ambiguous.
+ * Detects redirects. HTTP clients follow redirects automatically. A refused connection or a 429 may therefore come from
+ * the follow-up request, after the original POST was executed. The error does not reveal the redirect, but Node's
+ * diagnostics channels for undici and `node:http` do. The channels do not identify the caller, so one redirect makes
+ * every attempt in flight ambiguous.
  */
 import { type Context, lastAttemptSerial } from '../pipeline/context.ts';
 import type { Outcome } from './outcome.ts';
@@ -20,7 +21,7 @@ const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
 /** Node's diagnostics channels: undefined before the first use, and null on platforms without them. */
 let channels: DiagnosticsChannels | null | undefined;
-/** The serial number of the newest attempt when the last redirect of an unsafe request (such as a POST) was seen. */
+/** The value of `lastAttemptSerial()` the last time an unsafe request, such as a POST, was redirected. */
 let redirectedAtSerial = -1;
 
 /**
@@ -41,8 +42,8 @@ function onResponse({ request, response }: Exchange): void {
 }
 
 /**
- * Whether the attempt may have sent a request with an unsafe method that was redirected. The first server may have
- * executed such a request.
+ * Whether an unsafe request (such as a POST) may have been redirected during this attempt. If so, the first server may
+ * have executed it.
  */
 export function mayHaveBeenRedirected(attempt: Context, outcome: Outcome<unknown>): boolean {
   if (channels !== null) return redirectedAtSerial >= attempt.serial;

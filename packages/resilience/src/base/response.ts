@@ -3,7 +3,7 @@ import { systemRuntime } from '../runtime/system.ts';
 import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome } from './outcome.ts';
 
-/** Helpers for HTTP responses: sharing one among callers, discarding one unread, and reading Retry-After. */
+/** Helpers that share an HTTP response among callers, discard an unread response, and parse Retry-After. */
 
 /**
  * Returns the status if the value is an HTTP response with 5xx, 408, 425 or 429. Only a fetch `Response`, an undici
@@ -96,9 +96,10 @@ function getProperty(subject: unknown, name: string): unknown {
 // ── Retry-After ────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Returns the requested retry delay in ms: a policy error's `retryAfterMs`, or the Retry-After header of a response
- * that was returned or attached to the error (RFC 9110, 10.2.3). A date is compared with the response's Date header,
- * which is immune to clock skew. Without that header, which browsers hide from scripts, the platform's clock is used.
+ * Returns the requested retry delay in ms. It comes from a policy error's `retryAfterMs`, or from a response's
+ * Retry-After header (RFC 9110, 10.2.3). The response may be the returned value, or attached to the error.
+ * If Retry-After is a date, the delay is measured from the response's Date header to avoid clock skew. Browsers hide
+ * the Date header from scripts, so the platform's clock is the fallback.
  */
 export function retryAfterOf(
   outcome: Outcome<unknown>,

@@ -92,7 +92,7 @@ function retriesToAttempts(retries: unknown): unknown {
   return typeof retries === 'number' ? retries + 1 : undefined;
 }
 
-/** ky does not report a count, but its options say which statuses it retries. */
+/** Infers the number of attempts from ky's retry options, because ky does not report a count. */
 function kyAttempts({ retry, method }: Fields, response: unknown): unknown {
   const { limit, methods, statusCodes } = asFields(retry);
   const listIncludes = (list: unknown, value: unknown): boolean => Array.isArray(list) && list.includes(value);
@@ -140,7 +140,7 @@ const AWS_THROTTLED =
   /Throttl|^TooManyRequests|^RequestLimitExceeded|^SlowDown$|^(Bandwidth|ProvisionedThroughput)\w*Exceeded/;
 const AWS_CONFLICT = /^(TransactionConflict|TransactionInProgress|ConcurrentModification)/;
 
-/** AWS reports throttling and lost races as a 400. */
+/** Classifies AWS SDK errors by name, because AWS uses status 400 even for throttling and conflicts. */
 function classifyAws(error: object): OutcomeClass | undefined {
   if (!('$metadata' in error)) return undefined;
   const { name, $fault, $retryable, $metadata, CancellationReasons: reasons } = error as Fields;

@@ -6,7 +6,7 @@ import type { Window } from './window.ts';
 /**
  * A breaker's state machine:
  *
- *            tripped                          openFor is over, a call comes
+ *            tripped                          first call after openFor
  *   closed ───────────► open ──────────────────────────────────► half-open
  *      ▲                  ▲                                          │  │
  *      │                  └──────── too many probes failed ──────────┘  │
@@ -26,8 +26,8 @@ export interface BreakerRules {
   /** Opens when this fraction of the window's calls fails. A value above 1 disables this rule. */
   readonly failureRate: number;
   /**
-   * Minimum number of calls in the window before the rates apply. While the window holds fewer, `minimumCalls`
-   * consecutive failed or slow calls open the breaker.
+   * The rate thresholds apply once the window holds at least this many calls. Until then, the breaker opens after this
+   * many consecutive failed or slow calls.
    */
   readonly minimumCalls: number;
   /** A call that takes at least this long counts as slow. Infinity disables slow-call detection. */
@@ -61,14 +61,17 @@ export interface BreakerChange {
     | 'reset';
 }
 
-/** A breaker's state as plain data with relative times, for another process or a restart. */
+/** A breaker's state as plain data. Times are relative, so it can be restored in another process or after a restart. */
 export interface BreakerSnapshot {
   readonly version: 1;
   readonly state: BreakerState;
   /** How many times the breaker has opened since it was last closed. */
   readonly openings: number;
   readonly remainingMs: number;
-  /** While closed, the consecutive failures. Otherwise the failures that opened the breaker, plus the failed probes. */
+  /**
+   * While the breaker is closed, the number of consecutive failures. Otherwise the number of failures that opened it,
+   * plus the failed probes.
+   */
   readonly consecutive: number;
 }
 
@@ -103,7 +106,7 @@ export class BreakerCore {
   readonly #random: () => number;
   readonly #onChange: (change: BreakerChange) => void;
   #state: BreakerState = 'closed';
-  /** The counter from which epochs and probe permits are numbered. */
+  /** The counter that numbers both epochs and probe permits. */
   #serial = 0;
   #epoch = 0;
   #consecutiveFailures = 0;
@@ -206,7 +209,10 @@ export class BreakerCore {
     }
   }
 
-  /** Opens for at least `forMs` because of other processes' votes. */
+  /**
+   * Opens the breaker for at least `forMs`. A shared breaker calls this when enough processes report the target as
+   * failing.
+   */
   openFor(now: number, forMs: number): void {
     if (this.rules.mode === 'forced-closed') return;
     const wasOpen = this.#state === 'open';

@@ -53,9 +53,8 @@ interface AnyBreakerOptions extends PolicyOptions {
   /** Computes the rates over the last N calls, instead of over a time window. */
   readonly calls?: number;
   /**
-   * Minimum number of calls in the window before the rates apply. While the window holds fewer, `minimumCalls`
-   * consecutive failed (or slow) calls open the breaker, however far apart they are. Default: 10, or `calls` if that is
-   * less.
+   * The rate thresholds apply once the window holds at least this many calls. Until then, the breaker opens after this
+   * many consecutive failed (or slow) calls, however far apart they are. Default: `min(10, calls)`.
    */
   readonly minimumCalls?: number;
   /**
@@ -76,8 +75,8 @@ interface AnyBreakerOptions extends PolicyOptions {
    */
   readonly probeFor?: Duration;
   /**
-   * Selects the outcomes that count as failures. Default: errors for which `isTargetFailure` holds; returned values
-   * never count.
+   * Selects the outcomes that count as failures. By default, an error counts if `isTargetFailure` returns true, and a
+   * returned value never counts.
    */
   readonly on?: OutcomePredicate;
   /** `metrics-only` tracks its state but rejects no call; `forced-closed` never opens. Default: enforcing. */
@@ -131,7 +130,8 @@ export interface BreakerInspection extends Readonly<Record<string, unknown>> {
    */
   readonly failures: number;
   /**
-   * The number of consecutive failures, or the failure rate, that opens the breaker. Null if only slow calls open it.
+   * The threshold at which the breaker opens: a number of consecutive failures, or a failure rate. Null if only slow
+   * calls open it.
    */
   readonly threshold: number | null;
   readonly lastFailure: { readonly error: unknown; readonly agoMs: number } | null;
@@ -159,7 +159,9 @@ export class Breaker extends Policy {
     if (onStateChange !== undefined) this.#listeners.subscribe(onStateChange);
   }
 
-  /** Rejects every call with ISOLATED, in every pipeline, until every hold has been released. */
+  /**
+   * Rejects every call with ISOLATED, in every pipeline, until all handles returned by `isolate()` have been released.
+   */
   isolate(): ReleaseHandle {
     this.#isolationCount++;
     this.core.setIsolated(true);
@@ -229,7 +231,7 @@ export class Breaker extends Policy {
   /** @internal */
   reject(call: Call, now: number): EnterResult {
     if (this.core.isolated)
-      return call.reject('ISOLATED', `"${this.name}" is isolated. Release the hold that isolate() returned.`);
+      return call.reject('ISOLATED', `"${this.name}" is isolated. Release the handle that isolate() returned.`);
     const retryAfterMs = this.core.retryAfterMs(now);
     return call.reject('CIRCUIT_OPEN', this.#openMessage, retryAfterMs);
   }

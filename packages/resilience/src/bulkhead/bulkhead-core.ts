@@ -14,7 +14,10 @@ export type BulkheadDecision = 'admitted' | 'queued' | 'refused';
 
 /** A semaphore with a bounded queue, ordered by priority and then by arrival. */
 export class BulkheadCore {
-  /** Holds the count of running calls and the limit. */
+  /**
+   * Holds the limit and the count of running calls. While calls are queued, its `heedsSuccess` flag is set, so that a
+   * finishing call admits the next one.
+   */
   readonly fastPath = new FastPath();
   /** @deprecated Use `fastPath`. */
   readonly turnstile = this.fastPath;
@@ -79,7 +82,7 @@ export class BulkheadCore {
     this.admitQueued();
   }
 
-  /** Changes the limit. Calls already in flight above a lowered limit run to completion. */
+  /** Changes the limit. Lowering it does not interrupt calls that are already in flight. */
   setLimit(limit: number): void {
     this.fastPath.limit = limit;
     this.admitQueued();

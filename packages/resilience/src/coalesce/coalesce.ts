@@ -22,7 +22,10 @@ export class Coalesce extends Policy<never, 'key'> {
     super('coalesce', withDefaults('coalesce', options, {}));
   }
 
-  /** @internal Creates this policy's part of a pipeline: a branch, which runs the inner policies itself. */
+  /**
+   * @internal Creates this policy's pipeline part. It is a `Branch`, which means that it runs the inner policies
+   * itself.
+   */
   override createPart(): PipelinePart {
     const branch: Branch = { execute: (inner, work, call, context) => this.#execute(inner, work, call, context) };
     return { type: 'branch', branch };
@@ -45,7 +48,7 @@ export class Coalesce extends Policy<never, 'key'> {
     // The abort listener outlives the call, because a caller may also abort while it reads the response body.
     const { signal } = context;
     const listener = { handleEvent: () => this.#detachCaller(key, flight, signal.reason) };
-    // The work has begun, and may have aborted the caller's signal itself.
+    // Check `aborted` again: the work has already started, and may itself have aborted the caller's signal.
     if (signal.aborted) listener.handleEvent();
     else signal.addEventListener('abort', listener);
     const copyOutcome = await flight.outcomeFactory;
@@ -78,12 +81,18 @@ export class Coalesce extends Policy<never, 'key'> {
   }
 }
 
-/** Deduplicates concurrent calls with the same key into one. That call is aborted once all its callers have aborted. */
+/**
+ * Merges concurrent calls that have the same key into one shared call. The shared call is aborted only when all its
+ * callers have aborted.
+ */
 export function coalesce(options?: PolicyOptions): Coalesce {
   return new Coalesce(options);
 }
 
-/** Returns a function that gives each caller the outcome, with its own copy of a response. */
+/**
+ * Returns a function that gives each caller the outcome. If the value is an HTTP response, each caller gets its own
+ * copy.
+ */
 async function shareOutcome(callerCount: number, outcome: Outcome<unknown>): Promise<() => Outcome<unknown>> {
   if (callerCount < 2 || !outcome.ok || !isUnreadResponse(outcome.value)) return () => outcome;
   try {

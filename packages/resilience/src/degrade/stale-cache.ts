@@ -12,8 +12,9 @@ export interface StaleCacheOptions extends PolicyOptions {
   /** Maximum number of cached results. The least recently stored is evicted first. Default: 1,000. */
   readonly maxEntries?: number;
   /**
-   * Selects the failed outcomes, which are not cached and are replaced by the last good result. Returned values with a
-   * status of 400 or above are never cached. Default: all errors except programming errors, client errors and aborts.
+   * Selects the outcomes that count as failures. A failure is not cached, and the caller gets the last good result
+   * instead. Default: all errors except programming errors, client errors and aborts. Regardless of this option, a
+   * response with a status of 400 or above is never cached.
    */
   readonly on?: OutcomePredicate;
 }
@@ -61,7 +62,7 @@ export class StaleCache extends Policy<never, 'key'> {
       this.#store(key, { read: () => value, storedMs });
       return;
     }
-    // The caller reads the original. A response whose body fails midway is not cached.
+    // Buffer a clone, because the caller reads the original. If reading the body fails, nothing is cached.
     bufferResponse(value.clone()).then(
       (read) => this.#store(key, { read, storedMs }),
       () => {},
@@ -74,7 +75,7 @@ export class StaleCache extends Policy<never, 'key'> {
   }
 
   #store(key: string, entry: Entry): void {
-    // An older response's body may finish after a newer one's.
+    // Keep the newer entry: an older response may finish downloading after a newer one.
     if ((this.#entries.get(key)?.storedMs ?? -Infinity) > entry.storedMs) return;
     this.#entries.delete(key);
     this.#entries.set(key, entry);

@@ -2,7 +2,7 @@ import { areNonNegative, checkUsage } from '../base/options.ts';
 import { backoffMs, JITTER_MODES, type Jitter } from '../retry/retry-core.ts';
 import { VirtualPlatform } from '../testing/virtual-platform.ts';
 
-/** `tenth` adds up to 10% to the exponential delay, as many tutorials do. */
+/** A jitter mode. The extra mode `tenth` adds up to 10% to the exponential delay, as many tutorials do. */
 export type ContentionJitter = Jitter | 'tenth';
 
 export interface ContentionResult {

@@ -28,13 +28,13 @@ export interface HedgeOptions extends PolicyOptions {
   /** Maximum number of hedged attempts per call. Default: 1. */
   readonly maxHedges?: number;
   /**
-   * The budget for hedged attempts, or null for no limit. `retriesPerSecond` has no effect here, because a slow call
-   * still completes without a hedge. Default: a tenth of the calls.
+   * The budget for hedged attempts, or null for no limit. The budget's `retriesPerSecond` has no effect here, because a
+   * slow call still completes without a hedge. By default, up to 10% of calls are hedged.
    */
   readonly budget?: RetryBudget | null;
   /**
-   * Selects the outcomes that count as a failed attempt, after which another running attempt may still win. Default:
-   * all errors; returned values never count.
+   * Selects the outcomes that count as a failed attempt. If one attempt fails, another attempt in flight may still win.
+   * By default, every error counts, and a returned value never counts.
    */
   readonly on?: OutcomePredicate;
 }
@@ -82,7 +82,10 @@ export class Hedge extends Policy {
     this.#isFailure = checkSyncCallback(on, 'on') ?? isError;
   }
 
-  /** @internal Creates this policy's branch of a pipeline. */
+  /**
+   * @internal Creates this policy's pipeline part. It is a `Branch`, which means that it runs the inner policies
+   * itself.
+   */
   override createPart(): PipelinePart {
     const branch: Branch = {
       execute: (inner, work, call, context) => {
@@ -168,7 +171,9 @@ class HedgeRace {
     });
   }
 
-  /** Handles the caller's abort, which may also arrive later, while the caller reads the winner's response. */
+  /**
+   * Handles the caller's abort. The abort may also arrive after the race, while the caller reads the winner's response.
+   */
   handleEvent(): void {
     this.#cancel(this.#controllers, this.#context.signal.reason);
   }

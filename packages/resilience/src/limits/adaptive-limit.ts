@@ -35,8 +35,8 @@ export interface AdaptiveLimitOptions extends PolicyOptions {
   /** Maximum time that a call waits for a slot. Default: no limit. */
   readonly queueFor?: Duration;
   /**
-   * Selects the outcomes that count as dropped, which lowers the limit. Default: errors for which `isTransient` holds;
-   * returned values never count.
+   * Selects the outcomes that count as dropped calls. Each drop lowers the limit. By default, an error counts if
+   * `isTransient` returns true, and a returned value never counts.
    */
   readonly on?: OutcomePredicate;
 }
@@ -94,7 +94,10 @@ function resolveBounds(options: Pick<AdaptiveLimitOptions, 'initial' | 'max'> & 
   throw misconfigured(`An adaptive limit needs min <= initial <= max, but they are ${min}, ${initial} and ${max}.`);
 }
 
-/** Recorded when a call gets its slot, because time in the local queue says nothing about the target. */
+/**
+ * The start of a latency sample. It is taken when the call gets its slot, because time in the local queue says nothing
+ * about the target.
+ */
 interface SlotTiming {
   readonly running: number;
   readonly startedMs: number;

@@ -35,9 +35,9 @@ function checkBounds(options: LimitBounds | DeprecatedLimitBounds, className: st
 }
 
 /**
- * Additive increase, multiplicative decrease (Chiu and Jain, 1989). The limit grows by its square root per round of
- * calls, and shrinks by 10% per dropped call. That decrease is capped at the increase from ten successes; otherwise a
- * 1% error rate would keep a large limit far too low.
+ * Additive increase, multiplicative decrease (Chiu and Jain, 1989). Each success adds `step = 1 / sqrt(limit)` to the
+ * limit. Each dropped call subtracts `min(limit / 10, 10 * step)`. Without the cap of ten steps, a 1% error rate would
+ * keep a large limit far too low.
  */
 export class AimdLimit implements LimitAlgorithm {
   readonly #bounds: LimitBounds;
@@ -64,28 +64,27 @@ export class AimdLimit implements LimitAlgorithm {
 const TOLERANCE = 1.5;
 /** The weight of a new estimate in the moving average. */
 const SMOOTHING = 0.5;
-/** Minimum number of calls in a baseline (no-load latency) measurement. */
+/** Minimum number of calls needed to measure the baseline, which is the latency without load. */
 const BASELINE_CALLS = 20;
 /**
- * Minimum number of rounds in a baseline measurement. Short calls finish first, so a single round would underestimate
- * the latency.
+ * Minimum number of rounds in a baseline measurement. A round is `limit` calls. Short calls finish first, so a single
+ * round would underestimate the latency.
  */
 const BASELINE_ROUNDS = 3;
 /** The number of rounds between baseline measurements. */
 const ROUNDS_PER_BASELINE = 25;
 /**
- * The first baseline is replaced sooner, because it was measured at the initial limit, which may have overloaded the
- * target.
+ * The number of rounds before the first baseline is replaced. It is low because the initial limit may have overloaded
+ * the target and skewed that measurement.
  */
 const ROUNDS_FOR_FIRST_BASELINE = 5;
 
 /**
- * Adapts the limit to the ratio of baseline (no-load) latency to current latency, because a target's queue shows up as
- * latency before anything fails. A round is `limit` calls. Headroom of sqrt(limit) lets it probe upwards, as in
+ * Scales the limit by `baseline latency / current latency` once per round of `limit` calls. Queueing at the target
+ * shows up as latency before anything fails. Adding `sqrt(limit)` of headroom lets the limit probe upwards, as in
  * Netflix's concurrency-limits.
- *
- * A long-term average would drift up with the load, so the limit periodically drops to a quarter for a few calls to
- * measure the baseline again, as in Envoy's adaptive concurrency.
+ * The baseline is the latency without load. A long-term average would drift up with the load, so the baseline is
+ * remeasured periodically, as in Envoy's adaptive concurrency. During a measurement, the limit drops to a quarter.
  */
 export class GradientLimit implements LimitAlgorithm {
   readonly #bounds: LimitBounds;

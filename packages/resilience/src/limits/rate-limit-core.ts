@@ -60,7 +60,7 @@ export class RateLimitCore {
   }
 }
 
-/** Minimum number of expired entries before the list is compacted, which copies it. */
+/** Compacting the list copies it, so wait until at least this many entries have expired. */
 const COMPACTION_THRESHOLD = 1_000;
 
 /** A sliding-window log: admits at most `permits` calls in any interval of `perMs`. */
@@ -101,7 +101,10 @@ export class WindowLimitCore extends RateLimitCore {
     return Math.max(0, this.permits - (this.#startTimes.length - this.#firstLiveIndex));
   }
 
-  /** Inserts in order: after a waiting call was cancelled, a new call may start before others that wait. */
+  /**
+   * Inserts a start time in sorted order. Appending is not enough: a cancellation can let a new call start before calls
+   * that are already waiting.
+   */
   #insert(startMs: number): void {
     let index = this.#startTimes.length;
     while (index > this.#firstLiveIndex && (this.#startTimes[index - 1] ?? 0) > startMs) index--;

@@ -7,13 +7,13 @@ import { ADMITTED, type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage 
 import { ThrottleCore } from './throttle-core.ts';
 
 export interface ThrottleOptions extends PolicyOptions {
-  /** How many requests to send for each one that an overloaded target accepts. Default: 2. */
+  /** The ratio of sent to accepted requests above which throttling starts. Default: 2. */
   readonly ratio?: number;
   /** The length of the sliding window over which calls are counted. Default: 30s. */
   readonly window?: Duration;
   /**
-   * Selects the outcomes that count as rejected by the target. Default: errors for which `isTargetFailure` holds;
-   * returned values never count.
+   * Selects the outcomes that count as rejected by the target. By default, an error counts if `isTargetFailure` returns
+   * true, and a returned value never counts.
    */
   readonly on?: OutcomePredicate;
 }

@@ -28,14 +28,14 @@ export interface RunOptions {
   readonly priority?: number | undefined;
   /** The cache key for `coalesce` and `staleCache`. */
   readonly key?: string | undefined;
-  /**
-   * The context of the enclosing call, from which this call inherits the signal, the deadline, and whether it is a
-   * retry.
-   */
+  /** The context of the enclosing call. This call inherits its signal, its deadline and its retry flag. */
   readonly parent?: Context | undefined;
 }
 
-/** The extra options that a branch (such as `hedge`) passes to the policies inside it. */
+/**
+ * The extra options that a branch passes to its inner policies. A branch is a policy, such as `hedge`, that runs those
+ * policies itself.
+ */
 export interface CallOptions extends RunOptions {
   /** The number of the first attempt, as reported to the work. */
   readonly attempt?: number;
@@ -49,14 +49,14 @@ const NO_SIGNALS: readonly AbortSignal[] = [];
 
 /** No stage has cancelled the call. */
 const NOT_CANCELLED = Number.MAX_SAFE_INTEGER;
-/** The depth of a cancellation by the caller, who is outside every stage. */
+/** The `#cancelDepth` value for a cancellation by the caller, who is outside every stage. */
 const BY_CALLER = -1;
 
 /**
- * The state of one call as it passes through the stages. A stage's depth is its position, counted from the outermost
- * stage. A cancellation records the depth of the stage that caused it: that stage turns the cancellation into an
- * outcome, and deeper stages cannot override it. `Frame` runs the stages, and awaits at most one promise per call at a
- * time.
+ * The state of one call as it passes through a pipeline's stages. A `Frame` ("the frame" below) runs the stages, and
+ * awaits at most one promise per call at a time.
+ * A stage's depth is its position, counted from the outermost stage. When a stage cancels the call, its depth is
+ * recorded. That stage later turns the cancellation into an outcome, and deeper stages cannot override it.
  */
 export class Call {
   readonly runtime: Runtime;
@@ -181,7 +181,7 @@ export class Call {
     return REJECTED;
   }
 
-  /** Counts a rejection and creates its error, whose cause is the error of this call's previous attempt. */
+  /** Counts a rejection and creates its error. The error's `cause` is the failure of this call's previous attempt. */
   createRejection(code: ResilienceCode, message: string, retryAfterMs?: number): ResilienceError {
     this.reporter.refused(code);
     const { error } = this;
@@ -298,7 +298,9 @@ export class Call {
     this.cancel(BY_CALLER, this.#signals.find((signal) => signal.aborted)?.reason, false);
   }
 
-  /** Waits in a stage's queue. Returns false if the call was rejected or cancelled, with the reason as its outcome. */
+  /**
+   * Waits in a stage's queue. If the call is rejected or cancelled, records the reason as its error and returns false.
+   */
   async waitInQueue(): Promise<boolean> {
     this.#admitted = false;
     await this.#park();
@@ -318,7 +320,7 @@ export class Call {
     this.#resume();
   }
 
-  /** Sleeps for `delayMs`. Returns false if the call was cancelled, with the reason as its outcome. */
+  /** Sleeps for `delayMs`. If the call is cancelled, records the reason as its error and returns false. */
   async sleep(): Promise<boolean> {
     // Park first: some fake timers fire synchronously.
     const parked = this.#park();
@@ -329,8 +331,8 @@ export class Call {
   }
 
   /**
-   * Runs the preparation of the next attempt. Returns false if it failed or was cancelled, with the reason as the
-   * call's outcome.
+   * Runs the hook that precedes the next attempt. If the hook fails or is cancelled, records the reason as the call's
+   * error and returns false.
    */
   async prepare(preparation: Work<unknown>): Promise<boolean> {
     this.preparation = null;

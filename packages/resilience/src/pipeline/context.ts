@@ -150,8 +150,9 @@ export function cancelWithSignal(body: object, context: Context, signal: AbortSi
 }
 
 /**
- * Returns the stream that a result is or contains: a response body of `fetch`, `undici` or `node:http`, or axios's
- * `data`. Duplex streams such as sockets do not count, because they outlive the call that opened them.
+ * Finds the readable stream in a result. The stream may be the result itself (`node:http`), its `body` (`fetch`,
+ * `undici`) or its `data` (axios). Duplex streams such as sockets do not count, because they outlive the call that
+ * opened them.
  */
 export function findBodyStream(result: unknown): object | null {
   if (typeof result !== 'object' || result === null) return null;

@@ -7,8 +7,8 @@ import type { Reporter } from './reporter.ts';
 import { ADMITTED, FastPath, type LeaveResult, PENDING, PROPAGATE, REJECTED, type Stage } from './stage.ts';
 
 /**
- * A policy that runs the inner policies several times concurrently (`hedge`), or once on behalf of several callers
- * (`coalesce`). It splits the pipeline into two frames.
+ * A policy that runs its inner policies itself. For example, `hedge` runs them several times concurrently, and
+ * `coalesce` runs them once for several callers. A branch splits the pipeline into an outer and an inner `Frame`.
  */
 export interface Branch {
   /** Never rejects. */
@@ -29,11 +29,10 @@ export interface FrameParts {
 }
 
 /**
- * Runs a pipeline's stages in one async function: a call enters each stage, runs the work, and leaves the stages in
- * reverse order. It awaits only when a stage or the work is asynchronous.
- *
- * Calls without options that succeed on the first attempt take the fast path, which allocates no `Call`. All others go
- * through `#traverse`, which can take over at any depth.
+ * Runs a pipeline's stages in one async function. A call enters each stage, runs the work, and leaves the stages in
+ * reverse order. The function awaits only when a stage or the work is asynchronous.
+ * A call without options starts on the fast path, which allocates no `Call`. It stays there if every stage admits it
+ * and the first attempt succeeds. All other calls go through `#traverse`, which can take over at any depth.
  */
 export class Frame {
   readonly #runtime: Runtime;

@@ -79,9 +79,9 @@ export class Pipeline<Adds = never, Needs extends RunOptionName = never> extends
   }
 
   /**
-   * Acquires a slot from the pipeline's breakers, bulkheads and limits without waiting, for streams and custom loops.
-   * Call `succeed()` or `fail(error)` on the slot. If it is merely released, the policies record neither a success nor
-   * a failure.
+   * Acquires a slot from the pipeline's breakers, bulkheads and limits, without waiting. Use this for streams and
+   * custom loops. When done, call `succeed()` or `fail(error)` on the slot. If you only release the slot, the policies
+   * record neither a success nor a failure.
    */
   tryAcquire(): SlotResult {
     if (this.#isolationCount > 0) return { ok: false, error: this.#createIsolatedError(false), [Symbol.dispose]() {} };
@@ -116,7 +116,7 @@ export class Pipeline<Adds = never, Needs extends RunOptionName = never> extends
     this.#reporter.refused('ISOLATED');
     return createRejection(
       'ISOLATED',
-      `"${this.name}" is isolated. Release the hold that isolate() returned.`,
+      `"${this.name}" is isolated. Release the handle that isolate() returned.`,
       undefined,
       withStack,
     );

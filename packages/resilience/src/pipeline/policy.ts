@@ -44,8 +44,9 @@ export type NeedsOf<R> = R extends { readonly [phantomTypes]?: { readonly needs:
   : never;
 
 /**
- * What a policy contributes to a pipeline: a stage, or a branch. `cancels` is whether the stage can cancel a call.
- * `gate` is whether it admits or rejects calls, and so takes part in `tryAcquire`.
+ * What a policy contributes to a pipeline. A stage hooks into a call's entry and exit, whereas a branch runs the inner
+ * policies itself. `cancels` is true if the stage can cancel a call. `gate` is true if the stage does admission
+ * control, and so takes part in `tryAcquire`.
  */
 export type PipelinePart =
   | { readonly type: 'stage'; readonly stage: Stage; readonly cancels: boolean; readonly gate: boolean }
@@ -99,7 +100,10 @@ export abstract class Policy<Adds = never, Needs extends RunOptionName = never> 
 /** A policy with any type arguments, for use in lists. */
 export type AnyPolicy = Policy<unknown, RunOptionName>;
 
-/** Fuses the policies, outermost first, into one frame. A branch starts a nested frame for the policies after it. */
+/**
+ * Combines the policies, outermost first, into one `Frame`, the object that executes them. The policies that follow a
+ * branch go into a nested frame.
+ */
 export function buildFrame(
   policies: readonly AnyPolicy[],
   runtime: Runtime,

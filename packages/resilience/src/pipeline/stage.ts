@@ -18,16 +18,16 @@ export const PENDING = 2;
 export type LeaveResult = typeof PROPAGATE | typeof RETRY | typeof PENDING;
 
 /**
- * A policy's adapter for one position in one pipeline. The frame calls `leave` exactly once for each call that the
- * stage admitted, and never for a call that was rejected or cancelled while queued.
+ * A policy's adapter for one position in one pipeline. The pipeline's executor (`Frame`) calls `leave` exactly once for
+ * each admitted call. It never calls `leave` for a call that was rejected, or was cancelled while queued.
  */
 export interface Stage {
   enter(call: Call): EnterResult;
   leave(call: Call): LeaveResult;
 
   /**
-   * State that lets the frame skip allocating a `Call` for calls without options. Null if the stage must see every
-   * call.
+   * The state for the fast path, on which a call without options needs no `Call` object. Null if the stage must see
+   * every call.
    */
   readonly fastPath: FastPath | null;
   /**

@@ -9,8 +9,8 @@ export type BackoffGrowth = (typeof GROWTH_MODES)[number];
 
 /**
  * Randomizes delays, so that clients that failed together do not retry together. `full` picks from [0, delay], `equal`
- * from [delay/2, delay], and `decorrelated` from [base, 3 times the previous delay], each capped. Brooker, Exponential
- * Backoff and Jitter, 2015.
+ * from [delay / 2, delay], and `decorrelated` from [base, 3 * previous delay]. All are capped at the maximum delay. See
+ * Brooker, Exponential Backoff and Jitter, 2015.
  */
 export type Jitter = (typeof JITTER_MODES)[number];
 
@@ -81,9 +81,10 @@ export interface RetryBudgetOptions {
 export const RETRY_BUDGET_DEFAULTS = { ratio: 0.2, retriesPerSecond: 3, burst: 10 } as const;
 
 /**
- * A token bucket that limits retries. Each first attempt deposits `ratio` tokens, each second adds `retriesPerSecond`,
- * and each retry withdraws one. Share one budget among all policies that call the same target. Failed first attempts
- * deposit too: a bucket that only successes fill would forbid the retries that end an outage.
+ * A token bucket that limits retries. Each first attempt deposits `ratio` tokens, and each retry withdraws one. The
+ * bucket also refills at `retriesPerSecond`. Share one budget among all policies that call the same target.
+ * A first attempt deposits even if it fails. Otherwise an outage would empty the bucket, and block the retries needed
+ * to recover.
  */
 export class RetryBudget {
   readonly ratio: number;

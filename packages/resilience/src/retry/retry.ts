@@ -65,7 +65,7 @@ export interface RetryOptions extends PolicyOptions {
   readonly deadline?: Duration;
   /**
    * The retry budget, or null for none. Share one budget among all policies that call the same target. Default: a
-   * private `retryBudget()`, which is not charged for retrying successful results (polling).
+   * private `retryBudget()`. Polling (retrying a successful result) does not consume the default budget.
    */
   readonly budget?: RetryBudget | null;
   /**
@@ -79,8 +79,8 @@ export interface RetryOptions extends PolicyOptions {
    */
   readonly idempotent?: boolean;
   /**
-   * Whether to retry an error that an inner retry policy, or a client with retries of its own, has already given up on.
-   * Default: false.
+   * Whether to retry an error even if an inner layer has already retried it and given up. That layer may be another
+   * retry policy or a client library. Default: false.
    */
   readonly nested?: boolean;
   /** Upper bound for the delay that a Retry-After header can request. Default: `maxDelay`. */
@@ -114,7 +114,7 @@ export const RETRY_DEFAULTS = {
   beforeRetry: undefined,
 } as const;
 
-/** Serial numbers of the first and the last attempt of a call whose retries were exhausted. */
+/** Identifies a call that ran out of retries, by the serial numbers of its first and last attempts. */
 interface AttemptRange {
   readonly first: number;
   readonly last: number;
@@ -201,7 +201,7 @@ class RetryStage implements Stage {
   enter(call: Call): EnterResult {
     const { deadlineMs } = this.#core.rules;
     this.#core.begin(call.isRetry);
-    // An outer policy may retry the call, which then starts with a fresh count here.
+    // Reset the state on each entry, so that a retry by an outer policy starts with a fresh count.
     call.stageState[this.#depth] = deadlineMs === Infinity ? undefined : createState(call.runtime.now() + deadlineMs);
     return ADMITTED;
   }
@@ -288,8 +288,8 @@ class RetryStage implements Stage {
 }
 
 /**
- * Whether the outcome could come from an HTTP request. An HTTP client's unclassified errors, such as TLS errors, have a
- * `code`.
+ * Whether the outcome could come from an HTTP request. An unclassified error qualifies only if it has a `code`, as an
+ * HTTP client's TLS errors do.
  */
 function mayBeHttpOutcome(outcomeClass: OutcomeClass, outcome: Outcome<unknown>): boolean {
   if (outcomeClass !== 'failed')
@@ -314,7 +314,7 @@ function wasRetriedByInnerLayer(serial: number, error: unknown): boolean {
   return libraryRetries !== null;
 }
 
-/** Client libraries about which a warning was emitted. */
+/** The client libraries that have already triggered a warning. */
 const warnedClients = new Set<string>();
 
 function warnOnce({ client, attempts, remedy }: LibraryRetries): void {

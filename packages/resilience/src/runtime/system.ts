@@ -41,8 +41,8 @@ export class SystemClock {
 }
 
 /**
- * `Date.now` is rounded to milliseconds, so it can appear this far ahead of `performance` while running at the same
- * speed.
+ * `Date.now` is rounded to milliseconds, so it can appear up to this far ahead of `performance.now` without any real
+ * drift.
  */
 const ROUNDING_MS = 2;
 
@@ -56,8 +56,8 @@ class FakeDateTracker {
   }
 
   /**
-   * Returns how much more the date advanced than `performance` since the last call. A date that stops or goes back
-   * yields 0.
+   * Returns how far `Date` has gained on `performance` since the last call. Returns 0 if `Date` stood still or went
+   * backwards.
    */
   measureDriftMs(readPerformance: () => number): number {
     const performanceMs = readPerformance();

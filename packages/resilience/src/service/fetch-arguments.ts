@@ -16,8 +16,8 @@ export interface FetchArguments {
   /** False if the body is a stream, which can be sent only once. */
   readonly isReplayable: boolean;
   /**
-   * The caller's `Request`, kept alive because its signal stops following the caller's controller once the `Request` is
-   * garbage collected.
+   * Keeps the caller's `Request` alive. If it were garbage collected, its signal would stop following the caller's
+   * controller.
    */
   readonly original: Request | null;
 }
@@ -25,7 +25,10 @@ export interface FetchArguments {
 /** The members of `RequestInit` that are converted to strings. */
 const STRING_INIT_KEYS =
   'method referrer referrerPolicy mode credentials cache redirect integrity duplex priority'.split(' ');
-/** `fetch` reads these members even if they are inherited, as in a `Request`. `dispatcher` is specific to undici. */
+/**
+ * `fetch` reads these members even if they are inherited, as when a `Request` is passed as `init`. `dispatcher` is
+ * specific to undici.
+ */
 const INIT_KEYS = [...STRING_INIT_KEYS, 'headers', 'body', 'keepalive', 'signal', 'window', 'dispatcher'];
 
 /**
@@ -50,8 +53,8 @@ export function copyFetchArguments(
   // A new Request takes the body over, so that the caller can no longer read it.
   const request = usesRequestBody && original instanceof Request ? new Request(original) : original;
   if (original !== null) {
-    // Passing any `init` member resets the referrer, and each attempt passes a signal, so the referrer is kept
-    // explicitly.
+    // Preserve the referrer explicitly. `fetch` resets it if `init` has any member, and each attempt adds a signal to
+    // `init`.
     if (INIT_KEYS.every((name) => (callerInit as Fields | null | undefined)?.[name] === undefined)) {
       const { referrer, referrerPolicy } =
         original instanceof Request && !usesRequestBody ? new Request(original) : (request as Request);

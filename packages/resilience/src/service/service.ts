@@ -172,7 +172,7 @@ function resolveTimeoutMs(
   return duration === null ? null : toPositiveDurationMs(duration, option);
 }
 
-/** Wraps the work so that it throws failed responses, which each policy then sees as errors. */
+/** Wraps the work so that a failed response (such as a 5xx) is thrown. Every policy then sees it as an error. */
 function throwOnFailedResponse<T>(work: Work<T>): Work<T> {
   // Pass a non-function through unchanged, so that the pipeline reports the usage error.
   if (typeof work !== 'function') return work;

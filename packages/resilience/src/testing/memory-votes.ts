@@ -53,7 +53,7 @@ export class MemoryVotes implements BreakerVotes {
   }
 
   #checkReachable(): void {
-    if (!this.reachable) throw new Error('the store of votes cannot be reached');
+    if (!this.reachable) throw new Error('the vote store is unreachable');
   }
 
   /** @deprecated Use `notifyListeners`. */

@@ -76,7 +76,7 @@ export class VirtualPlatform implements Platform {
   }
 
   /**
-   * Advances the clock. Each timer fires at its due time, and the promises that it triggers settle before the next one
+   * Advances the clock. Each timer fires at its due time. Promises triggered by one timer settle before the next timer
    * fires.
    */
   async advance(forMs: number): Promise<void> {

@@ -80,8 +80,9 @@ class TimeoutStage extends SlowPathStage {
 }
 
 /**
- * The timer of a single call. A timer shared between calls would run in the async context of the call that started it.
- * It would also be lost when that call's HTTP request ends on Cloudflare Workers, or when a test removes its fake timers.
+ * The timer of a single call. Timers are not shared, because a shared timer would run in the async context of the first
+ * call. It would also be lost if that call's HTTP request ended on Cloudflare Workers, or if a test removed its fake
+ * timers.
  */
 class CallTimer {
   readonly outerDeadline: number;

@@ -12,12 +12,15 @@ export const CHANNELS = {
   relay: 4,
   /**
    * Greetings: the cluster identity and state that peers exchange after connecting (host/membership/admission.ts). The
-   * handshake's hello frame says whether a greeting follows immediately. A greeting is also the response to a probe
-   * that asks which member listens at an address.
+   * handshake's hello frame says whether a greeting follows immediately. A member also sends a greeting to identify
+   * itself when its address is probed.
    */
   greetings: 5,
   alarms: 6,
-  /** State hashes, exchanged by the store or by a replicated state machine. A member runs only one of the two. */
+  /**
+   * State hashes, for detecting divergence. The KV store and custom state machines can share this channel, because a
+   * member never runs both.
+   */
   hashes: 7,
   /** Queries and replies about whether authentication is disabled (api/auth/start-guard.ts). */
   authState: 8,

@@ -8,8 +8,8 @@ import { types } from 'node:util';
 export const { isUint8Array } = types;
 
 /**
- * Deeply copies typed arrays, dates, arrays, maps, sets and plain objects. Returns anything else unchanged: functions,
- * and instances of classes, whose private fields cannot be copied.
+ * Deeply copies typed arrays, dates, arrays, maps, sets and plain objects. Anything else is returned unchanged. That
+ * includes functions, and also class instances, because private fields cannot be copied.
  */
 export function deepClone<Value>(value: Value): Value {
   return clone(value, new Map()) as Value;

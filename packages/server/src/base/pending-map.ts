@@ -3,10 +3,10 @@ const MIN_DELETIONS_PER_COPY = 128;
 
 /**
  * A long-lived map of short-lived entries, such as in-flight calls.
- *
- * With a plain `Map`, finished calls survive minor garbage collections. V8 replaces a map's table repeatedly and links
- * each table to its successor. Once one table is in the old generation, it keeps all later tables and their entries
- * alive. Promoting those entries paused a member for 20 ms at a time. Replacing the map periodically breaks that chain.
+ * In a plain `Map`, deleted entries survive minor garbage collections. The reason is that V8 keeps reallocating the
+ * map's hash table, and links each old table to its successor. Once a table reaches the old generation, it keeps all
+ * later tables and their entries alive. Promoting those entries caused 20 ms pauses. This class breaks the chain by
+ * periodically copying the entries into a new map.
  */
 export class PendingMap<Key, Value> {
   #entries = new Map<Key, Value>();

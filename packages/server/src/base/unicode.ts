@@ -1,4 +1,7 @@
-/** Decodes text without replacing invalid characters. Otherwise different names or passwords could become equal. */
+/**
+ * Strict UTF-8 helpers. They never substitute replacement characters, which could make different names or passwords
+ * equal.
+ */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Returns null if the bytes are not valid UTF-8. */

@@ -171,7 +171,7 @@ export class CausalService {
   }
 
   /**
-   * Returns the headers that carry the clock, or no headers if the clock is too large. The receiver then misses some
+   * Returns the headers that carry the clock. If the clock is too large, returns none. The receiver then misses some
    * causal edges, but never records false ones.
    */
   #clockHeaders(clock: VectorClock, existing: Headers): [string, string][] {

@@ -1,7 +1,7 @@
 /**
- * Logs a member's messages and important events. The member's vector clock is sent in a separate frame before each
- * message, on a channel that members without a log ignore. Losing either frame is harmless: an older clock misses
- * causal edges, but adds no false ones.
+ * Logs a member's messages and important events, with vector clocks. Before each message, the member sends its clock in
+ * a separate frame. Peers that keep no event log ignore these clock frames. Losing the clock or the message is
+ * harmless: a stale clock misses causal edges, but adds no false ones.
  */
 import { existsSync } from 'node:fs';
 import { extname } from 'node:path';
@@ -23,8 +23,8 @@ const FLUSH_INTERVAL_MS = 100;
 
 export interface EventLogOptions {
   /**
-   * Path of the log. If it exists, FILE-2, FILE-3 and so on are used, because each incarnation resets its clock and so
-   * needs its own file and process name.
+   * Path of the log. If the file exists, a suffix is added (FILE-2, FILE-3 and so on). The clock resets on each
+   * restart, so each incarnation needs its own file and process name.
    */
   readonly file: string;
   /** Maximum size of the log. When it is reached, logging stops and the member continues. Default: 64 MiB. */

@@ -3,6 +3,7 @@ import type { RunStore } from '../../run/store.ts';
 import { findCorrectOption, findRun, parsePosition, type RingPosition, stepTimes } from './position.ts';
 import { beginStep, getProgress, hasStepBegun, markAnswerSeen, type Player } from './progress.ts';
 
+/** Creates the player for a lesson that uses the cluster view, in which the replicas are drawn in a ring. */
 export function createRingPlayer(run: RunStore, { step, schedule, index }: RingPosition): Player {
   const times = stepTimes(schedule, index);
   return {

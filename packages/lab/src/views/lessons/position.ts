@@ -1,5 +1,6 @@
 /**
- * The user's position in the lessons, from the link: `#lessons/quorums/2` is the second step of the lesson "quorums".
+ * Parses the user's position in the lessons from the URL. For example, `#lessons/quorums/2` is the second step of the
+ * lesson "quorums".
  */
 import { clientsAt, listOperations } from '../../run/client-operations.ts';
 import type { Plan } from '../../run/messages.ts';
@@ -14,7 +15,7 @@ interface BasePosition<LessonType extends AnyLesson> {
   readonly lesson: LessonType;
   /** The lesson's 1-based number. */
   readonly number: number;
-  /** The step's 0-based index. One past the last step is the summary, which has no question. */
+  /** The step's 0-based index. The index `steps.length` denotes the summary, which has no question. */
   readonly index: number;
   readonly step: LessonType['steps'][number] | null;
 }
@@ -74,9 +75,9 @@ export interface StepTimes {
   /** When the previous step ended, if it belongs to the same run; otherwise 0. */
   readonly previousEndUs: number;
   readonly playbackStartUs: number;
-  /** The moment of the question. */
+  /** The time at which the question is asked. */
   readonly startUs: number;
-  /** The moment at which the answer has finished playing. */
+  /** The time at which the answer has finished playing. */
   readonly endUs: number;
 }
 

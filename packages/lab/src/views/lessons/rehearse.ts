@@ -18,10 +18,10 @@ export interface Schedule {
   readonly steps: readonly (readonly [startUs: number, endUs: number])[];
 }
 
-/** Returns the recording of a run until at least this time. */
+/** Simulates a run up to at least `untilUs`, and returns its recording. */
 export type RecordRun = (plan: Plan, untilUs: number) => Promise<Recording>;
 
-/** The gap before each list of cues, so that it starts after the previous question or answer. */
+/** The delay before each list of cues. It makes the first cue fall strictly after the previous question or answer. */
 const PAUSE_US = 1_000;
 /** The maximum wait for a cue's event. It is short because the user has to watch the wait. */
 const MAX_WAIT_US = 2_000_000;
@@ -78,6 +78,6 @@ async function findDifferenceUs(
   const problem =
     difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
   throw new Error(
-    `${stepLabel}: the worlds ${problem}, but the step waits from ${nowUs} us. Change the lesson's seed.`,
+    `${stepLabel}: the worlds ${problem}, but the step expects a divergence after ${nowUs} us. Change the lesson's seed.`,
   );
 }

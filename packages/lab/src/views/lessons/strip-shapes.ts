@@ -23,7 +23,10 @@ const SUMMARY_LABEL = 'Your turn';
 const ROW_HEIGHT = 17;
 const MERGE_DISTANCE = 24;
 
-/** Returns the timeline of a lesson with its own picture, which shows only the steps and the current position. */
+/**
+ * Lays out the timeline of a lesson that has a custom picture. This timeline shows only the steps and the current
+ * position.
+ */
 export function layOutPictureStrip({ lesson, index }: PicturePosition, width: number): LessonStrip {
   const steps = layOutSteps(lesson, width);
   return { steps, bands: [], partitions: [], crashes: [], nowX: steps[index]?.x ?? 0 };
@@ -34,7 +37,7 @@ function layOutSteps({ steps }: AnyLesson, width: number): LessonStrip['steps'] 
   return names.map((name, i) => ({ x: (width / names.length) * (i + 0.5), name, index: i }));
 }
 
-/** Returns the timeline up to the current moment. Later events would give the answers away. */
+/** Lays out the timeline up to `atUs` only, because later events would give the answers away. */
 export function layOutLessonStrip(
   recording: Recording,
   position: RingPosition,

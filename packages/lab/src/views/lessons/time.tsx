@@ -1,4 +1,4 @@
-/** The step controls of a lesson, and its timeline with the names of the steps. */
+/** A lesson's footer: the step controls, and a timeline labelled with the step names. */
 import type { JSX } from 'preact';
 import { Icon, PauseIcon } from '../../page/icons.tsx';
 import { useSize } from '../../page/size.ts';

@@ -1,4 +1,4 @@
-/** Lessons: a question about a run, and then the run itself. */
+/** The Lessons view. Each step asks the user to predict what a simulation will do, and then plays it. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { View, ViewProps } from '../../page/views.ts';

@@ -65,7 +65,7 @@ function RingLessonText({ run, position }: PositionProps<RingPosition>): JSX.Ele
   const { startUs } = stepTimes(position.schedule, position.index);
   const stepLink = stepLinkTo(position.lesson, position.index);
   useEffect(() => enterStep(run, position), [stepLink]);
-  // The text describes the moment of the question, even when the picture shows a later one.
+  // The caption describes the scene at the time of the question, even after playback has moved on.
   const isRecorded = recording !== null && recording.endUs >= startUs;
   const questionScene = useMemo(() => (isRecorded ? sceneAt(recording, startUs, 0) : scene), [stepLink, isRecorded]);
   const textProps = { viewState: run.viewState.value, position, player: createRingPlayer(run, position) };
@@ -88,7 +88,8 @@ interface LessonTextProps {
 
 function LessonText(props: LessonTextProps): JSX.Element {
   const { lesson, index, number, step } = props.position;
-  // Scrolls to the top, because on a phone the user has scrolled past the picture to reach the link to this step.
+  // Scroll to the top on each new step. On a phone, the "Next" link is below the picture, so the picture is out of
+  // view.
   useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
   return (
     <div class="lesson" key={stepLinkTo(lesson, index)}>
@@ -118,7 +119,7 @@ function Quiz(props: QuizProps): JSX.Element {
     if (!usesKeyboard) scrollToPicture();
   }, [isAnswerSeen]);
   useEffect(() => {
-    // Scrolls back, because in a small window the user has scrolled past the picture to reach the answers.
+    // Bring the picture back into view. In a small window, the user had to scroll past it to reach the answers.
     if (guess !== null) scrollToPicture();
   }, [guess]);
   return (

@@ -11,7 +11,9 @@ import type { Worlds } from '../../worlds/difference.ts';
 import type { Step } from './lesson.ts';
 import { decorateScene, findRun, type RingPosition, stepTimes } from './position.ts';
 
-/** Returns the plan of the other world, and a function that labels the two recordings as with or without the rule. */
+/**
+ * Returns the plan of the other world, and a function that sorts the two recordings into `withRule` and `withoutRule`.
+ */
 export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {
   const { plan } = findRun(lesson, schedule, index);
   const pageRunFollowsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);

@@ -9,7 +9,7 @@ export type Action = { readonly afterUs: number } & (
 
 export interface Plan {
   readonly members: number;
-  /** The read and write quorum sizes (R and W) in the comparison of quorums. */
+  /** The read and write quorum sizes (R and W) selected in the quorum comparison panel. */
   readonly reads: number;
   readonly writes: number;
   /** Each action happens `afterUs` after the previous one. */

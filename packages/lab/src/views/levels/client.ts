@@ -18,7 +18,7 @@ export function setPlan(run: RunStore, plan: Plan): void {
 
 type UntimedAction = Action extends infer Each ? (Each extends Action ? Omit<Each, 'afterUs'> : never) : never;
 
-/** Adds an action at the moment that is shown. */
+/** Adds an action at the current playback time. */
 export function addAction(run: RunStore, action: UntimedAction): void {
   setPlan(run, withAction(getPlan(run), { ...action, afterUs: nextActionDelayUs() }));
   isPlaying.value = true;

@@ -5,9 +5,9 @@ import type { Latencies } from './quorums.ts';
 import type { WorkerResponse } from './worker.ts';
 import type { Moment } from './world.ts';
 
-/** The moments since the plan's last action. The worker adds more during playback. */
+/** The snapshots since the plan's last action. The worker adds more during playback. */
 export const moments = signal<readonly Moment[]>([]);
-/** The index of the moment that is shown. */
+/** The index of the displayed snapshot. */
 export const momentIndex = signal(0);
 export const isPlaying = signal(true);
 export const latencies = signal<(Latencies & { readonly members: number }) | null>(null);
@@ -37,14 +37,14 @@ function startWorker(): Worker {
 let shownRequestId = 0;
 
 function addMoment(moment: Moment): void {
-  // The old picture stays until the first moment of the new plan arrives.
+  // Keep showing the old snapshots until the new plan's first snapshot arrives.
   const isNewPlan = shownRequestId !== latestRequestId;
   shownRequestId = latestRequestId;
   moments.value = isNewPlan ? [moment] : [...moments.value, moment];
   if (isNewPlan) momentIndex.value = 0;
 }
 
-/** Steps to the next or previous moment, and pauses. */
+/** Steps to the next or previous snapshot, and pauses. */
 export function step(direction: 1 | -1): void {
   isPlaying.value = false;
   momentIndex.value = Math.max(0, Math.min(moments.value.length - 1, momentIndex.value + direction));
@@ -57,5 +57,5 @@ export function nextActionDelayUs(): number {
   return Math.round((moment?.elapsedUs ?? 0) + (isLast ? SETTLE_DELAY_US : 0));
 }
 
-/** The delay of an action added after the last moment, which lets messages in flight arrive first. */
+/** Extra delay for an action added after the last snapshot, so that in-flight messages arrive first. */
 const SETTLE_DELAY_US = 50_000;

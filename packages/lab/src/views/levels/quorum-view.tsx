@@ -1,4 +1,4 @@
-/** Sliders for N, R and W, and the map of all their combinations. */
+/** Sliders for N, R and W, and a grid of all combinations of R and W. */
 import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider } from '../controls/controls.tsx';

@@ -28,7 +28,7 @@ export interface QuorumCell {
   readonly writes: number;
   /** Whether every read quorum overlaps the write quorum. */
   readonly alwaysOverlaps: boolean;
-  /** The percentage of reads that miss a write that has reached only its quorum. */
+  /** The percentage of reads that miss a write, assuming that only W replicas have the write. */
   readonly missPercent: number;
 }
 

@@ -1,4 +1,7 @@
-/** Each replica's version, and below it what a read at each consistency level would return there. */
+/**
+ * A table with one column per replica. Each column shows the stored version, then the read result at each consistency
+ * level.
+ */
 import { LEVELS, type Level } from '@polder/core/registers';
 import type { JSX } from 'preact';
 import { memberName } from '../../run/scene.ts';

@@ -1,4 +1,7 @@
-/** Describes in one or two sentences what each consistency level returns at this moment. */
+/**
+ * Builds the Consistency view's caption (`Story`) for a snapshot of the replicas (`Moment`). The caption says what a
+ * read returns at each consistency level.
+ */
 import { LEVELS, type Level } from '@polder/core/registers';
 import { memberName } from '../../run/scene.ts';
 import type { Action } from './actions.ts';

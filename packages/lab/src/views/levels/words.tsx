@@ -81,7 +81,7 @@ function LevelChoice(): JSX.Element {
   );
 }
 
-/** The playback controls for the moments since the last action. */
+/** Controls for stepping through the snapshots taken since the last action. */
 function PlaybackControls(): JSX.Element {
   const count = moments.value.length;
   const index = momentIndex.value;

@@ -1,4 +1,6 @@
-/** Web Worker that simulates the register, and posts each moment (a snapshot of the replicas) as it is computed. */
+/**
+ * Web Worker that simulates the register. It posts each snapshot of the replicas (`Moment`) as soon as it is computed.
+ */
 import type { Plan } from './actions.ts';
 import { type Latencies, measureLatencies } from './quorums.ts';
 import { type Moment, RegisterWorld } from './world.ts';

@@ -1,7 +1,7 @@
 /**
- * Simulates one register of Polder's real store. After each user action, the simulation yields a snapshot (`Moment`)
- * whenever a replica gets a new version, with what a read at each consistency level would return. Those reads run in a
- * copy of the simulation, so they change nothing.
+ * Simulates one register of Polder's real store. Each user action resumes the simulation, which yields a snapshot
+ * whenever a replica gets a new version. The snapshot shows what a read at each consistency level would return. These
+ * probe reads run in a copy of the simulation, so they have no side effects.
  */
 import { compareTags, type Level, type RegisterOutcome, type RegistersHost, type Tag } from '@polder/core/registers';
 import { type Protocol, type RegistersTypes, registers, Simulation } from '@polder/core/simulation';
@@ -24,6 +24,7 @@ export interface StoredVersion {
   readonly isNewest: boolean;
 }
 
+/** A snapshot of all replicas at one point in simulated time. */
 export interface Moment {
   /** Time since the last action. */
   readonly elapsedUs: number;
@@ -53,7 +54,7 @@ interface State {
 export const LATENCY = { type: 'uniform', minUs: 10_000, maxUs: 16_000 } as const;
 const KEY = 'x';
 const TIMEOUT_US = 150_000;
-/** After this long without a change the replicas have settled, because the anti-entropy interval is shorter. */
+/** The replicas count as settled after this long without a change. It exceeds the anti-entropy interval. */
 const QUIET_US = 160_000;
 const START_LIMIT_US = 10_000_000;
 
@@ -94,14 +95,14 @@ export class RegisterWorld {
     this.#initialState = this.#save();
   }
 
-  /** Yields the moments after the last action. Actions that were played before are not run again. */
+  /** Yields the snapshots that follow the last action. Previously simulated actions are restored from a checkpoint. */
   *play(actions: readonly Action[]): Generator<Moment> {
     this.#replayActions(actions);
     const simulation = this.#simulation;
     const startUs = simulation.nowUs;
     let lastChangeUs = simulation.nowUs;
     let [lastTags, lastStatus] = ['', this.#state.writeStatus];
-    // Yields no moment for a write until it has reached a replica.
+    // After a write, yield the first snapshot only once a replica has stored the value or the write has completed.
     if (actions.at(-1)?.type === 'write') lastTags = this.#serializeTags();
     while (this.#state.writeStatus === 'waits' || simulation.nowUs < lastChangeUs + QUIET_US) {
       this.#recordWriteOutcome();

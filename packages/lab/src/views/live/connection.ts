@@ -1,10 +1,13 @@
-/** The page's connection to its own server, which forwards to the members of a real cluster. */
+/** The page's connection to the lab server. The server forwards requests to the members of a real cluster. */
 import { batch, signal } from '@preact/signals';
 import type { LiveAction, LiveState } from '../../../live-api.d.ts';
 
 /**
- * `absent`: this server watches no cluster. `closed`: the page's URL lacks the server's secret. `locked`: the cluster
- * requires a login. `lost`: the server does not respond.
+ * The connection state.
+ * - `lost`: the server does not respond.
+ * - `locked`: the cluster requires a login.
+ * - `closed`: the page's URL lacks the server's secret.
+ * - `absent`: the server is not attached to a cluster.
  */
 export type Phase = 'connecting' | 'watching' | 'lost' | 'locked' | 'closed' | 'absent';
 
@@ -27,7 +30,7 @@ export class Connection {
     this.#secret = secret;
   }
 
-  /** Follows the cluster until `close` is called. */
+  /** Streams the cluster's state until `close` is called. */
   open(): void {
     this.#streamAbort?.abort();
     this.#streamAbort = new AbortController();
@@ -119,7 +122,7 @@ export class Connection {
     }
   }
 
-  /** Returns to the login form, and discards the state that was loaded with the login. */
+  /** Returns to the login form, and discards the cluster state that the previous user had loaded. */
   #requireLogin(loginError: string): void {
     this.#streamAbort?.abort();
     batch(() => {
@@ -130,7 +133,7 @@ export class Connection {
   }
 }
 
-/** Encodes text, as UTF-8, in base64url. */
+/** Encodes a string's UTF-8 bytes as base64url. */
 export function encodeBase64Url(text: string): string {
   const bytes = String.fromCharCode(...new TextEncoder().encode(text));
   return btoa(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');

@@ -18,7 +18,7 @@ export interface HistoryShapes {
   readonly ariaLabel: string;
 }
 
-/** The timeline covers the shortest of these spans, in minutes, that contains all data. */
+/** The possible lengths of the timeline. The shortest length that covers all data is used. */
 const SPANS_IN_MINUTES = [1, 2, 5, 15, 30, 60];
 const MINUTE_MS = 60_000;
 const CURVE_HEIGHT = 20;
@@ -96,7 +96,7 @@ function placeLeaderlessLabels(
   width: number,
 ): HistoryShapes['leaderlessLabels'] {
   const labels: HistoryShapes['leaderlessLabels'][number][] = [];
-  // Places the newest labels first, because they matter most. Older ones must end left of this x coordinate.
+  // Place the newest labels first, because they matter most. An older label must end to the left of `freeUntilX`.
   let freeUntilX = width;
   for (const { leader, fromMs, toMs } of reigns.toReversed()) {
     const endX = timeToX(toMs);

@@ -1,4 +1,4 @@
-/** Browses the store's keys like folders, with each key's past values. */
+/** Lets the user browse the store's keys like folders, and view each key's past values. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { LiveHistory, LiveKey, LiveKeys, LiveValue } from '../../../live-api.d.ts';

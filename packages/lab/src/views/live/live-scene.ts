@@ -1,4 +1,4 @@
-/** Converts the state of a real cluster to a scene, the snapshot that the ring diagram of replicas draws. */
+/** Converts the state of a real cluster to a `Scene`, the input of the cluster diagram (`Ring`). */
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import type { Role } from '../../run/recording.ts';
 import { memberName, type Scene, type SceneMember } from '../../run/scene.ts';
@@ -44,8 +44,8 @@ function toRingRole({ role }: LiveMember): Role {
 }
 
 /**
- * Returns a label for states that the ring diagram cannot infer: non-voters, and unreachable members whose process may
- * still be running.
+ * Returns a label for the two cases that the diagram cannot infer: a non-voting member, and an unreachable member whose
+ * process may still be running.
  */
 function memberTitle({ role, isRunning }: LiveMember): string {
   if (role === 'learner' || role === 'joining') return role;
@@ -53,8 +53,8 @@ function memberTitle({ role, isRunning }: LiveMember): string {
 }
 
 /**
- * Returns the number of committed entries that this member has not applied, or null if it is unreachable or there is no
- * leader.
+ * Returns the number of committed entries that the member has not yet applied. Returns null if the member is
+ * unreachable or the cluster has no leader.
  */
 export function computeLag(state: LiveState, member: LiveMember): number | null {
   const leader = state.members.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0];

@@ -1,4 +1,4 @@
-/** Requests to the members, and the placeholder that is shown until they are answered. */
+/** A hook that sends a request to the cluster, and a placeholder to show until the response arrives. */
 import { type Signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';

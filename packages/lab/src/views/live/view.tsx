@@ -1,4 +1,4 @@
-/** A real cluster, watched through the server that delivered this page. */
+/** The Live view, which monitors a real cluster through the server that serves this page. */
 import './live.css';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';

@@ -87,7 +87,7 @@ const NO_CLUSTER_TEXTS = {
     'The server stops when the command that started it exits. Run that command again, and open the address that it prints.',
   ],
   closed: [
-    'This address may not watch the cluster.',
+    'This URL does not grant access to the cluster.',
     'Open the full URL that the command printed. It contains a secret, so that no other program on this machine can stop members with this page.',
   ],
   absent: [

@@ -1,4 +1,4 @@
-/** Charts a simulated fleet's metrics, with their values at one moment. */
+/** Charts the metrics of a simulated fleet of clients. The legend shows the values at the selected time. */
 import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet';
 import type { ComponentChildren, JSX } from 'preact';
 import { CAPACITY } from './settings.ts';
@@ -19,7 +19,8 @@ export interface ChartProps extends ChartInput {
   /** The legend text for the previous run's curve. */
   readonly previousRunLabel: string;
   /**
-   * Called when the user picks another moment. If absent, the curves end at `atMs`, because the rest is not known yet.
+   * Called when the user selects a time. Without this callback, the chart is not interactive, and the curves end at
+   * `atMs` to hide what happens later.
    */
   readonly onTimeChange?: (atMs: number) => void;
 }

@@ -48,7 +48,7 @@ export function ShopControls({ settings, onChange }: ControlsProps<ShopExperimen
         />
       </div>
       <Slider
-        label="Limit of the bulkhead"
+        label="Bulkhead limit"
         {...LIMIT_RANGE}
         value={settings.limit}
         text={`${settings.limit} of ${WORKERS} workers`}

@@ -1,6 +1,6 @@
 /**
- * Two experiments that run the lessons' models with the user's settings: a thundering herd (jitter), and a shop whose
- * workers call a payment and a review service (bulkhead).
+ * Two experiments that run the lessons' models with the user's settings. A thundering herd demonstrates jitter. A shop,
+ * whose workers call a payment service and a review service, demonstrates bulkheads.
  */
 import { buildTimeline, type Setting } from '../lessons/pictures/calls/recording.ts';
 import { countAt, type Timeline, type World } from '../lessons/pictures/timeline/timeline.ts';
@@ -15,7 +15,7 @@ export interface HerdExperiment {
 export interface ShopExperiment {
   readonly type: 'shop';
   readonly bulkhead: boolean;
-  /** Whether reviews are in high demand for a while, instead of hanging. */
+  /** If true, the review service gets a temporary load spike. If false, it hangs. */
   readonly rush: boolean;
   /** The bulkhead's limit on workers that wait for reviews. */
   readonly limit: number;

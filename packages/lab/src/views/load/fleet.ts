@@ -1,4 +1,7 @@
-/** The fleet simulation that the page shows. A worker recomputes it when the settings change. */
+/**
+ * Holds the result of the Load view's simulation of a fleet of clients. A worker recomputes it when the settings
+ * change.
+ */
 
 import type { FleetSample } from '@polder/resilience/fleet';
 import { signal } from '@preact/signals';
@@ -7,7 +10,7 @@ import { formatSettings, type Settings, toFleetOptions } from './settings.ts';
 export interface FleetResult {
   readonly settings: Settings;
   readonly samples: readonly FleetSample[];
-  /** The samples before the last change, or null. */
+  /** The samples for the previous settings, or null. */
   readonly previousSamples: readonly FleetSample[] | null;
 }
 

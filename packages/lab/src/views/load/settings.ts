@@ -10,7 +10,7 @@ export interface Settings {
   readonly outageSeconds: number;
 }
 
-/** The default settings: a short outage that retries make permanent. */
+/** With the default settings, retries turn a short outage into a permanent one. */
 export const DEFAULT_SETTINGS: Settings = { retries: true, budget: false, breaker: false, load: 800, outageSeconds: 5 };
 
 export const LOAD_RANGE = { min: 300, max: 1_000, step: 50 } as const;

@@ -4,7 +4,7 @@ import { CAPACITY, OUTAGE_CAPACITY, OUTAGE_FROM_MS, type Settings } from './sett
 
 export interface ChartInput {
   readonly samples: readonly FleetSample[];
-  /** The samples before the last change of the settings, or null. */
+  /** The samples for the previous settings, or null. */
   readonly previousSamples: readonly FleetSample[] | null;
   readonly settings: Settings;
   readonly width: number;
@@ -187,12 +187,12 @@ function timeToX(atMs: number, width: number): number {
   return roundToTenth((atMs / untilMs) * width);
 }
 
-/** Returns the sample of this moment. */
+/** Returns the sample that covers `atMs`. */
 export function sampleAt(samples: readonly FleetSample[], atMs: number): FleetSample | undefined {
   return samples[Math.min(samples.length - 1, Math.floor(atMs / sampleMs))];
 }
 
-/** Scale maximums whose halves are round numbers, too. */
+/** Candidate mantissas for the top of a scale. Each also gives a round number for the label at half height. */
 const ROUND_MAXIMUMS = [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10];
 
 function roundUpScale(value: number): number {

@@ -9,7 +9,7 @@ import { formatSettings, LOAD_RANGE, OUTAGE_RANGE, parseSettings, type Settings 
 import { formatCount } from './shapes.ts';
 import { describeOutage, type Story } from './story.ts';
 
-/** The view's experiments, each with the prefix of its view state. */
+/** One tab per experiment, as a pair of view state prefix and label. */
 const TABS = [
   ['', 'Retry storm'],
   ['herd', 'Jitter'],

@@ -2,16 +2,19 @@
 
 import type { ChartClock } from '@polder/core/clocks';
 
-/** The maximum width of the gap between two events, in axis units (steps). Up to this limit, longer gaps are wider. */
+/**
+ * The maximum distance between consecutive events, in axis units (steps). Below this cap, the distance grows
+ * logarithmically with the elapsed time.
+ */
 const MAX_GAP_STEPS = 4;
-/** The margin on both sides of a highlighted moment. */
+/** The margin on each side of a highlighted event. */
 const MARGIN_STEPS = 3.6;
 
 export class Axis {
   readonly clock: ChartClock;
   readonly length: number;
 
-  /** `highlightedUs` lists the moments that get a margin. */
+  /** `highlightedUs` lists the times of the events that get a margin. */
   constructor(timesUs: readonly number[], highlightedUs: readonly number[] = []) {
     const highlighted = new Set(highlightedUs);
     const times = [...new Set(timesUs)].sort((a, b) => a - b);
@@ -28,7 +31,7 @@ export class Axis {
     this.length = x + 1 + MARGIN_STEPS;
   }
 
-  /** Returns the x coordinate of a time, interpolating between moments. */
+  /** Returns the x coordinate of a time, interpolating between events. */
   xAt(atUs: number): number {
     return interpolate(this.clock.timesUs, this.clock.xs, atUs);
   }

@@ -1,4 +1,7 @@
-/** Lays out client histories, and logs with vector clocks, as charts. */
+/**
+ * Builds charts from client histories and from vector-clock logs. A chart has one lane per process and one point (a
+ * mark) per event.
+ */
 import { clientOf, type HistoryEvent } from '@polder/core/checkers';
 import {
   type Chart,
@@ -100,7 +103,8 @@ export function logChart(log: EventLog): Chart {
 function causalDepths(log: EventLog, causes: readonly (readonly number[])[]): Float64Array {
   const depths = new Float64Array(log.size);
   const nextIndexBySlot = new Int32Array(log.slots);
-  // Walks each process until an event has a cause without a depth yet, and resumes there in the next pass.
+  // Each pass advances along every process, and stops at the first event whose causes are not all placed. The next pass
+  // resumes from there.
   for (let placedCount = 0; placedCount < log.size; ) {
     const previouslyPlaced = placedCount;
     for (let slot = 0; slot < log.slots; slot++) {
@@ -128,8 +132,8 @@ function laneEnds(log: EventLog, depths: Float64Array): number[] {
 // ── Lanes of clients ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Up to this many clients get their own lane. Beyond that they share lanes, because every unknown outcome gives a
- * client a new process number.
+ * With up to this many clients, each gets its own lane. With more, they share lanes. Large counts are common, because a
+ * client gets a new process number after every unknown outcome.
  */
 const MAX_DEDICATED_LANES = 8;
 const MAX_NAMES_PER_LANE = 2;
@@ -140,8 +144,8 @@ export interface ClientLanes {
 }
 
 /**
- * Assigns clients to lanes. `eventClients` lists the client of each event, in order. `noun` prefixes the lane names, and
- * `names` replaces the client numbers.
+ * Assigns clients to lanes. `eventClients` holds the client of each event, in order. A lane's name is `noun` followed
+ * by its client numbers, or by their entries in `names`.
  */
 export function assignClientLanes(
   eventClients: readonly number[],

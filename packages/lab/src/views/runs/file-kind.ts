@@ -31,8 +31,8 @@ export function rejectUnsupportedFile(name: string, size: number, head: Uint8Arr
 }
 
 /**
- * Detects binary data. Text has hardly any control characters besides white space and colour codes, except that UTF-16
- * has a NUL in most characters.
+ * Detects binary data by its share of control characters. Text has few, apart from whitespace and ANSI escapes. UTF-16
+ * is the exception: most of its characters contain a NUL byte.
  */
 function isBinary(headText: string): boolean {
   // A byte-order mark.

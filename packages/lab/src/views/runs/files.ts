@@ -1,6 +1,6 @@
 /**
- * The open file of the Runs view, and the user's selection and zoom in it. The worker that reads the file is terminated
- * when idle.
+ * The Runs view's state: the open file, the selection and the zoom. The file is shown as a chart with one point (a
+ * mark) per event. A worker reads the file, and is terminated when idle.
  */
 
 import type { Chart, ChartMark } from '@polder/core/clocks';
@@ -17,9 +17,7 @@ export interface ReaderWorker {
   onerror: ((event: { readonly message: string }) => void) | null;
 }
 
-/**
- * The initial width of one step (the unit of the chart's axis). Steps are narrowed if that makes the whole file fit.
- */
+/** The initial width of one step, the unit of the chart's axis. A smaller width is used if the whole file then fits. */
 const STEP_PX = 32;
 /** Client operations are drawn with their text inside, so they need wider steps. */
 const OPERATION_PX = 56;
@@ -296,8 +294,9 @@ export class FileViewer {
 // ── Causes and effects ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Returns the causal past and future of a mark (Lamport 1978). The past is the process's earlier events, the messages
- * it received, and their causes. In a chart without messages, it is the operations that ended before this one began.
+ * Returns the causal past and future of a mark (Lamport 1978). The past consists of the process's earlier events, the
+ * messages it received, and their causes. If the chart has no messages, the past consists of the operations that ended
+ * before the mark's operation began.
  */
 export function causalCone({ lanes, marks, arrows, bars }: Chart, mark: number): Cone {
   if (arrows.length === 0) {

@@ -19,7 +19,9 @@ import { replaceUnquoted } from '../../run/replace-unquoted.ts';
 import { formatOperation, formatValue, pluralize } from './format.ts';
 import type { Finding, Step } from './opened.ts';
 
-/** Only this many operations are shown from the end of the longest valid order, just before the violation. */
+/**
+ * The report shows the longest valid order that leads up to the violation, but only its last `SHOWN_STEPS` operations.
+ */
 const SHOWN_STEPS = 5;
 
 type CheckInput = Pick<RecordedHistory, 'where' | 'doubt' | 'leftOut'> & { readonly events: readonly HistoryEvent[] };
@@ -31,7 +33,7 @@ export function checkHistory({ events, where, doubt, leftOut }: CheckInput): Fin
   );
   if (events.length === 0) return unknownFinding('This file has no operations.', '', notes);
   const finding = runChecker(events, where);
-  // Unreadable lines might explain a violation, or contain one.
+  // Report no verdict if the parse is in doubt: the unreadable lines might explain a violation, or hide another.
   return doubt === null
     ? { ...finding, notes: [...finding.notes, ...notes] }
     : unknownFinding('This history cannot be checked reliably.', `${capitalize(doubt)}.`, notes);
@@ -135,7 +137,7 @@ function unknownFinding(title: string, more: string, notes: readonly string[]): 
   return { result: 'unknown', title, more, focus: null, order: null, notes };
 }
 
-/** Describes a linearizability violation. `processNoun` says whether the text speaks of processes or clients. */
+/** Describes a linearizability violation. `processNoun` is the word that the description uses for a process. */
 export function describeViolation(
   violation: Violation,
   operations: readonly Operation[],
@@ -207,7 +209,7 @@ function getWrittenValue({ f, value }: Operation): unknown {
   return f === 'cas' ? (value as unknown[])[1] : value;
 }
 
-/** Returns the mark ID of an operation's completion, or of its invocation if it never completed. */
+/** Returns the chart's ID for an operation's completion event, or for its invocation if it never completed. */
 function endMarkId({ invokedAt, completedAt }: Pick<Operation, 'invokedAt' | 'completedAt'>): number {
   return Number.isFinite(completedAt) ? completedAt : invokedAt;
 }

@@ -330,7 +330,10 @@ export function formatTime(us: number): string {
     : `${(us / 1e6).toFixed(2)} s`;
 }
 
-/** Returns the mark at this point: the end of the client operation there, or else the nearest dot's mark, or -1. */
+/**
+ * Hit-tests a point, and returns a mark index or -1. A hit on a bar selects the end of that operation. Otherwise the
+ * nearest dot wins.
+ */
 export function markAt({ bars, dots }: Shapes, x: number, y: number): number {
   const bar = bars.findLast(
     (each) => x >= each.x - 4 && x <= each.x + each.width + 4 && y >= each.y - 4 && y <= each.y + each.height + 4,
@@ -352,7 +355,10 @@ interface Label {
   readonly x: number;
   readonly y: number;
   readonly text: string;
-  /** `event` labels a moment, `message` an arrow, and `deed` an operation whose bar is too small for its text. */
+  /**
+   * What is labelled: a dot (`event`), an arrow (`message`), or an operation whose bar is too small for its text
+   * (`deed`).
+   */
   readonly type: 'event' | 'message' | 'deed';
 }
 

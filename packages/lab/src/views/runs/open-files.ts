@@ -15,7 +15,7 @@ export const fileViewer = new FileViewer(
   () => new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' }) as unknown as ReaderWorker,
 );
 
-/** Returns the plan for replaying the open file's run, and the selected time. Returns null if the file is not a run. */
+/** Returns the replay plan of the open file, together with the selected time. Returns null if the file is not a run. */
 export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atUs: number } | null> {
   const { openRequest } = fileViewer;
   const opened = fileViewer.openedFile.peek();
@@ -40,8 +40,8 @@ export async function currentLink(): Promise<string> {
 }
 
 /**
- * Returns the page's current run, for the worker that replays it. A run that never ends is replayed up to the current
- * moment.
+ * Builds the request that makes the worker replay the page's current run. An open-ended run is replayed only up to the
+ * current playback time.
  */
 export function currentRun(run: RunStore): OpenRequest {
   const { setup, changes } = run.plan;

@@ -16,9 +16,7 @@ import type { Finding, NamedChart, OpenedFile, OpenRequest, PostToView } from '.
 import { type ReplayRequest, replay } from './replay.ts';
 import { type ReplayedRun, renumberSteps, toOpenedFile } from './replayed-run.ts';
 
-/**
- * Matches a line with a process and its vector clock, or a ShiViz header line with the regular expression for clocks.
- */
+/** Detects a vector-clock log. Matches either an event line (a process name and its clock) or a ShiViz header line. */
 const VECTOR_CLOCK_PATTERN = /^(?:\d+ )?\S+ \{\s*\\?"[^{}\n]*\\?":\s*\d+[^{}\n]*\}|^.*\(\?<clock>/m;
 const TRACE_PATTERN = /^\s*\{\s*"polder":\s*"trace"/;
 /** Every history format contains this word. */
@@ -109,7 +107,7 @@ function openHistory(name: string, text: string, post: PostToView): void {
   post({ type: 'found', finding, view: chartViolatingKey(events, finding) });
 }
 
-/** Unrecognized files are parsed as histories, so the error must not assume that the file was meant to be a history. */
+/** Parses a history. This is also the fallback for unrecognized files, so the error must make sense for any file. */
 function parseHistory(name: string, text: string): ReturnType<typeof readHistory> {
   try {
     return readHistory(text);

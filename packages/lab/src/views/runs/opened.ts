@@ -1,4 +1,4 @@
-/** What the Runs view shows of a file. The worker computes it, and the page draws it. */
+/** The data that the Runs view displays for an open file. The worker computes the data, and the page draws it. */
 
 import type { Chart } from '@polder/core/clocks';
 import type { Plan } from '../../run/messages.ts';
@@ -46,7 +46,7 @@ export interface OpenedFile {
   readonly finding: Finding;
   /** The replayed run, which the Cluster view can play, or null if the file is not a run. */
   readonly told: ReplayedRun | null;
-  /** How to replay the run of a saved page, or null if the page has no link. Absent for other files. */
+  /** Set only for a saved HTML report: the plan that replays its run, or null if the report has no replay link. */
   readonly plan?: Plan | null;
 }
 

@@ -52,7 +52,10 @@ export async function replay(
   };
 }
 
-/** Runs up to the time of a change, as the engine did, so that the change is applied after the same event. */
+/**
+ * Advances to the time of a user's change in the same way as the original run, so that the change follows the same
+ * event.
+ */
 function runLaneUntil(lane: Lane, atUs: number): void {
   while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_PER_PROGRESS_UPDATE);
 }

@@ -1,4 +1,4 @@
-/** The result of replaying a run, and what the Runs view shows of it. */
+/** The result of replaying a run, and its conversion to the Runs view's charts and verdict. */
 
 import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/core/checkers';
 import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
@@ -8,7 +8,9 @@ import type { Finding, OpenedFile, Step } from './opened.ts';
 import { computeSpans, momentId, responseMarkId, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_MOMENTS = 5;
-/** The title of a finding's steps when the violation is not explained by an order of client operations. */
+/**
+ * The heading of the list of last events. That list is shown if client operations alone do not explain the violation.
+ */
 export const LAST_MOMENTS_TITLE = 'What happened last';
 
 type Steps = readonly StoryStep[];
@@ -26,7 +28,7 @@ export interface ReplayedRun {
   readonly broken: TracedViolation | null;
 }
 
-/** Renumbers the steps. They refer to each other by index, which changes when some are omitted. */
+/** Renumbers the steps. They refer to each other by index, and omitting steps shifts the indexes. */
 export function renumberSteps(steps: readonly StoryStep[]): readonly StoryStep[] {
   if (steps.every(({ id }, i) => id === i)) return steps;
   const newIds = new Map(steps.map(({ id }, i) => [id, i]));
@@ -117,7 +119,7 @@ function describeLastMoments(slice: Steps): Finding['order'] {
   const shownGroups = groups.slice(-SHOWN_MOMENTS);
   const steps = shownGroups.map((group): Step => {
     const [first] = group as [StoryStep];
-    // Network events have no mark of their own, so the next member event is used instead.
+    // Network events have no point on the chart, so link to the next event of a member instead.
     const anchor = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
     return { id: momentId(anchor), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });

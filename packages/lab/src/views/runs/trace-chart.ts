@@ -1,6 +1,6 @@
 /**
- * Converts the story of a run (its causally linked steps) to a chart: clients above, replicas below, and the messages
- * between them.
+ * Converts a run's causally linked events (`StoryStep`s) to a space-time chart. Clients are drawn above replicas, and
+ * messages are arrows.
  */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
@@ -11,7 +11,10 @@ import { Axis } from './axis.ts';
 import { assignClientLanes, type ClientLanes } from './file-charts.ts';
 import { formatOperation, formatValue, truncate } from './format.ts';
 
-/** How far a client's operation is drawn beyond the replica's handling of it, on both sides, in axis steps. */
+/**
+ * How far a client operation's bar extends to the left of the request's arrival and to the right of the response, in
+ * axis units.
+ */
 const CLIENT_OFFSET = 3.4;
 
 /**
@@ -178,7 +181,7 @@ class TraceChart {
   }
 }
 
-/** Returns the mark ID at which the client receives the response that a replica sent in this step. */
+/** Returns the ID of the client-side mark for the response sent in `step`. */
 export function responseMarkId(step: number): number {
   return -2 - step;
 }
@@ -189,7 +192,7 @@ export function storyText(steps: readonly StoryStep[]): string {
     .join(' ');
 }
 
-/** Narrates the steps, with the names that members and clients have in the pictures. */
+/** Describes the steps in prose. Members and clients get the same names as in the diagrams. */
 export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
   return narrateStory(steps.map(withPlainCommand), maxMoments).map(({ atUs, text }) => ({
     atUs,

@@ -44,8 +44,10 @@ function DiagramPanel(): JSX.Element {
 }
 
 /**
- * Opens the file or example named in the URL. Otherwise opens the page's run, if that run has a violation or comes from
- * a bug search or a trace. Falls back to an example.
+ * Opens the first of these that applies:
+ * 1. The file or example named in the URL.
+ * 2. The page's run, if it has a violation, or comes from a bug search or a trace.
+ * 3. A default example.
  */
 async function openInitialFile(run: RunStore): Promise<void> {
   const [, path, name] = SERVED_FILE.exec(run.viewState.peek()) ?? [];
@@ -85,7 +87,7 @@ async function openServedFile(path: string, name: string): Promise<void> {
   });
 }
 
-/** Shows the selected moment in the Cluster view. */
+/** Opens the run in the Cluster view, at the selected time. */
 async function showInCluster(): Promise<void> {
   const current = await currentPlan();
   if (current === null) return;
@@ -97,7 +99,7 @@ async function showInCluster(): Promise<void> {
 
 interface FilePanelProps {
   readonly viewer: FileViewer;
-  /** Called to show the run in the ring of replicas. */
+  /** Called to show the run in the Cluster view. */
   readonly onWatch: () => void;
 }
 
@@ -135,7 +137,7 @@ function FilePanel({ viewer, onWatch }: FilePanelProps): JSX.Element {
           />
         </div>
         <p class="hint">
-          Or drop one here: a saved run, a trace of polder hunt, a history of clients (Jepsen, JSON lines), or a log
+          Or drop one here: a saved run, a trace from polder hunt, a client history (Jepsen, JSON lines), or a log
           with vector clocks. It stays in your browser. Examples:{' '}
           {EXAMPLES.map(({ id, name }, i) => (
             <>

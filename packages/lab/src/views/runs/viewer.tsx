@@ -82,7 +82,7 @@ export function FindingView({
 
 // ── Controls ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Above the diagram: which part of the file is shown, and the search. */
+/** The toolbar above the diagram: chart selector, search box and zoom buttons. */
 export function Controls({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   const views = viewer.openedFile.value?.views ?? [];
@@ -129,7 +129,7 @@ export function Controls({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
         <button
           type="button"
           class="round quiet"
-          aria-label="Show more"
+          aria-label="Zoom out"
           aria-keyshortcuts="-"
           onClick={() => viewer.zoom(1.6)}
         >
@@ -140,7 +140,7 @@ export function Controls({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
         <button
           type="button"
           class="round quiet"
-          aria-label="Show less, but larger"
+          aria-label="Zoom in"
           aria-keyshortcuts="+"
           onClick={() => viewer.zoom(1 / 1.6)}
         >

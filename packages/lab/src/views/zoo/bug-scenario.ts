@@ -1,6 +1,6 @@
 /**
- * The scenarios of the zoo view: a cluster with one injected bug. The engine and the search workers load a protocol's
- * scenarios only when the user searches for one of its bugs.
+ * The scenarios of the zoo view, each a cluster with one injected bug. They are loaded lazily, per protocol, when the
+ * user starts a bug search.
  */
 import type { RunReport } from '@polder/core/simulation';
 import type { AnyScenario, GetRecorder, Instrumentation } from '../../engine/engine.ts';
@@ -12,9 +12,9 @@ export type WriteIndexes = Map<string, number>;
 
 export interface BugScenario {
   /**
-   * Returns the scenario that exposes a bug. The replicas report events to the recorder from `getRecorder`, and store
-   * their writes in `writeIndexes`. With `untilRead`, a lost write does not end the run until a client's read reveals
-   * the loss.
+   * Returns the scenario that exposes a bug. The replicas report events to the recorder that `getRecorder` returns, and
+   * record each write's log index in `writeIndexes`. With `untilRead`, the run continues after a lost write until a
+   * client's read reveals the loss.
    */
   readonly createScenario: (
     bug: ZooBug,
@@ -22,7 +22,7 @@ export interface BugScenario {
     writeIndexes: WriteIndexes,
     untilRead: boolean,
   ) => AnyScenario;
-  /** Whether the violation is visible in the picture. */
+  /** Whether the cluster diagram can show the violation. */
   readonly isViolationVisible: (run: AnyRun, report: RunReport, writeIndexes: WriteIndexes) => boolean;
   /** Returns the acknowledged values that a run is about to lose. */
   readonly findLostWrites?: (report: RunReport, writeIndexes: WriteIndexes) => readonly unknown[];
@@ -47,8 +47,8 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
 }
 
 /**
- * Returns a factory for the scenario that a trace names, or null if that is not a zoo scenario. With `omitsBug`, the
- * bug is not injected.
+ * Looks up a zoo scenario by the name stored in a trace. Returns a scenario factory, or null if the name is unknown.
+ * With `omitsBug`, the bug is not injected.
  */
 export async function findScenarioForTrace(
   name: string,

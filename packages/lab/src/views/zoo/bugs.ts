@@ -1,6 +1,6 @@
 /**
- * The bugs that users can search for, each with the rule that it breaks and the paper that states that rule. The texts
- * are shown to beginners, so they say "saved" for "committed".
+ * The injectable bugs that users can search for. Each entry names the protocol rule that the bug breaks, and cites its
+ * source. The descriptions are for beginners, so they say "saved" for "committed".
  */
 import type { FAULT_MIXES } from './scenarios/faults.ts';
 
@@ -17,7 +17,7 @@ export type Guarantee =
 export type FaultMix = keyof typeof FAULT_MIXES;
 
 export interface Paper {
-  /** The paper's name as it appears after "Read it in". */
+  /** The paper's name, worded to complete the link text "Read it in …". */
   readonly name: string;
   readonly url: string;
 }
@@ -88,7 +88,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     id: 'r3-compares-nothing',
     name: 'Votes for replicas that missed a write',
     rule: 'A replica votes only for candidates whose log is at least as new as its own.',
-    rationale: 'A majority has each saved write. So a replica with the votes of a majority has it, too.',
+    rationale: 'Every saved write is on a majority. So a candidate that wins a majority has it, too.',
     section: '§5.4.1',
     distractors: ['s1-half-commits', 'r2-votes-again-in-a-term', 'r1-commits-by-counting'],
     guarantee: 'saved writes stay',
@@ -131,7 +131,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     protocol: 'raft',
     id: 'r1-commits-by-counting',
     name: 'Counts the copies of an old write',
-    rule: 'A leader counts copies only of writes from its own term.',
+    rule: 'A leader counts copies only for writes from its own term.',
     rationale:
       'Even if a majority has an older write, a replica with a newer write can still be elected and overwrite the older one.',
     section: '§5.4.2, Figure 8',
@@ -180,7 +180,7 @@ const REGISTER_BUGS: readonly ZooBug[] = [
     id: 'g2-reads-without-write-back',
     name: 'Reads without writing back',
     rule: 'Before a read returns a value, more than half of all replicas must have it.',
-    rationale: 'Otherwise the next read may ask others, who have only the previous value.',
+    rationale: 'Otherwise the next read may ask other replicas, which have only the previous value.',
     section: 'on reading',
     distractors: ['g1-counts-only-the-reached', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
     guarantee: 'reads are up to date',
@@ -202,7 +202,7 @@ const REGISTER_BUGS: readonly ZooBug[] = [
     id: 'g1-counts-hints',
     name: 'Counts notes for absent replicas',
     rule: 'A note (hint) kept for an absent replica does not count as that replica’s copy.',
-    rationale: 'A read asks a majority of the replicas. It does not see the notes, which others keep.',
+    rationale: 'A read asks a majority of the replicas. It does not see the notes kept elsewhere.',
     section: '§4.6',
     paper: { name: 'the Dynamo paper', url: 'https://doi.org/10.1145/1294261.1294281' },
     distractors: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],

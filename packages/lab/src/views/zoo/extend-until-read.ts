@@ -1,4 +1,6 @@
-/** Extends a run after it has lost a write, until that write's client reads the key and finds the write missing. */
+/**
+ * Extends a run in which a write was lost. In the added steps, the client reads the key and finds its write missing.
+ */
 import { type Fault, Run, type RunReport, type ScriptStep, type Trace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
 import type { BugScenario, WriteIndexes } from './bug-scenario.ts';
@@ -12,8 +14,8 @@ type Script = readonly ScriptStep[];
  */
 const HEAL_DELAYS_US = [40_000, 600_000] as const;
 /**
- * Delays after the network heals. Replicas that detect the inconsistency stop, so they are restarted before the client
- * reads.
+ * The schedule after the network heals. A replica halts if it detects the inconsistency, so halted replicas are
+ * restarted before the client reads.
  */
 const AFTER_HEALING = { restartUs: 160_000, readDelaysUs: [360_000, 1_160_000], timeoutUs: 1_000_000 } as const;
 
@@ -45,7 +47,7 @@ function candidateScripts(
   { trace, faultTimes, healedAtUs, history }: RunReport,
   lostValues: readonly unknown[],
 ): Script[] {
-  // Adds the simulator's own final repairs, which not every trace contains.
+  // Add the repairs that the simulator makes at the end of the fault phase. Some traces omit them.
   const healedUs = healedAtUs ?? Number.POSITIVE_INFINITY;
   const fullScript = [
     ...(trace?.script ?? []).filter((step) => step.do === 'operation' || step.atUs < healedUs),
@@ -79,7 +81,8 @@ function faultStep(atUs: number, injectedFault: Fault): ScriptStep {
  */
 function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: number): Trace | null {
   const runUntil = (script: Script, endUs: number) => {
-    // Extends the fault phase, because at its end the simulator would repair everything itself.
+    // Extend the fault phase (`troubleUs`). Otherwise it would end, and the simulator would repair all faults by
+    // itself.
     const troubleUs = endUs + AFTER_HEALING.timeoutUs;
     const trace: Trace = { ...lossyTrace, script, troubleUs, complete: true, hashes: [] };
     const run = new Run(spec, trace.seed, { trace });

@@ -22,7 +22,7 @@ async function playSetup(setup: Setup, untilUs: number) {
   return { run, settle, recording: run.recording ?? expect.fail(run.notice.value) };
 }
 
-/** Returns the first failing run after this seed that the view would show. */
+/** Tries the seeds after `afterSeed`, and returns the first failing run that the view can show. */
 export async function findFailingRun(id: string, afterSeed = 0) {
   const bug = getBug(id);
   const bugScenario = await loadBugScenario(bug);
@@ -47,5 +47,5 @@ export async function findFailingRun(id: string, afterSeed = 0) {
     const lastMoment = story.at(-1) ?? expect.fail('there is no story');
     return { seed, recording, story, drawnSceneAt, last: lastMoment, compare: compareRuns, run, settle };
   }
-  return expect.fail(`100 seeds after seed ${afterSeed} do not show ${id}`);
+  return expect.fail(`100 seeds after seed ${afterSeed} fail to expose ${id}`);
 }

@@ -1,4 +1,7 @@
-/** The state of the zoo view: the search, the story of the failing run, and the position in that story. */
+/**
+ * The state of the zoo view, which searches for a seed that exposes an injected bug. The failing run is then presented
+ * as a story: a sequence of captioned key events, called moments.
+ */
 
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
 import type { RunStore } from '../../run/store.ts';
@@ -69,7 +72,9 @@ export function formatHeadline({ bug, seed }: FailingRun): string {
   return `Run ${seed} ${VIOLATION_PHRASES[bug.guarantee]}.`;
 }
 
-/** Describes how the runs with and without the rule end. Returns null if the run with the rule also has a violation. */
+/**
+ * Contrasts the outcomes of the buggy run and the correct run. Returns null if the correct run also has a violation.
+ */
 export function describeOutcome(
   { bug }: FailingRun,
   { withRule, withoutRule }: WorldComparison['recordings'],
@@ -88,7 +93,7 @@ export class Hunt {
   readonly search: Search;
   /** The bug of the current or last search. */
   #searchedBug: { readonly bug: ZooBug; readonly isSecret: boolean } | null = null;
-  /** Whether a newly found run has yet to be shown from its first moment. */
+  /** True from when a run is found until playback has moved to its first moment. */
   #isNewRun = false;
   /** Whether the user has just guessed, and is waiting for the side-by-side comparison. */
   readonly #hasJustGuessed = signal(false);
@@ -143,13 +148,14 @@ export class Hunt {
     const { failingRun, story } = this;
     const disposers = [
       effect(() => {
-        // A link opens the run at one moment, but the story needs the whole run.
+        // Opening a link simulates only up to the link's timestamp, but the story needs the whole run.
         if (failingRun.value !== null && story.value.length === 0 && this.#run.recording !== null)
           this.#run.simulateToEnd();
         if (story.value.length > 0 && this.#isNewRun) this.showMoment(0);
       }),
       effect(() => {
-        // Reading `comparison` starts the bug-free run as soon as there is a story, so that it is ready after the guess.
+        // Reading `comparison` starts the bug-free run as a side effect. That run is then ready by the time the user
+        // guesses.
         if (this.comparison.value === null || !this.#hasJustGuessed.value) return;
         this.#hasJustGuessed.value = false;
         untracked(() => this.playToDifference());
@@ -175,7 +181,7 @@ export class Hunt {
     this.#run.viewState.value = protocol;
   }
 
-  /** Searches for the first run that shows this bug, or a random bug if the ID is unknown. */
+  /** Searches for the first run that exposes the bug. If `id` is unknown, a random bug is chosen. */
   searchForBug(id: string): void {
     const bugs = bugsOfProtocol(this.protocol.peek());
     const randomBug = bugs[Math.floor(Math.random() * bugs.length)] as ZooBug;

@@ -1,5 +1,5 @@
 /**
- * The shapes of the zoo view: a thumbnail of one moment in a run, and a strip with one line for each run of a search.
+ * Lays out two graphics for the zoo view: a thumbnail of the cluster's state, and a strip with one line per seed tried.
  */
 import type { Layout, ReplicaPosition } from '../../ring/layout.ts';
 import { getRiver, partitionGroups } from '../../ring/river.ts';
@@ -28,9 +28,7 @@ export interface Thumbnail {
 export const THUMBNAIL = { width: 160, height: 124, discRadius: 13, partitionWidth: 12 } as const;
 const RADIUS = { x: 44, y: 40 } as const;
 
-/**
- * Builds a thumbnail of a scene. `lostWrite` is the label of a committed entry that is lost at this moment, or empty.
- */
+/** Builds a thumbnail of a scene. `lostWrite` is the label of the committed entry to draw as lost, if any. */
 export function buildThumbnail(scene: Scene, lostWrite = ''): Thumbnail {
   const layout = thumbnailLayout(scene.members.length);
   const members = scene.members.map((member): ThumbnailMember => {

@@ -12,8 +12,8 @@ import type { Difference, Worlds } from '../../worlds/difference.ts';
 import type { StoryMoment } from './story.ts';
 
 /**
- * Adds the story's clients to a scene, and marks the lost write. `operations` lists the requests that the client
- * figures display.
+ * Adds the clients to a scene, and marks the lost write. `story` is the list of the run's key events. `operations`
+ * lists the requests that the client figures display.
  */
 export function decorateScene(scene: Scene, story: readonly StoryMoment[], operations = storyRequests(story)): Scene {
   const { lostWrite = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
@@ -39,7 +39,10 @@ export interface WorldComparison {
   readonly requests: readonly ClientOperation[];
 }
 
-/** Decorates the same moment of both runs. Each client figure makes the same request in both. */
+/**
+ * Decorates the scenes of the correct run and the buggy run, taken at the same time. Each client figure makes the same
+ * request in both.
+ */
 export function decorateWorlds(
   scenes: Worlds<Scene>,
   story: readonly StoryMoment[],

@@ -129,7 +129,10 @@ export function searchInWorkers(
   return new Search(createWorker, Math.min(MAX_WORKERS, navigator.hardwareConcurrency), onFound);
 }
 
-/** Returns the first failing seed after this one, or null while it is not known. */
+/**
+ * Returns the first failing seed after `afterSeed`. Returns null until that seed and all seeds in between have
+ * finished.
+ */
 export function findFirstFailure(trials: ReadonlyMap<number, Trial>, afterSeed: number): number | null {
   for (let seed = afterSeed + 1; ; seed++) {
     const trial = trials.get(seed);

@@ -1,6 +1,6 @@
 /**
- * Builds the story of a failing run: a few key moments, each with text that describes what has changed since the
- * previous one.
+ * Builds the "story" of a failing run: a short list of key events, called moments. Each moment has a caption that
+ * describes what has changed since the previous moment.
  */
 
 import type { HistoryEvent } from '@polder/core/checkers';
@@ -15,7 +15,7 @@ import type { ZooBug } from './bugs.ts';
 interface MomentText {
   /** The caption of the thumbnail. */
   readonly title: string;
-  /** `detail` is the explanation below the headline. */
+  /** The main sentence. `detail` is the explanation below it. */
   readonly headline: SentenceParts;
   readonly detail: SentenceParts;
 }
@@ -81,7 +81,10 @@ export function buildStory(recording: Recording, runInfo: RunInfo): readonly Sto
   return [...moments.map((moment) => ({ ...moment, isEnd: false, lostWrite: '' })), end];
 }
 
-/** Explains a run that continues after a lost write, until its client reads. Returns null for any other run. */
+/**
+ * Builds the story of a run that was extended past a lost write, so that it ends with the writer's read. Returns null
+ * for any other run.
+ */
 function explainLossUntilRead(recording: Recording, operations: readonly ClientOperation[]): StoryMoment[] | null {
   const last = operations.at(-1);
   const healedUs = recording.faults.findLast(({ fault }) => fault.type === 'heal')?.atUs;
@@ -106,7 +109,7 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
     lostWrite,
     operations: [write],
   };
-  // Attributes the read to the writer, which has a new process number in the history if it timed out in between.
+  // Attribute the read to the writer. If that client timed out in between, the history gives it a new process number.
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
@@ -121,7 +124,7 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
   return [...earlierMoments, lossMoment, { ...end, isEnd: true, lostWrite, operations: [read] }];
 }
 
-/** Describes replicas that stop themselves, because a leader contradicts their committed entries. */
+/** Describes the replicas that halted because a leader contradicted their committed entries. */
 function explainSelfStop(
   recording: Recording,
   lost: string,
@@ -210,7 +213,7 @@ function buildLeaderMoments(
     const text = committedWrites.includes(lost) ? lost : committedWrites.at(-1);
     const write = operations.find(({ f, key, value }) => f === 'write' && `${key}=${String(value)}` === text);
     const answeredUs = write?.end?.type === 'ok' ? write.end.atUs : Number.POSITIVE_INFINITY;
-    // The story pauses when the client has its response, unless something else comes first.
+    // Pause the story when the client gets its response, unless the next milestone comes first.
     const atUs =
       answeredUs < (milestones[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, milestone.atUs) : milestone.atUs;
     const faultWords = describeFaults(recording, beforeUs, atUs);
@@ -251,8 +254,8 @@ export function findMomentIndex(story: readonly StoryMoment[], atUs: number): nu
 }
 
 /**
- * Returns the recording's moments, adding the commit of the `lost` write if that moment is missing. The recorder omits
- * a commit at an index that was committed before.
+ * Returns the recording's notable events, and adds the commit of the `lost` write if it is missing. It can be missing
+ * because the recorder logs only the first commit at each index.
  */
 function momentsWithCommit({ moments, history }: Recording, lost: string): readonly Moment[] {
   const acknowledged = history.find(
@@ -368,7 +371,7 @@ function acknowledgedAt({ members, history }: Recording, index: number): string 
   return entries.find((entry) => entry.index === index && saved.has(entry.text))?.text ?? 'a write';
 }
 
-/** Returns the member that campaigned last. The run may end before it is known as the leader. */
+/** Returns the most recent candidate or leader. The run may end before its election is recorded. */
 function newestLeader(recording: Recording): number {
   const terms = recording.members.map((_, id) => {
     const state = stateAt(recording, id, recording.endUs);
@@ -401,7 +404,7 @@ function describeDisagreement(recording: Recording, details: Details, faultWords
   };
 }
 
-/** Explains the run by the clients' responses, for leaderless protocols. */
+/** Builds the story from the responses that clients received. Used for leaderless protocols. */
 function buildResponseMoments(
   recording: Recording,
   operations: readonly ClientOperation[],

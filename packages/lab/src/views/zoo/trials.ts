@@ -39,8 +39,8 @@ const MAX_SHRINK_ATTEMPTS = 300;
 const MIN_REPLICAS = { pbft: 4, others: 3 } as const;
 
 /**
- * The simulator's invariants for each guarantee. Runs that violate any other invariant are skipped, because the story
- * would explain them wrongly.
+ * The simulator's invariants for each guarantee. A run that violates any other invariant is skipped, because the view's
+ * generated explanation would be wrong.
  */
 const INVARIANTS_BY_GUARANTEE: { readonly [guarantee in Guarantee]: readonly string[] } = {
   'one leader': ['Election Safety'],
@@ -90,7 +90,7 @@ function renumberValues(trace: Trace): Trace {
   return { ...trace, script };
 }
 
-/** Runs a seed or its trace. Violations that the picture cannot show are not counted as failures. */
+/** Runs a seed or replays its trace. A violation counts as a failure only if the cluster diagram can show it. */
 function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: RunOptions): RunReport {
   const writeIndexes: WriteIndexes = new Map();
   const run = new Run(bugScenario.createScenario(bug, () => null, writeIndexes, false).spec, seed, options);

@@ -150,7 +150,7 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
   const isRight = guess === bug.id;
   const paper = findPaper(bug);
   const isOver = hunt.isOver.value;
-  // The first difference and the end can be the same moment, as is common with a stale read.
+  // The runs may first differ only at the violation itself, as is common with a stale read.
   const hasSeparateEnd = hunt.comparison.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
   // Scrolls to the top, because on a phone the user has scrolled down to reach the answers.
   useEffect(() => scrollTo({ top: 0 }), []);
@@ -254,7 +254,7 @@ function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   );
 }
 
-/** The height of the seed strip when it is shown alone, and beside a picture. */
+/** The height of the seed strip: `alone` during the search, and `beside` next to the cluster diagram. */
 const SEED_STRIP_HEIGHT = { alone: 150, beside: 40 } as const;
 
 function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun | null }): JSX.Element {

@@ -30,13 +30,16 @@ export interface Requester {
   readonly certificateName: string | null;
 }
 
-/** The caller identity used for an unknown token. It has no permissions, because no user was created at revision 0. */
+/**
+ * The caller identity for an unknown token. It has no permissions: `since` must match a user's creation revision, which
+ * is never 0.
+ */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
 const CATCH_UP_TIMEOUT_MS = 2_000;
 /** Timeout of a password check. Checks run one at a time, so a hundred concurrent clients need several seconds. */
 const PASSWORD_TIMEOUT_MS = 30_000;
 const TOKEN_BYTES = 24;
-/** Maximum number of splits of `name:password` to try. The split is ambiguous if names contain colons. */
+/** Maximum number of ways to split `name:password`. There can be several, because names may contain colons. */
 const MAX_CREDENTIAL_SPLITS = 4;
 
 export class AccessControl {
@@ -74,9 +77,9 @@ export class AccessControl {
   }
 
   /**
-   * Identifies the caller by token, by HTTP Basic credentials, or by certificate. Returns a promise if the member has
-   * just started, if the token may be newer than this member's state, or if a password must be checked. Throws a
-   * GrpcError `unavailable`, `resourceExhausted` or `deadlineExceeded` if the caller cannot be determined.
+   * Identifies the caller by token, HTTP Basic credentials or certificate. The result is synchronous except in three
+   * cases: the member has just started, the token may be newer than the member's state, or a password must be checked.
+   * If the caller cannot be determined, throws a GrpcError (`unavailable`, `resourceExhausted` or `deadlineExceeded`).
    */
   identifyCaller(requester: Requester): Caller | Promise<Caller> {
     const startupWait = this.#startGuard.waitUntilReady(requester.path);
@@ -162,8 +165,8 @@ export class AccessControl {
 
   #checkPassword(name: string, password: string, signal: AbortSignal, address: string): Promise<boolean> {
     const user = this.#startGuard.users.auth.user(name);
-    // Checks are queued per address and user, and all unknown users share one queue, so that guessing delays mainly the
-    // guesser.
+    // Each pair of address and user has its own queue, so a brute-force attacker delays mainly itself. All unknown
+    // users at one address share a queue.
     const queueKey = `${address} ${user === undefined ? '' : name}`;
     return this.#passwords.matches(user?.password ?? null, password, signal, queueKey);
   }
@@ -208,8 +211,8 @@ export class AccessControl {
   }
 
   /**
-   * Resolves with a token that all members accept. An unsigned token expires at each member once it has been idle there
-   * for the token TTL. Throws etcd's errors.
+   * Resolves with a token that all members accept. A simple (non-JWT) token expires separately on each member, after
+   * going unused there for the token TTL. Throws etcd's errors.
    */
   async logIn(name: string, password: string, signal: AbortSignal, address = ''): Promise<string> {
     const { store } = this.#services;

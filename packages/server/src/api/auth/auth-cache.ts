@@ -19,7 +19,10 @@ const TEMP_FILE = 'access.new';
 export class AuthCache {
   /** The data directory, or null if the member keeps everything in memory. */
   readonly #directory: string | null;
-  /** Whether `#cached` has been written to the file. A store repair relies on `#cached` even if that write failed. */
+  /**
+   * Whether `#cached` has been written to the file. `#cached` is updated even if the write fails, because a store
+   * repair relies on it.
+   */
   #isPersisted = true;
   /** The newest auth state seen, or null if none is cached. `users` is null if the file is unreadable. */
   #cached: { readonly users: KnownUsers | null } | null;

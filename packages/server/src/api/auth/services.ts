@@ -27,8 +27,7 @@ export function guardServices(
   store: Store,
   { membership, leases, registers, faults }: Omit<Services, 'store'>,
 ): Services {
-  // Checks the permission after a quorum read, because permissions may have changed since this member last heard from
-  // its peers.
+  // Do a quorum read before checking the permission, because this member's copy of the permissions may be stale.
   const confirmPermission = async (request: InternalRequest, signal: AbortSignal): Promise<void> => {
     await store.confirm({ signal });
     checkPermission(store, request);

@@ -14,10 +14,7 @@ export interface SigningKeys {
   /** Signs data. Null if only a public key is configured. */
   readonly sign: ((data: Buffer) => Buffer) | null;
   readonly verify: (data: Buffer, signature: Buffer) => boolean;
-  /**
-   * Why the key may be known or guessable, which would let an attacker forge root tokens. Null if no weakness was
-   * found.
-   */
+  /** Describes why the key is weak, or null if no weakness was found. A weak key lets an attacker forge root tokens. */
   readonly weakness: string | null;
 }
 

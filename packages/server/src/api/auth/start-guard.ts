@@ -1,8 +1,8 @@
 /**
- * Holds client requests until a restarted member has caught up (host/catch-up.ts). Before that, the member may not know
- * the cluster's users, because its state may predate the enabling of authentication. Registers are not part of that
- * state, so register requests wait only until the users are known, or until the leader reports that authentication is
- * off.
+ * Holds client requests until a restarted member has caught up (host/catch-up.ts). Until then, the member cannot
+ * authorize requests safely: its state may date from before authentication was enabled.
+ * The leaderless registers do not depend on the replicated state. Register requests therefore wait only until the users
+ * are known, or until the leader reports that authentication is off.
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,11 +19,11 @@ export type GuardedHost = Pick<
 
 /** A member that finds no leader within this time after startup serves registers anyway. */
 const SERVE_ALONE_AFTER_MS = 1_000;
-/** Maximum wait, after which clients are told to try another member. */
+/** How long a request is held before its client is told to try another member. */
 const MAX_WAIT_MS = 2_000;
 /**
- * Maximum wait, measured from the member's start. It is longer because all members may have restarted and must first
- * elect a leader.
+ * Right after startup, requests may be held until this long after the member started. This exceeds `MAX_WAIT_MS`
+ * because the whole cluster may have restarted and must first elect a leader.
  */
 const STARTUP_WAIT_MS = 6_000;
 /** Maximum wait for status requests. It is short because operators need the status most when the member is stuck. */
@@ -152,8 +152,7 @@ export class StartGuard {
   #canServeAlone(path: string): boolean {
     const { machine, options } = this.#host;
     const { leader, configuration } = this.#host.status();
-    // A member that receives from its leader but cannot send to it is isolated too, so its link faults must stay
-    // removable.
+    // Keep link faults removable even if a leader is known: the member may hear the leader but be unable to send to it.
     if ((leader !== 0 && path !== LINK_FAULTS_PATH) || WATCH_PATHS.test(path)) return false;
     // A joining member has no vote until it has caught up.
     if (!mayVote(configuration, options.self.id)) return false;

@@ -1,6 +1,6 @@
 /**
- * The tokens that this member accepts. Members learn a token when they apply its log entry, so all of them accept it.
- * Each member tracks a token's idle time locally, as etcd does with simple tokens.
+ * The login tokens that this member accepts. Each token is replicated through the log, so every member accepts it. Each
+ * member tracks a token's idle time locally, as etcd does with simple tokens.
  */
 import { createHash } from 'node:crypto';
 import { type Caller, type KvResult, Lessor } from '@polder/core/kv';
@@ -72,7 +72,7 @@ function toMapKey(hash: Uint8Array): string {
   return Buffer.from(hash).toString('latin1');
 }
 
-/** Adds token tracking to the lessor, because both need the time at which entries are applied. */
+/** Adds token tracking to the lease manager (`Lessor`), because both need the time at which entries are applied. */
 export class LessorWithTokens extends Lessor {
   readonly tokens: Tokens;
 

@@ -1,9 +1,9 @@
 /**
- * Tracks the etcd alarms of all members. Members exchange alarms directly, not through the log, so even a minority
- * partition shows its alarms, and older releases are not affected.
- *
- * A member reports NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. Neither blocks other
- * members. An alarm raised by a client or by a hash mismatch blocks all writes in the cluster until it is disarmed.
+ * Tracks the etcd alarms of all members. Members exchange alarms directly, not through the log. Alarms are therefore
+ * visible even in a minority partition, and members on older releases are not affected.
+ * A member reports NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. These local alarms do
+ * not block other members. By contrast, an alarm raised by a client or by a hash mismatch blocks all writes in the
+ * cluster until it is disarmed.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

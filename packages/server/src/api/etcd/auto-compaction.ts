@@ -17,7 +17,7 @@ export interface AutoCompactionOptions {
 
 const HOUR_MS = 3_600_000;
 const REVISION_CHECK_MS = 5 * 60_000;
-/** Number of checks per period, or per hour if the period is longer. */
+/** The schedule is checked this many times per `min(retention period, 1 hour)`. */
 const CHECKS_PER_PERIOD = 10;
 const COMPACT_TIMEOUT_MS = 60_000;
 
@@ -113,8 +113,8 @@ export function checkAutoCompaction(options: AutoCompactionOptions): void {
 }
 
 /**
- * Starts automatic compaction, and the warning for a history that grows too large. Both run until the member closes.
- * Only the leader compacts.
+ * Starts automatic compaction, and a monitor that warns if the history grows too large. Both run until the member
+ * closes. Only the leader compacts.
  */
 export function startAutoCompaction(host: CompactionHost, store: Store, options: AutoCompactionOptions): void {
   const schedule = createSchedule(options, performance.now(), store.status().revision);

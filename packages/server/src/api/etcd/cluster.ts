@@ -88,8 +88,8 @@ async function memberList(store: Store, request: MemberListRequest, signal: Abor
 }
 
 /**
- * Adds a member. As in etcd, the new member is a voter unless a learner is requested, but it votes only once it has
- * caught up. Its process may start before or after this call.
+ * Adds a member. As in etcd, the new member becomes a voter unless the request asks for a learner. It starts voting
+ * only after it has caught up. Its process may start before or after this call.
  */
 async function memberAdd(
   store: Store,
@@ -176,7 +176,7 @@ function checkPeerUrlsUnused(store: Store, urls: readonly string[], exceptMember
  */
 function parsePeerUrl(store: Store, urls: readonly string[]): { host: string; port: number } {
   const [url = ''] = urls;
-  // `URL` leaves out a port that is the default of its scheme.
+  // Use a regular expression, because `URL` omits the port if it is the scheme's default.
   const [, scheme = '', port] = /^(https?):\/\/[^/?#@]+:(\d+)$/.exec(url) ?? [];
   const [existingUrl = 'http:'] = store.members().flatMap(({ peerUrls }) => peerUrls);
   if (urls.length !== 1 || port === undefined || !URL.canParse(url) || !existingUrl.startsWith(`${scheme}:`)) {

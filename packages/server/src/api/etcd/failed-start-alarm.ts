@@ -23,7 +23,7 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   if (!(error instanceof PolderError) || !DAMAGE_CODES.includes(error.code) || optionsToRejoin(options, error) !== null)
     return;
   const peers = options.members.filter(({ id }) => id !== options.self.id);
-  // Skip this under PBFT, where a handshake from a member that has no log would let a new member bootstrap a second
+  // Skip the alarm under PBFT. This member has no log, so its handshake could lead a new member to bootstrap a second
   // cluster.
   if (peers.length === 0 || protocolOf(options.consensus).signs) return;
   const ackedPeers = new Set<number>();

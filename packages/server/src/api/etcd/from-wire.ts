@@ -117,9 +117,7 @@ function operationFromWire(wire: WireOp): RequestOp {
   }
 }
 
-/**
- * Converts a comparison. As in etcd, if the operand does not match the comparison's target, it counts as 0 or empty.
- */
+/** Converts a comparison. As in etcd, an operand that does not match the comparison's target counts as 0 or empty. */
 function compareFromWire(wire: WireCompare): Compare {
   const common = {
     key: wire.key,

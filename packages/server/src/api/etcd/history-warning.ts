@@ -4,7 +4,10 @@ import type { Store } from '../../store/store.ts';
 
 /** Quota usage thresholds, as fractions. The member measures its history once each time usage crosses a threshold. */
 const THRESHOLDS = [0.5, 0.7, 0.9];
-/** A threshold is re-armed once usage is this far below it, so that regular compactions cause no repeated scans. */
+/**
+ * A threshold is re-armed only after usage falls this far below it. Otherwise regular compactions would trigger
+ * repeated scans.
+ */
 const HYSTERESIS = 0.1;
 const MAX_KEYS_PER_STEP = 1_000;
 const MAX_BYTES_PER_STEP = 256 * 1024;

@@ -78,7 +78,7 @@ export class LockQueue {
     await this.#executeIf(compareCreateRevision(key, createRevision), { type: 'deleteRange', key }, signal);
   }
 
-  /** Returns the first waiter's key, or null if the queue is empty, and the revision at which this was read. */
+  /** Returns the first waiter's key and the revision of the read. `kv` is null if the queue is empty. */
   async readHolder(
     name: Uint8Array,
     signal: AbortSignal,

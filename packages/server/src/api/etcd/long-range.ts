@@ -1,6 +1,7 @@
 /**
- * Streams the response to a long range. gRPC needs a message's length up front, so a first pass reads the whole range,
- * and buffers the encoded key-value pairs up to a limit. A second pass re-reads the rest at the client's pace.
+ * Streams the response to a large range request. gRPC needs a message's length up front, so there are two passes. The
+ * first reads the whole range to measure it, and buffers encoded key-value pairs up to a limit. The second re-reads the
+ * unbuffered remainder as fast as the client consumes it.
  */
 import { performance } from 'node:perf_hooks';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';

@@ -75,7 +75,8 @@ async function hashKv(store: Store, request: HashKVRequest, signal: AbortSignal)
     const { revision, compacted } = versions;
     const hashRevision = request.revision > 0n ? toSafeInteger(request.revision) : revision;
     if (hashRevision > revision) throw etcdError('futureRevision');
-    // After a compaction, operators compare the members at the compacted revision, as etcd allows since 3.5.
+    // The compacted revision itself is allowed, as in etcd since 3.5, because operators compare members at that
+    // revision.
     if (request.revision > 0n && hashRevision < compacted) throw etcdError('compacted');
     const hasher = new VersionsHash(versions, hashRevision);
     while (hasher.read(STEP_BYTES)) await yieldUnlessCancelled(signal);
@@ -100,7 +101,7 @@ function throwIfCancelled({ aborted }: AbortSignal): void {
   if (aborted) throw new GrpcError(GrpcCode.cancelled, 'context canceled');
 }
 
-/** Returns the error of etcd 3.5 for a cluster that has no version to downgrade to. */
+/** Returns the error that etcd 3.5 gives when there is no version to downgrade to. */
 function downgradeError({ action, version }: DowngradeRequest): GrpcError {
   if (action === DowngradeAction.CANCEL) {
     return new GrpcError(GrpcCode.failedPrecondition, 'etcdserver: no inflight downgrade job');

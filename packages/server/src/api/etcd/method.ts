@@ -1,4 +1,4 @@
-/** Builds gRPC methods from typed handlers, and the header that all of etcd's responses have. */
+/** Builds gRPC methods from typed handlers. Also builds the header that is common to all etcd responses. */
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import type { MessageFns, ResponseHeader } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';

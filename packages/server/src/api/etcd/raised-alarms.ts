@@ -1,4 +1,4 @@
-/** The alarms of one type that were raised for the whole cluster. Members exchange them, and keep the newest set. */
+/** A versioned set of cluster-wide alarms of one type. Members exchange their sets, and keep the newest. */
 const MAX_ALARMS = 64;
 
 /** The higher version wins. Sets with equal versions are merged, so that no alarm is lost. */
@@ -23,8 +23,7 @@ export function withoutAlarm(alarms: AlarmSet, id: bigint): AlarmSet {
 }
 
 /**
- * Versions are based on the wall clock, so that a change wins even if the member that makes it has missed earlier
- * changes.
+ * Versions are based on the wall clock. The latest change therefore wins, even if its author missed earlier changes.
  */
 function nextVersion({ version }: AlarmSet, ids: readonly string[]): AlarmSet {
   return { version: Math.max(version + 1, Date.now()), ids };

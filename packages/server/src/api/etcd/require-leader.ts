@@ -11,13 +11,12 @@ const POLL_INTERVAL_MS = 250;
 type LeaderStatus = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStalled' | 'isDiskFull' | 'peersReachable'>;
 
 /**
- * Implements etcd's `hasleader: true` metadata, with which a client requests an error instead of waiting for a leader.
- *
+ * Implements etcd's `hasleader: true` metadata. A client sends it to get an error instead of waiting for a leader.
  * Such clients get the error once this member is partitioned from the majority or has been leaderless for a while. A
- * normal election does not trigger it, because the error is expensive: a Kubernetes API server relists all objects.
- *
- * Watches without that metadata end only if this member's disk stalls while a peer could serve them. Otherwise a client
- * waiting for a lock would never learn that it holds the lock, and would block all waiters behind it.
+ * normal election does not trigger the error, because it is expensive: a Kubernetes API server relists all objects.
+ * A watch without that metadata is ended in only one case: this member's disk has stalled, and a peer could take over
+ * the watch. If the watch stayed open, a client waiting for a lock would never learn that it holds the lock, and would
+ * block all later waiters.
  */
 export class RequireLeaderGuard {
   readonly #getStatus: () => LeaderStatus;
@@ -62,7 +61,7 @@ export class RequireLeaderGuard {
     return [path, { type: 'duplex', open }];
   }
 
-  /** Returns whether the client requires a leader. Throws if it does and there is none. */
+  /** Returns whether the client requires a leader. Throws if a leader is required but missing. */
   #checkLeaderRequirement({ hasleader }: IncomingHttpHeaders): boolean {
     if (hasleader !== 'true') return false;
     if (!this.#hasOrIsElectingLeader) throw noLeaderError();

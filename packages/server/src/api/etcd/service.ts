@@ -1,7 +1,4 @@
-/**
- * etcd's API. This file decodes a KV request, passes it to the store, and encodes the response. The other services have
- * their own files.
- */
+/** Assembles etcd's gRPC API, and implements its KV service. The other services have their own files. */
 
 import {
   CompactionRequest,

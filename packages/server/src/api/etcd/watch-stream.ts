@@ -34,7 +34,7 @@ import { encodeWatchEvents, encodeWatchResponsePrefix } from './response-bytes.t
 const FRAGMENT_BYTES = 2 * 1024 * 1024;
 /** Maximum size of an event without its keys and values. */
 const EVENT_OVERHEAD_BYTES = 128;
-/** Number of watches that are read, or whose progress is reported, in one batch. */
+/** The number of watches handled per batch, both when reading events and when reporting progress. */
 const BATCH_SIZE = 250;
 const NO_WATCH = -1n;
 const FIRST_KEY = new Uint8Array([0]);
@@ -84,8 +84,8 @@ export class WatchStream {
 
   onMessage(message: Uint8Array): void {
     const { requestUnion: request } = decode(WatchRequest, message);
-    // Reject requests while a damaged store is being repaired. The store is empty then, and a client that saw its
-    // revision would later resume from that revision.
+    // Reject requests while a damaged store is being repaired. The store is empty during the repair, so its revision is
+    // wrong, and a client would later resume from that wrong revision.
     if (this.#store.status().isRepairing)
       return this.#client.fail(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
     switch (request?.$case) {
@@ -263,7 +263,8 @@ export class WatchStream {
 
   #cancelCompacted(entry: StreamWatch, compactRevision: number): void {
     this.#remove(entry);
-    // As in etcd, -1 if nothing was ever compacted. 0 would mean that the watch was cancelled for another reason.
+    // As in etcd, report -1 if nothing was ever compacted. A value of 0 would mean that the watch was cancelled for
+    // another reason.
     this.#respond({ watchId: entry.id, canceled: true, compactRevision: BigInt(compactRevision || -1) }, 0);
   }
 
@@ -288,8 +289,8 @@ export class WatchStream {
 }
 
 /**
- * Whether a watch starts after `revision + 1`. Such a watch must get no progress notification for `revision`: clients
- * resume after the last notification, and would get events from before the start of their watch.
+ * Whether a watch starts after `revision + 1`. Such a watch must not get a progress notification for `revision`. A
+ * client resumes from its last notification, so it would receive events that predate its requested start.
  */
 function startsInFuture({ startRevision }: StreamWatch, revision: number): boolean {
   return startRevision > revision + 1;

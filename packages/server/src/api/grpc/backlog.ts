@@ -43,7 +43,8 @@ export class Backlog {
 
   /** Starts the call as soon as there is capacity for its response. */
   enter(entry: BacklogEntry): void {
-    // Fast path. It bypasses the set, which would delay garbage collection of entries (see base/pending-map.ts).
+    // Fast path: bypass `#queuedCalls`, because passing through a Set delays an entry's garbage collection (see
+    // base/pending-map.ts).
     if (this.#queuedCalls.size === 0 && this.#unreadBytes < this.#maxBytes) return this.#start(entry);
     this.#queuedCalls.add(entry);
     this.#dispatchQueued();

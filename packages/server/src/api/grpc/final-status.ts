@@ -1,9 +1,9 @@
 /**
- * Chooses the status that ends a failed call, for gRPC and for the JSON gateway.
- *
- * etcd's Go client (client/v3/retry_interceptor.go) retries any call, even a write, that the server ends with
- * DEADLINE_EXCEEDED or CANCELLED before the client's own timer fires. A write that may still take effect must therefore
- * get neither code. Instead it gets etcd's "request timed out", after which that client retries only idempotent calls.
+ * Chooses the final status of a failed call, for gRPC and for the JSON gateway.
+ * Suppose the server returns DEADLINE_EXCEEDED or CANCELLED before the client's own timer fires. etcd's Go client
+ * (client/v3/retry_interceptor.go) then retries the call, even a write. A write that may still take effect must
+ * therefore get neither code. It gets etcd's "request timed out" instead. On that error, the Go client retries only
+ * idempotent calls.
  */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isCorruptStore } from '@polder/core/kv';

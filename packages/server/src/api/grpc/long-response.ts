@@ -12,7 +12,7 @@ export interface LongResponse {
   close(): void;
 }
 
-/** Returns gRPC's prefix of a message: a compressed flag, which is 0 here, and the length in big-endian. */
+/** Returns gRPC's 5-byte message prefix: the compression flag (0), then the big-endian length. */
 export function encodeMessagePrefix({ length }: LongResponse): Uint8Array {
   const prefix = new Uint8Array(5);
   new DataView(prefix.buffer).setUint32(1, length);

@@ -31,13 +31,13 @@ export type UnaryHandler = (
 export interface DuplexClient {
   readonly metadata: IncomingHttpHeaders;
   /**
-   * Returns false to signal backpressure; `onDrain` follows. `rest` is appended to the message, which saves copying a
-   * large part.
+   * Sends a message. Returns false to signal backpressure, in which case `onDrain` is called later. `rest` is an
+   * optional tail of the message, passed separately to avoid copying it.
    */
   send(message: Uint8Array, rest?: Uint8Array): boolean;
   /**
-   * Resumes (true) or pauses (false) reading. Messages that have already arrived are still delivered. Transports that
-   * pace requests themselves omit this method.
+   * Resumes (true) or pauses (false) reading. Messages that have already arrived are still delivered. A transport with
+   * its own backpressure omits this method.
    */
   setReading?(shouldRead: boolean): void;
   /**

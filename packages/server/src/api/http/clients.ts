@@ -58,8 +58,8 @@ export class Clients {
   }
 
   /**
-   * Returns a client that rejects all calls, for when authentication could not be completed (as opposed to a wrong
-   * password).
+   * Returns a client whose calls all fail with this error. Used when authentication could not be completed, not when a
+   * password is wrong.
    */
   #createRejectingClient(error: unknown): Client {
     const mappedError = isCorruptStore(error) ? STORE_DAMAGED : error;

@@ -15,13 +15,13 @@ export const MAX_CONNECTIONS = 32_768;
  */
 const FILE_DESCRIPTOR_FRACTION = 0.75;
 /**
- * Number of spare connections accepted beyond the limit: a fraction of the limit, clamped to `min` and `max`. Spare
- * connections serve health checks, and return an error for other requests. Without them, a supervisor would get no
- * response and kill the member needlessly.
+ * Spare connections are accepted beyond the limit. Their number is `limit * fraction`, clamped to `min` and `max`. They
+ * serve health checks, and return an error for other requests. Without them, a supervisor would get no response and
+ * kill the member needlessly.
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, fraction: 0.1 };
 const SERVED_BEYOND_LIMIT = [...UNAUTHENTICATED_PATHS, '/polder/status'];
-/** The warning is logged again only after this fraction of the connections has become free. */
+/** The "limit reached" warning is re-armed once the connection count falls this fraction below the limit. */
 const REARM_FREE_FRACTION = 0.1;
 
 /** Counts client connections, and rejects requests on connections beyond the limit. */

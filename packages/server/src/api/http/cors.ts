@@ -53,9 +53,10 @@ export function handleCors({ headers, method }: HttpRequest, response: HttpRespo
 }
 
 /**
- * Returns an error for a host name that a web page could have pointed at this member (DNS rebinding), or else null. The
- * browser treats such a page as same-origin, so the page can read responses, and its GET requests have no `Origin`.
- * With TLS the certificate prevents this attack. `memberUrls` are always allowed.
+ * Guards against DNS rebinding, in which an attacker points a web page's host name at this member. The browser then
+ * treats the member as same-origin: the page can read responses, and its GET requests have no `Origin`.
+ * Returns an error if the request's host name could be used for this attack, or else null. The hosts in `memberUrls`
+ * are always allowed. So are TLS requests, because the certificate prevents the attack.
  */
 export function checkDnsRebinding({ headers, socket }: HttpRequest, memberUrls: readonly string[]): GrpcError | null {
   if (isEncrypted(socket)) return null;
@@ -67,14 +68,14 @@ export function checkDnsRebinding({ headers, socket }: HttpRequest, memberUrls: 
 }
 
 /**
- * Returns the rules with their hosts in the form that `isHostAllowed` compares: in lower case, and without spaces, scheme
- * or port. Throws `InvalidOptions` for an entry that no request could match.
+ * Normalizes the allowed hosts for `isHostAllowed`: converts them to lower case, and strips spaces, scheme and port.
+ * Throws `InvalidOptions` for an entry that no request could match.
  */
 export function normalizeHosts(rules: CorsRules): CorsRules {
   if (rules.hosts === undefined) return rules;
   const entries = [...rules.hosts].map((entry) => entry.trim());
-  // Ignore empty entries, such as after a trailing comma. But if all are empty, keep them so that they are rejected: an
-  // empty list would allow every host.
+  // Ignore empty entries, such as one after a trailing comma. If all entries are empty, keep them so that validation
+  // fails. Dropping them would leave an empty list, which allows every host.
   const nonEmpty = entries.some((entry) => entry !== '') ? entries.filter((entry) => entry !== '') : entries;
   return { ...rules, hosts: new Set(nonEmpty.map(normalizeHost)) };
 }

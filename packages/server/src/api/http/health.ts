@@ -96,8 +96,8 @@ export async function serveProbe(
 }
 
 /**
- * Describes problems of a member whose store still works, such as failed registers. They do not make the member
- * unready.
+ * Describes problems that leave the store working, such as failed registers. These problems do not fail the readiness
+ * probe.
  */
 function describeMinorProblems(context: HealthContext): string {
   const failure = context.registers?.failure() ?? null;
@@ -142,7 +142,10 @@ async function checkSerializableRead({ store }: HealthContext): Promise<string |
   }
 }
 
-/** Returns why the member does not serve clients (it is repairing, catching up or unreadable), or null if it does. */
+/**
+ * Returns null if the member serves clients. Otherwise returns the reason: it is repairing, catching up or unable to
+ * read.
+ */
 async function checkServing(context: HealthContext): Promise<string | null> {
   return (
     checkRepair(context) ??

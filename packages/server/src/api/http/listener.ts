@@ -52,8 +52,8 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   /** Additional metrics to serve at `/metrics`. */
   readonly metrics?: readonly MetricSource[];
   /**
-   * A plain HTTP response is aborted if the client reads nothing for this long (detected within twice this time).
-   * Default: 60 s.
+   * A plain HTTP response is aborted if the client reads nothing for this long. Detecting the stall can take up to
+   * twice as long. Default: 60 s.
    */
   readonly stallTimeoutMs?: number;
   /** If null, the port does not use TLS. */
@@ -64,7 +64,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   readonly watchProgressMs?: number | undefined;
   /** Addresses that serve only health and metrics, without TLS. */
   readonly healthUrls?: readonly string[];
-  /** Maximum number of client connections. Default: 32,768, or three quarters of the file descriptor limit. */
+  /** Maximum number of client connections. Default: 32,768 or 75% of the file descriptor limit, whichever is lower. */
   readonly maxConnections?: number;
   /** Maximum number of concurrent gRPC calls and streams per connection. Default: no limit. */
   readonly maxConcurrentStreams?: number | undefined;
@@ -169,8 +169,8 @@ function configureSocket(socket: Socket): void {
 }
 
 /**
- * Computed for each call, because the limit grows when the cluster upgrades to a state-machine version that allows
- * larger requests.
+ * Returns the current size limit of a gRPC message. It is recomputed for each call, because a cluster upgrade can raise
+ * it.
  */
 function currentMessageLimit({ limits }: RequiredServices['store']): number {
   return maxMessageBytes(limits.requestBytes);

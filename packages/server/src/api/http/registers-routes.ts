@@ -17,7 +17,7 @@ export const REGISTERS_PATHS: ReadonlyMap<string, 'GET' | 'POST'> = new Map([
   ['/polder/registers/status', 'GET'],
 ]);
 
-/** Enough for a value of 1 MiB, in base64 or as an escaped string, and a token. */
+/** Fits a session token plus a 1 MiB value, whether the value is in base64 or an escaped string. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024;
 /** Error codes that are the client's fault (HTTP 400). */
 const CLIENT_ERRORS: ReadonlySet<RegisterErrorCode> = new Set([

@@ -68,8 +68,8 @@ const HTTP_ERRORS: ReadonlyMap<number, readonly [status: number, code: string]> 
 ]);
 
 /**
- * Rejects a client that lacks permission or could not be authenticated. The error body has a format that the clients of
- * all these routes understand.
+ * Rejects a client that lacks permission or could not be authenticated. All routes share this format for the error
+ * body.
  */
 function rejectClient(response: HttpResponse, error: GrpcError): void {
   if (error === STORE_DAMAGED) {

@@ -65,12 +65,12 @@ export type MemberOptions = EmbeddedOptions &
      */
     readonly storage?: 'lmdb' | 'memory';
     /**
-     * When keys, values, their history and the registers' log reach this size, writes fail with `NoSpace`. Default: 2
-     * GiB.
+     * The storage quota. It covers keys, values, their history and the registers' log. Once it is reached, writes fail
+     * with `NoSpace`. Default: 2 GiB.
      */
     readonly quotaBytes?: number;
     /**
-     * Maximum number of client connections. Default: 32,768, or three quarters of the file descriptor limit.
+     * Maximum number of client connections. Default: 32,768 or 75% of the file descriptor limit, whichever is lower.
      */
     readonly maxConnections?: number;
     /**
@@ -164,13 +164,11 @@ export class Member extends StoreClient {
 }
 
 /**
- * Starts a member. `startMember()` runs a single member in memory, and `startMember({ dataDirectory })` on disk.
- * With `members` and `name` it belongs to a cluster.
- *
- * Resolves when the member has applied everything that was committed when it started. If the member is new or reaches
- * no quorum, it resolves immediately, and there may be no leader yet. If the member is far behind, it resolves after
- * ten seconds.
- *
+ * Starts a member. `startMember()` runs a single in-memory member. Add `dataDirectory` to store its data on disk, and
+ * `members` and `name` to make it part of a cluster.
+ * Normally resolves once the member has applied everything that was committed before it started. If the member is new
+ * or cannot reach a quorum, the promise resolves immediately, and there may be no leader yet. If the member is far
+ * behind, the promise resolves after ten seconds.
  * Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `InvalidRegisters`, `NoPeerAddress`, `NotBreakable`,
  * `InvalidCertificate`, `PortInUse`, `ListenFailed`, `CannotListen`, the errors of `FileDisk.open`, `CorruptLog`,
  * `CorruptSnapshot`, `CorruptStore`, `DiskError`, and any error that stops the member immediately.
@@ -272,8 +270,8 @@ function writeMachineMetrics({ versions, rules }: KvMachine, out: Exposition): v
 }
 
 /**
- * Starts the register service. A member that joined after bootstrap serves registers only once the cluster has agreed
- * that it may.
+ * Starts the register service. A member that joined after bootstrap needs the cluster's agreement before it serves
+ * registers.
  */
 async function startRegisters(
   host: KvHost,

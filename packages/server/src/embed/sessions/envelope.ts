@@ -1,14 +1,15 @@
-/** Encodes the envelope around a user's command in a log entry, which carries the session data. */
+/** Encodes the envelope that wraps a user's command in a log entry. The envelope carries the session data. */
 import { ByteReader, ByteWriter, PolderError } from '@polder/core';
 
+/** `plain` is a command outside any session. `once` is a session's command, deduplicated by its sequence number. */
 export type Envelope =
   | { readonly type: 'plain'; readonly command: Uint8Array }
   | { readonly type: 'once'; readonly session: number; readonly sequence: number; readonly command: Uint8Array }
   /** Opens a session, whose id is this entry's index. */
   | { readonly type: 'open' }
   /**
-   * Ends a session. `settled` is the last sequence number whose outcome the caller knows; the session stays open if
-   * another process has executed a later command. Without `settled`, the session always ends.
+   * Ends a session. `settled` is the last sequence number whose outcome the caller knows. If another process has
+   * executed a later command, the session stays open. Without `settled`, the session always ends.
    */
   | { readonly type: 'end'; readonly session: number; readonly settled?: number };
 

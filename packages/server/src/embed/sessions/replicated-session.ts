@@ -54,9 +54,9 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   }
 
   /**
-   * Retries for `timeoutMs` (default: 30 s) until the outcome is known. A retry returns the first attempt's result.
-   * Throws the errors of `Replicated.propose`, `SessionEnded`, `SessionMisused`, and `ResultNotKept` if the command was
-   * executed but its result was too large to cache.
+   * Proposes a command, and retries until the outcome is known or `timeoutMs` (default: 30 s) has passed. A retry
+   * returns the first attempt's result. Throws `SessionEnded`, `SessionMisused`, and the errors of
+   * `Replicated.propose`. Throws `ResultNotKept` if the command was executed but its result was too large to cache.
    */
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
     // Encode the command now, because the caller may mutate it while it is queued behind earlier commands.

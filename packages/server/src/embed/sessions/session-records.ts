@@ -23,8 +23,8 @@ interface SessionRecord {
   /** The process that proposed the command, or null if the snapshot did not record it. */
   readonly proposer: Origin | null;
   /**
-   * Whether the proposer is part of the replicated state, and so the same on all members. This is true for
-   * commands executed after the cluster agreed on a state-machine version.
+   * Whether `proposer` is part of the replicated state, and therefore identical on all members. True if the command was
+   * executed after the cluster agreed on a state-machine version.
    */
   readonly isProposerReplicated: boolean;
 }
@@ -58,7 +58,7 @@ export class SessionRecords {
     this.#records.delete(id);
   }
 
-  /** Returns whether any process but the given one has executed a command after `afterSequence`. */
+  /** Returns whether a process other than `proposer` has executed a command after `afterSequence`. */
   isResumedByOther(id: number, afterSequence: number, proposer: Origin): boolean {
     const record = this.#records.get(id);
     if (record === undefined || record.sequence <= afterSequence) return false;

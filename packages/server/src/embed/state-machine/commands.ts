@@ -48,9 +48,7 @@ function runCheck<Command>(command: Command, check: (command: Command) => unknow
   throw new OperationError('CommandRefused', 'notApplied', message);
 }
 
-/**
- * Encodes a command and verifies that it decodes. A command in the log that cannot be decoded would stop every member.
- */
+/** Encodes a command and verifies that it decodes. An undecodable command in the log would halt every member. */
 function encodeAndVerify<Command>(command: Command, codec: ValueCodec<Command>): Uint8Array {
   try {
     // Copy the bytes first, because the codec may reuse its buffer.

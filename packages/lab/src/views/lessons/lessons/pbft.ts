@@ -76,7 +76,7 @@ export const pbft: Lesson = {
   },
   setup: THREE_REPLICAS,
   hasClients: true,
-  // The last step's run has ended, so the link opens a fresh one.
+  // The last step's run has already ended, so the link starts a new run.
   view: { link: '#cluster?pbft=4&seed=12&at=90000', text: 'Break a PBFT cluster yourself' },
   steps: [
     {
@@ -85,7 +85,7 @@ export const pbft: Lesson = {
       caption: say`Three replicas keep the same data, and two of them are a majority. But ${A}, the leader, is a liar.`,
       question: {
         prompt:
-          'Two clients write x = 1 and x = 2. A tells B only of the first, and C only of the second. What do B and C save?',
+          'Two clients write x = 1 and x = 2. A tells B only about the first, and C only about the second. What do B and C save?',
         options: [
           [
             'Nothing',
@@ -101,7 +101,7 @@ export const pbft: Lesson = {
         ],
       },
       answerCues: [write(A, 1), write(A, 2), untilContradiction],
-      explanation: say`${A} agrees with both of them. So ${B} counts a majority for x = 1, and ${C} one for x = 2.`,
+      explanation: say`${A} agrees with both of them. So ${B} counts a majority for x = 1, and ${C} counts one for x = 2.`,
       claims: {
         'A leads': ({ start }) => leaderIds(start).join() === '1',
       },
@@ -114,7 +114,7 @@ export const pbft: Lesson = {
         withoutRule: { setup: THREE_REPLICAS, note: 'two of three are enough' },
       },
       introCues: [wait(60), startLying(A), wait(31), write(A, 1), write(A, 2), write(A, 3), untilWorldsDiverge],
-      caption: say`PBFT, which tolerates liars, uses four replicas: a write counts once three agree. In both worlds, ${A} tells each replica of a different write.`,
+      caption: say`PBFT, which tolerates liars, uses four replicas: a write counts once three agree. In both worlds, ${A} tells each replica about a different write.`,
       question: {
         prompt: 'The three replicas go wrong again. What do the four save?',
         options: [
@@ -127,7 +127,7 @@ export const pbft: Lesson = {
           [
             'The first write',
             ({ end }) => isSaved(end, 1),
-            'Only B has been told of it, so C and D do not confirm it.',
+            'Only B has been told about it, so C and D do not confirm it.',
           ],
         ],
       },
@@ -141,7 +141,7 @@ export const pbft: Lesson = {
     {
       name: 'Caught',
       introCues: [wait(200)],
-      caption: say`The clients still wait for an answer. They have now asked all four replicas.`,
+      caption: say`The clients are still waiting for an answer. They have now asked all four replicas.`,
       question: {
         prompt: 'What do B, C and D do?',
         options: [
@@ -166,7 +166,7 @@ export const pbft: Lesson = {
       explanation: say`A leader that gets nothing done is replaced, whether it lies or has stopped. ${B} puts all three writes in one order.`,
       claims: {
         'B leads': ({ end }) => leaderIds(end).join() === '2',
-        'all have the three writes in one order': ({ end }) =>
+        'all replicas have the three writes in the same order': ({ end }) =>
           [1, 2, 3].every((value) => replicasWith(end, value).length === 4) &&
           new Set(end.members.map(({ id }) => logText(end, id))).size === 1,
       },

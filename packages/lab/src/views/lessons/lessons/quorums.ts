@@ -32,7 +32,7 @@ export const quorums: Lesson = {
   about: 'When is a write safe?',
   source: { paper: RAFT_PAPER, section: '§5.3 and §5.4.1', file: 'packages/core/src/consensus/raft/rules.ts' },
   setup: SETUP,
-  // The last step's run has ended, so the link opens a fresh one.
+  // The last step's run has already ended, so the link starts a new run.
   view: { link: '#cluster?raft=5&seed=74&at=130000', text: 'Break this cluster yourself' },
   hasClients: true,
   steps: [
@@ -51,7 +51,7 @@ export const quorums: Lesson = {
           [
             'Three of the five',
             ({ end }) => replicasWith(end, 1).length === 3,
-            'Three copies are enough to save it, but C does not know who will answer first, so it sends to all.',
+            'Three copies are enough to save it, but C does not know who will answer first, so it sends to everyone.',
           ],
           ['All five', ({ end }) => replicasWith(end, 1).length === 5],
         ],
@@ -165,7 +165,7 @@ export const quorums: Lesson = {
         ],
       },
       answerCues: [untilElected(D), until('all have x = 3', (scene) => replicasWith(scene, 3).length === 5), wait(40)],
-      explanation: say`Any three of the five include one that has x = 3. Here it is ${D}, and nobody votes for a leader that knows less than the voter.`,
+      explanation: say`Any three of the five include one that has x = 3. Here it is ${D}, and no replica votes for a candidate that knows less than it does.`,
       claims: {
         'only D of the running replicas has x = 3': ({ start: scene }) =>
           runningIds(scene)
@@ -189,7 +189,7 @@ export const quorums: Lesson = {
           [
             'Yes, where x = 1 is saved',
             ({ end }) => leaderIds(end).some((id) => replicasWith(end, 1).includes(id)),
-            'Calling a write saved makes no further copy of it.',
+            'Calling a write saved does not create more copies.',
           ],
           ['No, in neither world', ({ end }) => leaderIds(end).some((id) => !replicasWith(end, 1).includes(id))],
           [
@@ -212,7 +212,7 @@ export const quorums: Lesson = {
   ],
   takeaways: [
     'A write is saved once a majority, or quorum, has it: three of five.',
-    'Five replicas can lose any two, and go on.',
+    'A cluster of five can lose any two replicas and keep working.',
     'Two majorities always share a replica. So a write that reached a majority survives, but a write with only two copies can be lost.',
   ],
 };

@@ -154,7 +154,7 @@ export const reads: Lesson = {
         ],
       },
       answerCues: [read(C), untilAnswered, wait(30)],
-      explanation: say`Until the lease ends, nobody else can lead, so the data on ${C} is up to date. Each majority that hears ${C} renews the lease.`,
+      explanation: say`Until the lease ends, nobody else can lead, so the data on ${C} is up to date. Whenever a majority answers, ${C} renews the lease.`,
       claims: {
         'C leads and x = 1 is saved': isCInitialLeader,
         'the client hears x = 1': readReturns('x=1'),
@@ -182,6 +182,6 @@ export const reads: Lesson = {
   takeaways: [
     'A leader can be replaced without noticing. So its own copy may be old.',
     'Before it answers a read, it asks a majority whether it still leads.',
-    'A lease avoids this question, but trusts the clocks. Polder uses leases only if you switch them on.',
+    'A lease avoids this check, but trusts the clocks. Polder uses leases only if you switch them on.',
   ],
 };

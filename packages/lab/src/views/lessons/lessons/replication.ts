@@ -129,7 +129,7 @@ export const replication: Lesson = {
     {
       name: 'One log again',
       introCues: [heal, wait(2)],
-      caption: say`The water is gone. One log goes on with x = 4 after x = 3, and the other with x = 5.`,
+      caption: say`The water is gone. One log continues with x = 4 after x = 3, and the other with x = 5.`,
       question: {
         prompt: 'Which one comes right after x = 3?',
         options: [

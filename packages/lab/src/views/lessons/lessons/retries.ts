@@ -15,7 +15,10 @@ type Sample = Frame['samples'][number];
 const sampleAt = ({ samples }: Frame, second: number): Sample =>
   samples.findLast(({ atMs }) => atMs <= second * 1_000) as Sample;
 
-/** Returns the seconds from the end of the outage until goodput stays at 85 % of the offered load or more. */
+/**
+ * Returns the recovery time after the outage. The service has recovered once goodput stays at or above 85% of the
+ * offered load.
+ */
 function secondsToRecover({ end: { samples } }: ShownFrames<Frame>): number {
   const last = samples.findLast(({ goodput, offered }) => goodput < 0.85 * offered);
   return last === undefined ? 0 : last.atMs / 1_000 - OUTAGE_ENDS_S;
@@ -103,13 +106,13 @@ export const retries: PictureLesson<'fleet'> = {
             'A budget stops the line from growing, but the calls in it must still be answered.',
           ],
           ['Yes, after some seconds', (seen) => secondsToRecover(seen) >= 1 && !neverRecovers(seen)],
-          ['No', neverRecovers, 'Callers still retry, but too seldom to use up what the service has to spare.'],
+          ['No', neverRecovers, 'Callers still retry, but too rarely to use up the service’s spare capacity.'],
         ],
       },
       answerCues: [runToEnd],
       explanation: say`With at most 880 calls a second, the service has time to work off what has piled up. In good times, the budget changes nothing.`,
       claims: {
-        'there are hardly more than 880 calls a second': ({ end }) => sampleAt(end, 17).load < 930,
+        'the load barely exceeds 880 calls a second': ({ end }) => sampleAt(end, 17).load < 930,
         'there are no retries in good times': ({ end }) => sampleAt(end, 50).retries < 10,
       },
     },

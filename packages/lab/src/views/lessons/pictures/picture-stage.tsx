@@ -16,7 +16,7 @@ export interface PictureStageProps {
   readonly viewState: string;
 }
 
-/** With `prefers-reduced-motion`, animations with shorter frames than this skip to their end. */
+/** With `prefers-reduced-motion`, an animation skips to its end if its frame duration is below this threshold. */
 const FAST_FRAME_MS = 300;
 
 export function PictureStage({ position, viewState }: PictureStageProps): JSX.Element | null {

@@ -1,7 +1,7 @@
 /**
- * The pictures of lessons that do not use the default ring of replicas. A lesson scripts its picture as a list of
- * instructions, called parts. A worker executes the parts with Polder's code (each picture's `recording.ts`), and the
- * page draws the resulting frames (`stage.tsx`).
+ * Custom illustrations ("pictures") for lessons that do not use the default cluster view. A lesson scripts its picture
+ * as a list of instructions, called parts. A worker executes the parts with Polder's code (each picture's
+ * `recording.ts`), and the page draws the resulting frames (`stage.tsx`).
  */
 import type { JSX } from 'preact';
 import type * as calls from './calls/recording.ts';

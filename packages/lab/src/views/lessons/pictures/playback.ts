@@ -4,7 +4,10 @@ import type { PicturePosition } from '../position.ts';
 import { beginStep, getProgress, markAnswerSeen, type Player } from '../progress.ts';
 import { buildScript, type Frames, type FramesRequest, type FramesResponse } from './script.ts';
 
-/** The frames of the current step. Within one picture, the previous step's frames stay until the new ones arrive. */
+/**
+ * The frames of the current step. If the previous step used the same picture, its frames stay on screen until the new
+ * frames arrive.
+ */
 const stepFrames = signal<Frames>({ frames: [], questionFrameIndex: 0 });
 const frameIndex = signal(0);
 const isPlaying = signal(false);
@@ -51,7 +54,7 @@ export function currentFrame({ lesson }: PicturePosition): unknown {
   return pictureId === lesson.picture ? frame : null;
 }
 
-/** Shows the next frame, or with `skipToEnd` the last frame before playback pauses. */
+/** Shows the next frame. With `skipToEnd`, jumps to the next pause instead: the question, or the end of the answer. */
 export function advanceFrame(viewState: string, { step }: PicturePosition, skipToEnd: boolean): void {
   if (!isReady) return;
   const { guess, isAnswerSeen } = getProgress(viewState);

@@ -11,7 +11,7 @@ const RECORDERS: { readonly [Id in PictureId]: () => Promise<RecordFrames<Id>> }
 };
 
 export async function computeFrames({ picture, pastCues, introCues, answerCues }: Script): Promise<Frames> {
-  // The cast is safe, because a lesson's type guarantees that its parts belong to its picture.
+  // The cast is safe: a lesson's type guarantees that its cues are valid input for its picture.
   const recordFrames = (await RECORDERS[picture]()) as (
     pastParts: readonly unknown[],
     nextParts: readonly unknown[],

@@ -19,7 +19,10 @@ const CRASHES: FaultSource = {
   ],
 };
 
-/** Partitions off a group of neighbours on the ring, so that the picture can draw one line between the sides. */
+/**
+ * Partitions off replicas that are adjacent in the circular cluster diagram, so that a single line can separate the
+ * sides.
+ */
 const PARTITIONS: FaultSource = {
   name: 'the network is cut',
   weight: 3,

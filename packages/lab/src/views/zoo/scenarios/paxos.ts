@@ -21,8 +21,8 @@ type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 const BASIC_PAXOS_RULES: Rules = { sticksToLeader: () => false, checksQuorum: () => false };
 
 /**
- * The bug in which the last promise wins regardless of its ballot. A leader's initial no-op entry is exempt, because
- * losing it is harmless but would end the run.
+ * Injects the bug "the last promise wins, regardless of its ballot". A leader's initial no-op entry is exempt: losing
+ * that entry is harmless, but would end the run.
  */
 const LAST_PROMISE_WINS: Rules = {
   binds: (reported, known) => known.entry.origin !== null || reported.ballot > known.ballot,
@@ -67,7 +67,7 @@ function createScenario(
 
 function isViolationVisible(_: unknown, report: RunReport, writeIndexes: WriteIndexes): boolean {
   if (report.violation?.rule !== INVARIANT.rule) return true;
-  // A violation without a ballot was found by the end-of-run check, so there is no moment for the view to show.
+  // A violation without a ballot comes from the end-of-run check, so the view has no event to point to.
   if (report.violation.details?.term === undefined) return false;
   return findLostWrites(report, writeIndexes).length > 0;
 }

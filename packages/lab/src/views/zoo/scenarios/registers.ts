@@ -1,4 +1,7 @@
-/** Leaderless registers: the workload, and how the picture shows each replica's version. */
+/**
+ * The zoo scenario for leaderless registers. It defines the workload, and exposes each replica's version to the cluster
+ * diagram.
+ */
 
 import { utf8 } from '@polder/core';
 import type { RegistersHost, Tag } from '@polder/core/registers';
@@ -84,7 +87,7 @@ function toSortKey(ms: number, logical: number, member: number): number {
   return (((ms + CLOCK_MARGIN_MS) % DAY_MS) * 256 + logical) * 16 + member;
 }
 
-/** The versions in the readable form of a message, such as `{ x: '1', at: '250.0', by: 2 }`. */
+/** Extracts the versions from a decoded message, such as `{ x: '1', at: '250.0', by: 2 }`. */
 function extractVersions(content: Json): [index: number, value: string][] {
   if (content === null || typeof content !== 'object') return [];
   if (Array.isArray(content)) return content.flatMap(extractVersions);
@@ -120,7 +123,7 @@ const ADAPTER: ProtocolAdapter = {
   },
 };
 
-/** Timing with anti-entropy slow enough that requests encounter stale replicas. */
+/** Slows down anti-entropy, so that requests encounter stale replicas. */
 const SLOW_ANTI_ENTROPY = { exchangeUs: 1_000_000, retryUs: 300_000, auditUs: 4_000_000, awayUs: 1_000_000 };
 const REQUEST_OPTIONS = { level: 'strong', degradeTo: null, timeoutUs: 150_000, token: null } as const;
 

@@ -15,7 +15,7 @@ export const SINGLE_KEY_WORKLOAD: typeof REGISTERS = {
   begin: (choice) => ({ ...REGISTERS.begin({ ...choice, known: () => null }), key: 'x' }),
 };
 
-/** Clients only write, because a lost write is detected without a read. */
+/** A workload without reads. An invariant detects lost writes, so no read is needed. */
 export const WRITE_ONLY_WORKLOAD: typeof REGISTERS = {
   ...REGISTERS,
   begin: ({ fresh }) => ({ f: 'write', key: 'x', value: fresh() }),

@@ -1,6 +1,6 @@
 /**
- * The server side of HTTP/2 (RFC 9113), without priorities or server push. It replaces node:http2, which takes 17 µs
- * per call, needs two writes per response, and may close a whole connection because of a single call.
+ * The server side of HTTP/2 (RFC 9113), without priorities or server push. It replaces node:http2, because that module
+ * takes 17 µs per call, needs two writes per response, and may close a whole connection because of a single call.
  */
 
 import { EventEmitter } from 'node:events';
@@ -38,7 +38,10 @@ const MAX_HEADER_BLOCK_BYTES = 1024 * 1024;
 const HIGH_WATER_BYTES = 256 * 1024;
 /** Up to this total size, coalescing a tick's frames into one buffer is cheaper than writing them separately. */
 const MAX_COALESCE_BYTES = 64 * 1024;
-/** Larger DATA payloads are not copied into one buffer with their frame header. */
+/**
+ * A DATA payload up to this size is copied into the same buffer as its frame header. A larger payload is queued
+ * separately.
+ */
 const MAX_COPIED_PAYLOAD_BYTES = 4 * 1024;
 /**
  * Above this much unsent data, the server stops reading. Only control frames and headers can exceed the high-water
@@ -310,7 +313,10 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#enqueue(encodeFrame({ type: FrameType.settings, flags: Flag.ack, stream: 0 }, new Uint8Array(0)));
   }
 
-  /** Other settings need no action, because this side sends frames of the default size and uses no dynamic table. */
+  /**
+   * Applies or validates one setting. Most settings need no action, because this side sends frames of the default size
+   * and uses no dynamic table.
+   */
   #onSetting(setting: number, value: number): void {
     if (setting === Setting.initialWindowSize) {
       if (value > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
@@ -453,7 +459,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       for (const part of parts) this.socket.write(part);
       this.socket.uncork();
     }
-    // The socket emits `drain` only after it was full, so resume the waiting streams explicitly.
+    // The socket emits `drain` only if its buffer filled up. Otherwise, resume the waiting streams explicitly.
     if (this.#blockedOnConnection.size > 0 && !this.socket.writableNeedDrain)
       setImmediate(() => this.#resumeBlockedStreams());
   }

@@ -66,7 +66,8 @@ export class HeaderDecoder {
       const field = this.#readField(bytes > 0);
       if (field === null) continue;
       bytes += fieldSize(field);
-      // A few bytes can refer to a large field many times. Beyond the limit, decode only to keep the table in sync.
+      // Guard against compression bombs: a small block can reference a large field many times. Past the limit, keep
+      // decoding only so that the dynamic table stays in sync.
       if (bytes > MAX_HEADER_LIST_BYTES) continue;
       const { name, value, type } = field;
       const previousValue = headers[name];
@@ -170,8 +171,8 @@ function classifyField(name: string, value: string): Field['type'] {
 }
 
 /**
- * Accepts visible characters except capital letters and colons. This is a loop because a regular expression would take
- * longer than decoding a short field does.
+ * Accepts visible characters except capital letters and colons. A plain loop is used for speed: a regular expression
+ * would cost more than decoding a short field.
  */
 function isFieldName(name: string): boolean {
   for (let index = 0; index < name.length; index++) {
@@ -193,7 +194,10 @@ function compressionError(reason: string): Http2Error {
   return new Http2Error(ErrorCode.compression, `a header block is malformed: ${reason}`);
 }
 
-/** Encodes headers without the table and without Huffman code, so that the result is the same on every connection. */
+/**
+ * Encodes headers as plain literals, without indexing or Huffman coding. The result can therefore be reused on any
+ * connection.
+ */
 export function encodeHeaders(headers: Readonly<Record<string, string | number>>): Uint8Array {
   const parts: Buffer[] = [];
   for (const [name, value] of Object.entries(headers)) {

@@ -27,8 +27,8 @@ for (let bits = 1; bits <= MAX_BITS; bits++) {
 }
 
 /**
- * Lookup table for the next 8 bits: the symbol in the low byte and its code length in the high byte, or 0 for a longer
- * code.
+ * A lookup table indexed by the next 8 input bits. Each entry is `(codeLength << 8) | symbol`, or 0 if the code is
+ * longer than 8 bits.
  */
 const SHORT_CODES = new Uint16Array(256);
 for (let bits = 1; bits <= 8; bits++) {

@@ -69,8 +69,8 @@ function parseWithNumberedKeys(json: string): unknown {
 }
 
 /**
- * Drops unknown fields, as etcd ignores them. The library could do that too, but would then also ignore misspelt enum
- * values. A value of the wrong JSON type is left for the library to reject.
+ * Drops unknown fields, because etcd ignores them. `fromJson` has an option for that, but the option also ignores
+ * misspelt enum values. A value of the wrong JSON type is left for `fromJson` to reject.
  */
 function canonicalizeMessage(type: DescMessage, json: unknown): JsonValue {
   if (json instanceof NumberLiteral) return Number(json.source);
@@ -111,8 +111,8 @@ function canonicalizeInteger(field: DescField, text: string): string {
 }
 
 /**
- * Accepts the standard or the URL-safe alphabet, with full padding or none. As in Go, line breaks are skipped, but
- * count towards the length that decides whether padding is required.
+ * Accepts the standard or the URL-safe alphabet, with full padding or none. As in Go, line breaks are skipped. They
+ * still count towards the input length, which determines whether padding is expected.
  */
 function canonicalizeBase64(field: DescField, text: string): string {
   const unwrapped = text.replace(/[\r\n]/g, '');

@@ -14,7 +14,10 @@ export function jsonCodec<Value>(): ValueCodec<Value> {
 /** Immutable values, which need not be encoded to protect them from later mutation. */
 export type Primitive = string | number | boolean | null | undefined;
 
-/** Returns whether the codec is the default one and the value is a primitive that it would round-trip unchanged. */
+/**
+ * Returns whether encoding can be skipped: the codec is the default JSON codec, and the value is a primitive that
+ * survives a JSON round trip.
+ */
 export function isJsonSafePrimitive(codec: ValueCodec<unknown>, value: unknown): value is Primitive {
   if (codec.encode !== encodeJson) return false;
   if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);

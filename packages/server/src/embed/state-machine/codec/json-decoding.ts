@@ -1,5 +1,5 @@
 /**
- * An incremental JSON decoder for input of any size, in which no step blocks for long. Large values are assembled from
+ * An incremental JSON decoder. It handles input of any size without blocking for long. Large values are assembled from
  * parts, and `JSON.parse` decodes each part.
  */
 import { text } from '@polder/core';
@@ -39,7 +39,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
   /** Bytes that are not decoded yet. They begin with an element of the innermost open value. */
   #undecodedBytes: Uint8Array = EMPTY_BYTES;
   /**
-   * How far `#undecodedBytes` has been scanned for the end of its first element, and the bracket depth at that offset.
+   * The progress of the scan for the end of the first undecoded element. `#depth` is the bracket depth at this offset.
    */
   #scanOffset = 0;
   #depth = 0;

@@ -1,9 +1,9 @@
 /**
  * Encodes a state as JSON in small steps, so that the process can do other work in between. The output equals that of
  * `JSON.stringify`, but is not bounded by V8's maximum string length of 512 MiB.
- *
- * The state is a user's object, which the next command may change. So it is first copied, which takes about a fifth of
- * the time of encoding it. Strings are shared, not copied. If memory is low, each copied part is encoded immediately.
+ * The state is a user's object, and the next command may mutate it. The encoder therefore copies the state first.
+ * Copying is about five times faster than encoding. Strings are shared, not copied. If memory is low, each copied part
+ * is encoded immediately.
  */
 import { types } from 'node:util';
 import { utf8 } from '@polder/core';
@@ -24,9 +24,7 @@ const PART_LENGTH = 2 ** 16;
 /** Number of parts that one step copies or encodes. Each step then takes about 10 ms. */
 const COPY_PARTS_PER_STEP = 64;
 const ENCODE_PARTS_PER_STEP = 16;
-/**
- * Heap usage, as a fraction of the limit, above which copied parts are encoded immediately instead of being buffered.
- */
+/** If heap usage exceeds this fraction of the limit, copied parts are encoded immediately instead of being buffered. */
 const LOW_MEMORY_FRACTION = 0.6;
 /** Estimated overhead per value in characters, on top of any string content. */
 const VALUE_OVERHEAD = 8;

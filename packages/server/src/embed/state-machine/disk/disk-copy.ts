@@ -1,10 +1,9 @@
 /**
  * Streams a snapshot of a disk-backed state (the output of `copy()`) to another member. The receiving state machine
- * gets the same chunks that the sender produced. Two snapshots of one state may have different bytes, so the stream
- * ends with a digest of all chunks, which detects a mix of two snapshots.
- *
- * Format: for each chunk, its length (4 bytes, little-endian) and its bytes. Then a length of 0, and the SHA-256 of
- * everything before it (32 bytes).
+ * gets the same chunks that the sender produced. Two snapshots of the same state may differ in their bytes, so their
+ * chunks must not be mixed. A digest at the end of the stream detects such a mix.
+ * Format: each chunk is a length (4 bytes, little-endian) followed by the data. The stream ends with a length of 0,
+ * then the SHA-256 of all preceding bytes (32 bytes).
  */
 import { createHash, type Hash } from 'node:crypto';
 import { assert, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core';
@@ -26,8 +25,8 @@ export class DiskSnapshotSource implements SnapshotSource {
   constructor(index: number, chunks: Iterable<Uint8Array>) {
     this.index = index;
     this.#chunks = chunks[Symbol.iterator]();
-    // Pull the first chunk now: a generator runs only on its first `next`, and must capture its view before the state
-    // changes again.
+    // Pull the first chunk now. A generator does not start until its first `next()`, and this one must capture the
+    // state before the state changes again.
     this.#queueNextChunk();
   }
 

@@ -28,7 +28,9 @@ import { DiskSnapshotReceiver, DiskSnapshotSource } from './disk-copy.ts';
 
 const RESTART_ADVICE = 'Nothing is lost. Fix the cause and restart.';
 
-/** A state machine that detects corruption in its files, and is then replaced by a snapshot from the leader. */
+/**
+ * A state machine that detects corruption in its own files. A corrupt state is replaced by a snapshot from the leader.
+ */
 export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMachine<Command, Result, View> {
   /**
    * Verifies the files before `open` is called. Throws `CorruptStore`; the machine's other methods may throw it too.
@@ -82,14 +84,16 @@ export class DiskMachine<Command, Result, View>
   #openState: OpenState<Command, Result, View> | null = null;
   #staging: IncomingSnapshot<Command, Result, View> | null = null;
   #stagedState: OpenState<Command, Result, View> | null = null;
-  /** Resolves when the restore of a discarded snapshot has stopped writing to its directory. */
+  /**
+   * A discarded snapshot may still be restoring. This resolves once the restore has stopped writing to its directory.
+   */
   #discardFinished: Promise<unknown> = Promise.resolve();
-  /** Runs when the driver settles the current operation as successful, to make its state change visible. */
+  /** Publishes the current operation's state change. It runs when the driver calls `settle('done')`. */
   #onDone: (() => void) | null = null;
   /** The last entry that is synced to disk. */
   durable: Position = { index: 0, term: 0 };
   #lastTerm = 0;
-  /** Size of the commands that are applied but not committed. */
+  /** Size of the commands applied since the state machine's last `commit`. */
   overlayBytes = 0;
   /** The asynchronous operation in progress, or else the last one. */
   #operation: Promise<unknown> = Promise.resolve();

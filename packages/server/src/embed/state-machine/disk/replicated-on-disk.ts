@@ -1,4 +1,4 @@
-/** Starts a member that replicates a user's own state machine, which keeps its state on disk. */
+/** Starts a member that replicates a user-defined, disk-backed state machine. */
 
 import { PolderError, protocolOf } from '@polder/core';
 import { Host } from '../../../host/host.ts';
@@ -40,7 +40,7 @@ export interface HostedOnDisk<Command, Result, View> {
   readonly wake: () => void;
 }
 
-/** Starts the member, but leaves calling `host.begin` to the caller. */
+/** Starts the member. The caller must then call `host.begin`. */
 export async function startOnDiskHost<Command, Result, View>(
   options: OnDiskOptions<Command, Result, View>,
   environment: MemberEnvironment = {},

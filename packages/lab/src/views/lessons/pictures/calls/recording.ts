@@ -13,8 +13,8 @@ interface HerdSetting extends Pick<Backoff, 'growth' | 'jitter'> {
 }
 
 /**
- * One client, and a service that hangs for a while. A `closes` breaker goes straight from open to closed; a `probes`
- * breaker passes through half-open.
+ * One client, and a service that hangs for a while. With `breaker: 'closes'`, the breaker goes straight from open to
+ * closed. With `'probes'`, it passes through half-open.
  */
 interface BreakerSetting {
   readonly type: 'caller';
@@ -78,7 +78,7 @@ export function simulateWorld(setting: Setting): World {
 type WorldResult = Omit<World, 'title'>;
 type States = Band['states'][number][];
 
-/** Calls `callback` every `gapMs` in the half-open interval from `fromMs` to `toMs`. */
+/** Calls `callback` every `intervalMs`, from `fromMs` (inclusive) to `toMs` (exclusive). */
 function scheduleEvery(
   clock: VirtualPlatform,
   intervalMs: number,
@@ -136,7 +136,7 @@ function simulateHerd({ growth, jitter, seed }: HerdSetting): WorldResult {
     rowGroups: [{ name: 'clients', rows: HERD.clients }],
     calls,
     counters: [
-      { kind: 'call', outcome: 'answered', text: `of ${HERD.clients} clients answered` },
+      { kind: 'call', outcome: 'answered', text: `of ${HERD.clients} clients got a response` },
       { kind: 'call', outcome: 'failed', text: 'calls failed' },
     ],
   };

@@ -5,7 +5,7 @@ import type { SortOrder } from './log.ts';
 
 export type Clock = 'wall' | 'lamport' | 'vector';
 
-/** Identifies an event by the computer at which it occurs, and its text. */
+/** Identifies an event by its computer and its label. */
 export interface EventName {
   /** The ID of the computer. */
   readonly at: number;
@@ -19,8 +19,8 @@ export type Part =
   /** Shows the same events with another clock's timestamps. */
   | { readonly type: 'clock'; readonly clock: Clock }
   /**
-   * An event at a computer, `minute` minutes after noon: a send, the receipt of the message with this text, or a local
-   * event. If `hidesTimestamp` is set, its timestamp is hidden until the next part.
+   * An event at a computer: a local event, a send or a receive. A receive matches the send with the same `text`.
+   * `minute` counts from noon. `hidesTimestamp` hides the timestamp until the next instruction.
    */
   | (EventName & {
       readonly type: 'event' | 'send' | 'receive';
@@ -38,7 +38,7 @@ export interface ClockEvent extends EventName {
   readonly sendIndex: number | null;
   readonly wallTime: string;
   readonly lamport: number;
-  /** The vector timestamp: how many events of each computer are known here. */
+  /** The vector timestamp: for each computer, the number of its events in this event's causal history. */
   readonly vector: readonly number[];
   /** The indexes of the events that happened before this one. */
   readonly causes: readonly number[];

@@ -6,12 +6,12 @@ import { type Clock, type ClockEvent, COMPUTERS, type Frame } from './recording.
 export interface EventShape {
   readonly x: number;
   readonly y: number;
-  /** The vertical centres of the text and the timestamp, on the side away from the messages. */
+  /** The y coordinates of the label's and the timestamp's centres. Both are placed away from the message arrows. */
   readonly textY: number;
   readonly timeY: number;
   /**
-   * Empty for a receive event, whose send event already shows the text. When the log is shown too, every event is
-   * labelled.
+   * The event's label. A receive event has none, because the matching send is already labelled. While the log is shown,
+   * however, every event is labelled.
    */
   readonly text: string;
   /** The timestamp, or a question mark. */
@@ -24,7 +24,7 @@ export interface DiagramShapes {
   readonly lanes: readonly { readonly y: number; readonly name: string }[];
   readonly messages: readonly { readonly path: string; readonly isFaded: boolean }[];
   readonly events: readonly EventShape[];
-  /** The x coordinate at which the lines begin, at the computers' names. */
+  /** The x coordinate of the computers' names, where the lines begin. */
   readonly left: number;
 }
 

@@ -77,7 +77,7 @@ function Event({
   );
 }
 
-/** The log's timestamp columns. Columns after the one for the current clock are hidden. */
+/** The log's timestamp columns. They are shown up to and including the current clock's column. */
 const COLUMNS = [
   ['wall', 'time'],
   ['lamport', 'Lamport'],
@@ -93,7 +93,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
     frame.highlighted.includes(index) ? 'is-marked' : frame.causalHistory.includes(index) ? 'in-history' : '';
   return (
     <div class="joined">
-      <table aria-label="The logs of all three">
+      <table aria-label="The logs of all three computers">
         <thead>
           <tr>
             {[['computer', 'computer'] as const, ...columns].map(([column, name]) => (

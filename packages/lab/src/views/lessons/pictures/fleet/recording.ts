@@ -4,7 +4,7 @@ import { DEFAULT_SETTINGS, formatSettings, type Settings, toFleetOptions } from 
 
 /** One instruction in a lesson's script for this picture. */
 export type Part =
-  /** Restarts the outage with other client settings, shown from `atS` seconds. */
+  /** Restarts the simulation with different client settings. Playback starts at `atS` seconds. */
   | { readonly type: 'begin'; readonly settings: Partial<Settings>; readonly atS: number }
   | { readonly type: 'run'; readonly untilS: number };
 

@@ -1,8 +1,12 @@
-/** One register on five replicas, as in the Consistency view, and what a read returns at each replica. */
+/**
+ * Computes frames that show one register on five replicas, as in the Consistency view, with each replica's read
+ * results.
+ */
 import type { Level } from '@polder/core/registers';
 import type { Action } from '../../../levels/actions.ts';
 import { type Moment, RegisterWorld } from '../../../levels/world.ts';
 
+/** One instruction in a lesson's script for this picture. */
 export type Part =
   /**
    * A partition, a heal or a write. Its animation is a series of snapshots (`Moment`s). If `moments` is set, the
@@ -11,7 +15,9 @@ export type Part =
   | (Action & { readonly moments?: number })
   /** Resumes the last action's animation where it paused. */
   | { readonly type: 'continue' }
-  /** Shows the read results of these levels at each replica, and highlights one of them. */
+  /**
+   * Shows what each replica returns at these consistency levels, and highlights the result for `member` and `level`.
+   */
   | { readonly type: 'read'; readonly levels: readonly Level[]; readonly member: number; readonly level: Level };
 
 export interface Frame {
@@ -70,7 +76,7 @@ function isAction(part: Part): part is Extract<Part, Action> {
   return part.type === 'write' || part.type === 'cut';
 }
 
-/** Read results are shown only until the next part. */
+/** Returns the read results to display. They stay visible only until the next instruction. */
 function getReadDisplay(part: Part | undefined): Pick<Frame, 'levels' | 'read'> {
   return part?.type === 'read' ? { levels: part.levels, read: part } : { levels: [], read: null };
 }

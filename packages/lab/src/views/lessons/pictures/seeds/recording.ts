@@ -37,7 +37,7 @@ export type Part =
 export interface Search {
   readonly test: Test;
   readonly seedCount: number;
-  /** Whether each completed run violated a guarantee, in seed order from seed 1. */
+  /** For each completed run, whether it violated a guarantee. Index 0 is seed 1. */
   readonly failedBySeed: readonly boolean[];
 }
 
@@ -54,7 +54,7 @@ const DURATION_MS = 4_000;
 const EMPTY_FRAME: Frame = { searches: [], timeline: null, hashes: [] };
 
 export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
-  // Skips the parts before the last `searches` part, which are no longer shown and are slow to run.
+  // A `searches` instruction resets the picture, so skip everything before the last one. Replaying it would be slow.
   const startIndex =
     nextParts[0]?.type === 'searches' ? pastParts.length : pastParts.findLastIndex(({ type }) => type === 'searches');
   let frame = pastParts

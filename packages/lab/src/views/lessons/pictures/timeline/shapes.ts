@@ -1,5 +1,6 @@
 /**
- * Converts one simulation (a world) to shapes: bands of states above, rows of calls below, and time from left to right.
+ * Lays out the timeline of one simulation (a world). Each component gets a horizontal band that shows its states. The
+ * calls go in rows below the bands. Time runs from left to right.
  */
 import type { Size } from '../../../../page/size.ts';
 import { callsAt, lostWritesAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
@@ -24,7 +25,7 @@ export interface WorldShapes {
   readonly backgrounds: readonly Box[];
   /** A rejected call is drawn as a cross. */
   readonly calls: readonly (Box & { readonly className: string; readonly isCross: boolean })[];
-  /** A ring around each lost write, and one label for all of them. */
+  /** An ellipse around each lost write. They all share `lossLabel`. */
   readonly lostWriteRings: readonly { readonly cx: number; readonly cy: number; readonly rx: number }[];
   readonly lossLabel: Label | null;
   readonly ticks: readonly Label[];
@@ -60,7 +61,8 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
       return { ...box, state, label: stateLabel(state, box) };
     });
   });
-  // A violation ends the run just as the new leader's span starts, so its label goes beside the span.
+  // A violation ends the run as soon as the new leader is elected. That leader's span is too short for a label, so put
+  // the label beside it.
   const newLeaderSpan = spans.findLast((span) => span.state === 'leads' && span.x === timeToX(atMs));
   if (newLeaderSpan !== undefined)
     names.push({ x: newLeaderSpan.x + 8, y: newLeaderSpan.y + newLeaderSpan.height / 2 + 4, text: 'new leader' });

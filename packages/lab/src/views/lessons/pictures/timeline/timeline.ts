@@ -54,7 +54,7 @@ export interface Timeline {
   readonly worlds: readonly World[];
   /** The end of the axis. */
   readonly untilMs: number;
-  /** The present moment. Nothing later is drawn. */
+  /** The current playback time. Nothing later is drawn. */
   readonly atMs: number;
 }
 
@@ -65,7 +65,7 @@ export function callsAt({ calls }: World, atMs: number): (Omit<Call, 'outcome'> 
     .map((call) => (call.toMs <= atMs ? call : { ...call, toMs: atMs, outcome: 'waiting' }));
 }
 
-/** Returns the confirmed writes that are known to be lost at this moment. */
+/** Returns the acknowledged writes that are known to be lost by `atMs`. */
 export function lostWritesAt({ calls, verdict }: World, atMs: number): Call[] {
   return verdict === undefined || atMs < verdict.atMs ? [] : calls.filter(({ isLost }) => isLost === true);
 }
@@ -74,7 +74,7 @@ export function countAt(world: World, atMs: number, kind: Call['kind'], outcome:
   return callsAt(world, atMs).filter((call) => call.kind === kind && call.outcome === outcome).length;
 }
 
-/** Returns a band's states up to this moment. */
+/** Returns a band's states up to `atMs`. */
 export function statesAt({ bands }: World, name: string, atMs: number): Band['states'] {
   return bands.find((band) => band.name === name)?.states.filter(({ fromMs }) => fromMs <= atMs) ?? [];
 }
@@ -82,7 +82,7 @@ export function statesAt({ bands }: World, name: string, atMs: number): Band['st
 /** The number of animation frames for the whole time axis. */
 const FRAME_COUNT = 150;
 
-/** Returns the animation frames from the timeline's current moment until `toMs`. */
+/** Returns the animation frames from `timeline.atMs` to `toMs`. */
 export function framesUntil(timeline: Timeline, toMs: number): Timeline[] {
   const stepMs = timeline.untilMs / FRAME_COUNT;
   const length = Math.max(1, Math.ceil((toMs - timeline.atMs) / stepMs));
