@@ -1,6 +1,6 @@
 /**
- * `npm run pack`: creates the tarballs to publish, in `dist/packages`. If GITHUB_REPOSITORY is set, each package gets a
- * `repository` field, which npm checks against the provenance, and absolute links in its README. The checkout is not
+ * `npm run pack`: creates the tarballs to publish, in `dist/packages`. If GITHUB_REPOSITORY is set, each package gets
+ * absolute README links and a `repository` field (npm checks this field against the provenance). The checkout is not
  * modified.
  */
 import { execFileSync } from 'node:child_process';

@@ -12,14 +12,17 @@ import { chromiumPath, launch } from '../test/browser/chromium/chromium.ts';
 const ROOT = dirname(import.meta.dirname);
 const LAB_DIST = join(ROOT, 'packages/lab/dist');
 /**
- * Sizes the lab's drawing area (`.stage`) so that the image, with its title and margins, is 1200 × 630 pixels, the size
- * of a link preview. Views with charts need a larger area.
+ * Sizes the lab's drawing area (`.stage`). With its title and margins, the exported image is then 1200 × 630 pixels,
+ * the standard size of a link preview. Views with charts need a larger area.
  */
 const STAGE_CSS = `.stage { width: 1136px !important; height: 476px !important }
   .stage:has(.curves) { width: 1390px !important; height: 610px !important }`;
 const TIMEOUT_MS = 120_000;
 
-/** Copies the built lab into `folder`, and adds a preview image to each of `pages`, rendered by the lab at `url`. */
+/**
+ * Copies the built lab into `folder`, and adds a preview image to each of `pages`. The lab running at `url` renders the
+ * images.
+ */
 export async function makeSite(browser: Browser, url: string, folder: string, pages: readonly string[]): Promise<void> {
   cpSync(LAB_DIST, folder, { recursive: true, filter: (path) => !basename(path).startsWith('.') });
   for (const path of pages) {
@@ -33,7 +36,10 @@ export async function makeSite(browser: Browser, url: string, folder: string, pa
   }
 }
 
-/** Exports a PNG of the start screen, or of a lesson at its last question, through the lab's UI. `title` is HTML. */
+/**
+ * Exports a PNG through the lab's UI. It shows the lesson's last question, or the start screen if `lesson` is null.
+ * `title` is HTML.
+ */
 async function renderPreview(browser: Browser, url: string, lesson: string | null, title: string): Promise<Buffer> {
   const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: 'light', bypassCSP: true });
   try {

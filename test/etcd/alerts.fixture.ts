@@ -1,6 +1,7 @@
 /**
- * Runs three members and Prometheus, with etcd's alerts and dashboard, in the network namespace that
- * `test/system/etcd-alerts.test.ts` creates. For each situation, prints one JSON line with the active alerts.
+ * Runs three members and a Prometheus server that evaluates etcd's alerts and dashboard queries. For each situation,
+ * prints one JSON line with the active alerts. `test/system/etcd-alerts.test.ts` starts this script in its own network
+ * namespace.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -149,7 +150,7 @@ await repeatUntilAlert('compacted', 'quotaLow', false, () => put(1, 'small', 10)
 
 const follower = members.get(2);
 await repeatUntilAlert('slow commits', 'etcdHighCommitDurations', true, async () => {
-  // The member is paused in the middle of a commit, which begins by writing to the store's file.
+  // Pause the member in the middle of a commit. A write to the store's file shows that a commit has begun.
   const watcher = watch(join(scratchDir, 'm2'), (_, file) => {
     if (file?.startsWith('store-') !== true) return;
     follower?.kill('SIGSTOP');

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
- * Flags that are dropped, because Polder behaves as etcd does by default or because they concern only etcd's own files.
+ * Flags that are dropped. Each one either asks for what Polder does by default, or concerns only etcd's own files.
  * docs/ETCD.md lists them.
  */
 const IGNORED_FLAGS = new Set([
@@ -48,7 +48,8 @@ polderArgs.push('--listen-metrics-urls', [healthUrl, takeFlag('--listen-metrics-
 if (isJoining) polderArgs.push('--join');
 const quota = takeFlag('--quota-backend-bytes');
 if (quota !== undefined) polderArgs.push('--quota-bytes', quota);
-// In Polder a trusted CA alone requires client certificates; in etcd 3.4 only --client-cert-auth does.
+// In Polder, setting a trusted CA is enough to require client certificates. etcd 3.4 requires them only with
+// --client-cert-auth.
 if (!flags.has('--client-cert-auth')) takeFlag('--trusted-ca-file');
 takeFlag('--initial-advertise-peer-urls');
 // Polder does not support unverified auto-TLS certificates, so use the certificates that ship with the tests.

@@ -1,7 +1,4 @@
-/**
- * Single-decree Paxos with a ballot for each client's request. Each server proposes only the first request that it
- * gets.
- */
+/** Single-decree Paxos. Each server starts one ballot, to propose the first write request that it receives. */
 import { INITIAL_VALUE, type RegisterMessage, type RegisterProtocol, type ServerStep } from './register-system.ts';
 
 type Ballot = readonly [round: number, server: number];

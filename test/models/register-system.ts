@@ -1,10 +1,10 @@
 /**
- * A model of servers that replicate a register, and of clients that each write once and then read once. The network
- * reorders messages but neither drops nor duplicates them. This follows the actor models in stateright's examples,
- * whose state counts are published.
+ * A model of a replicated register with its servers and clients. Each client writes once and then reads once. The
+ * network reorders messages but neither drops nor duplicates them. The model follows the actor examples of the
+ * stateright model checker, whose state counts are published.
  *
- * A state consists of the actors, the messages in flight and the history. A message that its receiver would ignore is
- * not delivered.
+ * A state consists of the actors, the messages in flight and the history. A message is not delivered if its receiver
+ * would ignore it.
  */
 import type { Model } from '@polder/core/explore';
 

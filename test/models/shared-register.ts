@@ -11,6 +11,10 @@ interface TaggedValue {
   readonly value: string;
 }
 
+/**
+ * The query phase sends `query` and collects `answer`s. The write phase sends `record` and collects `recorded`
+ * acknowledgements.
+ */
 type SharedMessage =
   | { readonly type: 'query'; readonly request: number }
   | ({ readonly type: 'answer' | 'record'; readonly request: number } & TaggedValue)
@@ -49,8 +53,8 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
     Array.from({ length: servers }, (_, to) => ({ to, message: wrapInternal(message) })).filter(({ to }) => to !== id);
 
   /**
-   * Runs once a majority has answered the query. Stores the value with the highest tag, or a new value under a higher
-   * tag.
+   * Runs once a majority has answered the query. A read writes back the value with the highest tag. A write stores its
+   * new value under an even higher tag.
    */
   function startRecordPhase(id: number, server: SharedServer, phase: Extract<Phase, { type: 'query' }>) {
     const { request, client, write } = phase;

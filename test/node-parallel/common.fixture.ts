@@ -1,6 +1,6 @@
 /**
- * Reimplements those `common` helpers of Node's test suite that the selected tests use. This file runs both in real
- * Node and in the simulator.
+ * Reimplements the `common` helpers of Node's test suite, as far as the selected tests need them. This file runs both
+ * in real Node and in the simulator.
  */
 import assert from 'node:assert';
 import fs from 'node:fs';

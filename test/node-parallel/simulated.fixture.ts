@@ -4,7 +4,10 @@ import { join } from 'node:path';
 import { scenario, seconds, type Trace } from '@polder/core/simulation';
 import { play, program } from '@polder/testing';
 
-/** Sends SIGTERM at the start, so that the process exits once its event loop is empty; see common.fixture.ts. */
+/**
+ * This trace sends SIGTERM at the start, so that the process exits once its event loop is empty; see common.fixture.ts.
+ * `troubleUs` is the length of the fault phase.
+ */
 const TRACE: Trace = {
   ...{ polder: 'trace', version: 2, scenario: '', seed: 1, members: 1, frames: [], violation: null, hashes: [] },
   troubleUs: seconds(21),

@@ -1,4 +1,4 @@
-// Installs packages from npm, for the tests that check Polder as its users install it.
+// Installs packages from npm. The release tests use it to install Polder the way users do.
 import { spawnSync } from 'node:child_process';
 
 /** Exit code of a script that could not install its packages because npm's registry did not answer. */

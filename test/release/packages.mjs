@@ -14,7 +14,7 @@ const nodePackages = process.argv.length > 2 ? process.argv.slice(2) : ['this'];
 const compilers = ['typescript@7.0.2', 'typescript-5@npm:typescript@5.7.3', '@types/node@24.19.2'];
 const TIMEOUT_MS = 480_000;
 
-/** Core must compile without Node or DOM types. */
+/** `@polder/core` must compile without Node or DOM types. */
 const coreTypes = `
 import * as core from '@polder/core';
 import { checkLinearizable, parseHistory, type HistoryEvent, type Verdict } from '@polder/core/checkers';
@@ -73,7 +73,10 @@ export const report: Promise<RunReport> = record(echoing.workload(directWorkload
 export const wrong = (node: Node) => node.sleep('1s');
 `;
 
-/** Resilience needs AbortSignal, from either Node or DOM types. `using` also needs `esnext.disposable`. */
+/**
+ * `@polder/resilience` needs AbortSignal, from either Node or DOM types. The `using` declaration also needs
+ * `esnext.disposable`.
+ */
 const resilienceTypes = `
 import { breaker, bulkhead, fallback, isResilienceError, pipeline, retry, timeout, type Outcome } from '@polder/resilience';
 import { BreakerCore } from '@polder/resilience/cores';

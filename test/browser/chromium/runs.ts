@@ -19,7 +19,10 @@ export function run(name: ScenarioName, seed: number): RunSummary {
   return { hash, hashes, events, operations, violation };
 }
 
-/** Returns the hashed steps of each event from `startEvent` (exclusive) to `endEvent` (inclusive). */
+/**
+ * Returns the steps that each event contributes to the run's hash, from `startEvent` (exclusive) to `endEvent`
+ * (inclusive).
+ */
 export function stepsOf(
   name: ScenarioName,
   seed: number,

@@ -33,8 +33,8 @@ export async function bundle(entry: string): Promise<string> {
 }
 
 /**
- * Serves a blank page that loads `script`. Requests for other paths get the status that `statusFor` returns, or hang if
- * it returns null.
+ * Serves a blank page that loads `script`. For any other path, `statusFor` returns the response status, or null to
+ * leave the request hanging.
  */
 export async function serve(
   script: string,

@@ -1,4 +1,7 @@
-/** Runs in the browser: a pipeline around real fetches, and a simulation whose output is compared with Node's. */
+/**
+ * The in-browser half of the resilience test. It wraps real `fetch` calls in a pipeline, and runs a simulation whose
+ * output must match the output in Node.
+ */
 
 import { breaker, bulkhead, isResilienceError, isTransient, pipeline, retry, timeout } from '@polder/resilience';
 import { BROWNOUT, simulateFleet } from '@polder/resilience/fleet';

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 
 const createdDirectories = new Set<string>();
 
-/** Creates an empty directory. It is removed after the current test file, or when a process outside Vitest exits. */
+/**
+ * Creates an empty directory. Under Vitest, it is removed after the current test file. Otherwise it is removed when the
+ * process exits.
+ */
 export function temporaryDirectory(): string {
   if (createdDirectories.size === 0) process.once('exit', removeTemporaryDirectories);
   const directory = mkdtempSync(join(tmpdir(), 'polder-'));

@@ -43,11 +43,13 @@ export interface Cluster<MemberType extends Replica = Member> {
 
 export interface ClusterLayout {
   /**
-   * `memory` (default): members `a` to `c` on a `LocalNetwork`, without sockets. `tcp`: `m1` to `m3` with peer and client
-   * ports on loopback. `mixed`: `m1` to `m3` on a `LocalNetwork`, with client ports.
+   * How the members communicate:
+   * - `memory` (default): members `a` to `c` use a `LocalNetwork`, without sockets.
+   * - `tcp`: members `m1` to `m3` have peer and client ports on loopback.
+   * - `mixed`: members `m1` to `m3` use a `LocalNetwork` for peer traffic, and also have client ports.
    */
   readonly transport?: 'memory' | 'tcp' | 'mixed';
-  /** Each member stores its data in the subdirectory with its name. Default: in memory. */
+  /** Each member stores its data in `<directory>/<member name>`. Default: in memory. */
   readonly directory?: string;
 }
 

@@ -3,7 +3,10 @@ import type { LinkRule } from '@polder/server';
 
 const TIMEOUT_MS = 60_000;
 
-/** Applies a rule in both directions. `peer` defaults to all peers; links that the rule does not name stay as they are. */
+/**
+ * Applies a link rule, in both directions, to the link between the member and `rule.peer` (default: all peers). Other
+ * links are unchanged.
+ */
 export async function setLinks(
   { clientUrl }: { readonly clientUrl: string | null },
   mode: LinkRule['mode'],

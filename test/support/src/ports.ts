@@ -3,8 +3,8 @@ import { createServer, type Server } from 'node:net';
 import type { MemberAddresses } from '@polder/server';
 
 /**
- * The lowest port to allocate. It is below the ports that `polder up` chooses and below the ephemeral ranges of Linux
- * and macOS. Otherwise a port could be taken before its member listens on it.
+ * The lowest port to allocate. It is well below the ports of `polder up` and the ephemeral ranges of Linux and macOS,
+ * so that nothing else takes an allocated port before a member listens on it.
  */
 const LOWEST_PORT = 10_000;
 const PORTS_PER_RANGE = 200;

@@ -119,7 +119,8 @@ export class ProcessCluster {
   /** Freezes the process until `repair`. Its connections stay open. */
   async pause({ name, child }: ProcessMember): Promise<void> {
     if (child?.kill('SIGSTOP') !== true) return;
-    // On a busy machine the process's other threads keep serving until its main thread is scheduled and handles it.
+    // Wait until the process has really stopped. On a busy machine, its other threads keep serving until the main
+    // thread gets to handle SIGSTOP.
     await waitFor(`the pause of ${name}`, async () => {
       const { stdout } = await promisify(execFile)('ps', ['-o', 'stat=', '-p', String(child.pid)]);
       return stdout.trim().startsWith('T') ? true : null;

@@ -43,7 +43,7 @@ export class FaultyProxy {
     return this.#links.size;
   }
 
-  /** Closes all connections, or those that `shouldReject` would close now. */
+  /** Closes all connections. With `onlyRejected`, closes only those that match `shouldReject`. */
   disconnect(onlyRejected = false): void {
     for (const { client, server, firstBytes } of this.#links) {
       if (onlyRejected && !this.shouldReject(firstBytes)) continue;

@@ -53,7 +53,10 @@ export async function retryOn<Value>(
   return attempt();
 }
 
-/** Reruns a test in which a request had an unknown outcome: on a busy machine a leader may be deposed at any time. */
+/**
+ * Reruns a test if one of its requests had an unknown outcome. That can happen on a busy machine, where a leader may be
+ * deposed at any time.
+ */
 export function retryOnUnknownOutcome(test: () => Promise<void>, reset: () => Promise<void>): Promise<void> {
   return retryOn(test, ({ code, message }) => code === 'Unknown' || message === ETCD_TIMEOUT_MESSAGE, reset);
 }

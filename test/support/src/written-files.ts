@@ -1,6 +1,6 @@
 /**
- * Test oracles for code that writes real files. They list data that a power loss could still lose, and files that other
- * users could read.
+ * Test oracles for code that writes real files. They find data that is not yet durable, and files that other users
+ * could read.
  */
 import fs, { type BigIntStats } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -74,7 +74,10 @@ class DurabilityRecorder {
     }
   }
 
-  /** After a power loss, a file that was renamed before its fsync may have the new name and half of the content. */
+  /**
+   * Records a rename of an unsynced file. After a power loss, such a file may have its new name but only part of its
+   * content.
+   */
   #onRename(from: string): void {
     const stats = tryStat(from);
     if (stats === undefined || !from.startsWith(this.#root) || this.#isContentSynced(stats)) return;

@@ -24,7 +24,7 @@ export class KeyValue {
     await this.#node.rpc(this.#service, { type: 'write', key, value });
   }
 
-  /** Compare-and-set. Returns true if the key held `from` or did not exist, and now holds `to`. */
+  /** Sets the key to `to` if it holds `from` or does not exist. Returns whether the key was set. */
   async compareAndSet(key: string, from: unknown, to: unknown): Promise<boolean> {
     try {
       await this.#node.rpc(this.#service, { type: 'cas', key, from, to, create_if_not_exists: true });

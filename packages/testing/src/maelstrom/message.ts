@@ -33,7 +33,7 @@ export function isDefinite(code: number): boolean {
   return KNOWN_CODES.includes(code) && !INDEFINITE_CODES.includes(code);
 }
 
-/** An error reply. `rpc` throws it, and a handler throws it to reply with an error. */
+/** An error reply. `rpc` throws this error when a request fails. A handler can throw it to send an error reply. */
 export class RpcError extends Error {
   override readonly name = 'RpcError';
   readonly code: number;

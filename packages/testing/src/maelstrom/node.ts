@@ -3,7 +3,10 @@ import { type Body, ErrorCode, RpcError } from './message.ts';
 /** A plain JSON value. */
 export type Value = null | boolean | number | string | readonly Value[] | { readonly [name: string]: Value };
 
-/** The fields of a reply. Its type is the request's type plus `_ok`. Return `{}` for an empty reply. */
+/**
+ * The fields of a reply. The `type` field is added automatically: the request's type plus `_ok`. Return `{}` for an
+ * empty reply.
+ */
 export type Reply = Readonly<Record<string, unknown>>;
 export type Handler = (body: Body, src: string) => Reply | Promise<Reply>;
 

@@ -179,7 +179,7 @@ interface TimerRegistry {
 
 /** The base class of `Timeout` and `Immediate`. The callback runs in the async context that set the timer. */
 class Timer {
-  /** Whether the timer has fired or was cleared. The name is Node's, and packages read it. */
+  /** Whether the timer has fired or was cleared. Some packages read this internal field of Node's timers. */
   _destroyed = false;
   readonly #host: Host;
   readonly #options: TimerOptions;

@@ -1,4 +1,7 @@
-/** Prints the hash of a run whose members use the network, the disk, timers and randomness, under faults. */
+/**
+ * Runs a program under faults, and returns the run's hash and results as JSON. The run uses the network, the disk,
+ * timers and randomness.
+ */
 import { crash, directWorkload, network, partition, scenario, seconds } from '@polder/core/simulator';
 import { record } from '../runner/run.ts';
 import { program } from './program.ts';

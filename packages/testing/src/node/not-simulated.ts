@@ -27,7 +27,7 @@ const UNSAFE_MODULE_EXPORTS: Readonly<Record<string, readonly string[]>> = {
   'node:repl': ['REPLServer', 'Recoverable', 'start'],
 };
 
-/** Returns one of Node's real modules, or stubs of its functions if loading it has side effects. */
+/** Returns one of Node's real modules. If loading the module would have side effects, returns stubs instead. */
 export function getRealModule(name: string): object {
   const functions = UNSAFE_MODULE_EXPORTS[name]?.map((each) => [each, notSimulated(`${name}.${each}`)]);
   return functions === undefined ? (process.getBuiltinModule(name) ?? {}) : Object.fromEntries(functions);
@@ -54,7 +54,8 @@ function stubExports(name: string, realObject: object, seen: Set<unknown>): Expo
   for (const [key, value] of Object.entries(realObject)) {
     const apiName = `${name}.${key}`;
     if (typeof value === 'function') exports[key] = notSimulated(apiName);
-    // Skip caches such as `Module._cache`, which holds the real process's modules, whose getters must not run.
+    // Skip caches such as `Module._cache`. It holds the real process's modules, and copying them would run their
+    // getters.
     else if (/^_\w*[cC]ache$/.test(key)) exports[key] = {};
     else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
     else if (!seen.has(value)) exports[key] = stubExports(apiName, value, seen);

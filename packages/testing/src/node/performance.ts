@@ -1,5 +1,6 @@
 /**
- * `node:perf_hooks` on the member's clock. Code takes no virtual time, so the event loop is always idle and on time.
+ * `node:perf_hooks`, driven by the member's virtual clock. Running code takes no virtual time, so the event loop always
+ * appears idle and has no lag.
  */
 import real from 'node:perf_hooks';
 import type { Clock } from './clock.ts';

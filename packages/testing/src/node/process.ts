@@ -17,7 +17,7 @@ export interface StartOptions {
   readonly programFiles?: ProgramFiles;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** What the program finds in `globalThis.polder`. */
+  /** The value of `globalThis.polder` inside the program. */
   readonly polder: Simulator;
   /** Called with each line that the program prints. */
   readonly print: (line: string) => void;

@@ -43,11 +43,11 @@ export interface HostFile extends HostOptions, LoadOptions {
 }
 
 /**
- * A host whose code the simulator does not load, such as a database that a package provides. The code sees Node's real
- * globals, so it must take time, random numbers, sockets and files from `host` and `load`.
+ * A host that is implemented outside the simulator's module loader, such as a database server from a package. Its code
+ * sees Node's real globals, so it must get time, random numbers, sockets and files through `host` and `load`.
  */
 export interface HostService extends HostOptions {
-  /** The kinds of bugs that cannot be found with this host. The summary of a search lists them. */
+  /** The kinds of bugs that a simulation cannot find with this host. They are listed in the final summary. */
   readonly blindSpots?: readonly string[];
   /** Called once by `program` with the host's member number, before any run. It may perform real I/O. */
   readonly prepare?: (member: number) => Promise<void>;
@@ -96,7 +96,8 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
 /** The `process` event that delivers the commands of the `control` fault to a service. */
 const CONTROL_EVENT = Symbol('control');
 /**
- * Event-loop iterations to wait for after each event. Node's HTTP/2 may be idle for two iterations before it continues.
+ * The number of event-loop iterations to wait after each event if HTTP/2 is in use. Node's HTTP/2 may be idle for two
+ * iterations before it continues.
  */
 const HTTP2_TICKS = 4;
 
@@ -107,7 +108,7 @@ interface MemberSpec extends HostOptions {
   readonly env: () => Readonly<Record<string, string>> | undefined;
 }
 
-/** Returns a protocol whose members run this Node program, for `scenario`. */
+/** Returns a protocol to pass to `scenario`. Each of its members runs this Node program. */
 export async function program<State = unknown>(
   file: string | URL,
   options: ProgramOptions<State>,
@@ -181,8 +182,8 @@ function startMember<State>(
   options: ProgramOptions<State>,
 ): Program {
   const { member } = simulatorHost;
-  // The simulator fires timers inside a microtask. Defer them with `nextTick`, so that, as in Node, the `nextTick`
-  // callbacks that a timer schedules run before its promise callbacks.
+  // The simulator fires timers inside a microtask, so defer each timer with `nextTick`. This preserves Node's order
+  // after a timer: `nextTick` callbacks first, then promise callbacks.
   const host: Host = {
     ...simulatorHost,
     setTimer: (afterUs, callback) => simulatorHost.setTimer(afterUs, () => nextTick(callback)),
@@ -273,7 +274,10 @@ interface ConnectError {
   readonly port?: number;
 }
 
-/** Lists the member's ports if the client connected to a different one, which is usually a bug in the scenario. */
+/**
+ * Describes a refused connection. If the client used the wrong port, the message lists the member's listening ports,
+ * because this is usually a bug in the scenario.
+ */
 function describeRefusal({ address = '', port = 0 }: ConnectError, ports: readonly number[]): string {
   if (!isLoopback(address) || ports.length === 0 || ports.includes(port)) return 'connection refused';
   return `connection refused: nothing listens on port ${port}, but the program listens on port ${ports.join(' and ')}`;

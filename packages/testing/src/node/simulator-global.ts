@@ -10,8 +10,8 @@ export interface Simulator {
    */
   expose(state: () => unknown): void;
   /**
-   * Records that the code reached a named coverage point. With `sometimes(name, hasOccurred(name))`, a search fails if no
-   * seed reaches it.
+   * Records that the code reached a named coverage point. Add `sometimes(name, hasOccurred(name))` to the scenario to
+   * require that at least one seed reaches this point.
    */
   reached(name: string): void;
 }
@@ -21,8 +21,8 @@ declare global {
 }
 
 /**
- * Creates the `polder` global for one incarnation of a member (from a start to the next crash), and a function that
- * reads the state that the program exposes.
+ * Creates the `polder` global for one incarnation of a member (from a start to the next crash). The returned `state`
+ * function reads the program's exposed state.
  */
 export function createSimulatorGlobal(host: Host): { readonly polder: Simulator; readonly state: () => Json } {
   let getExposedState: () => unknown = () => null;

@@ -58,7 +58,9 @@ const PERF_HOOKS_GLOBALS = [
 ];
 const UNSUPPORTED_GLOBALS = ['BroadcastChannel', 'EventSource'];
 
-/** Waiting would block the simulator's own thread, or take real time. */
+/**
+ * These functions are unsupported: `wait` would block the simulator's own thread, and `waitAsync` would take real time.
+ */
 const ATOMICS_WAIT_STUBS = { wait: notSimulated('Atomics.wait'), waitAsync: notSimulated('Atomics.waitAsync') };
 
 /** The modules whose classes are watched for changes. */
@@ -73,7 +75,9 @@ export interface System {
   readonly load: (name: string) => unknown;
   /** Overrides a built-in module. It must be called before that module is loaded. */
   readonly overrideModule: (name: string, exports: unknown) => void;
-  /** Registers a listener that gets the new `globals` whenever the program replaces one of them on its `globalThis`. */
+  /**
+   * Registers a listener for assignments such as `globalThis.fetch = …`. The listener receives the updated `globals`.
+   */
   readonly onGlobalsChange: (listener: (globals: readonly unknown[]) => void) => void;
   /** Returns the text of a file that the member has written or changed, or null. */
   readonly readFromSimulatedDisk: (path: string) => string | null;
@@ -86,13 +90,13 @@ export interface System {
   readonly realm: Realm;
 }
 
-/** The globals and modules that deal with other processes and threads, which `Machine` provides. */
+/** The globals and modules that `Machine` provides for working with other processes and threads. */
 interface MachineApis {
   readonly globals: Exports;
   readonly modules: Readonly<Record<string, () => unknown>>;
 }
 
-/** The global names that programs get instead of the real ones. */
+/** The names of the globals that are replaced with simulated versions inside programs. */
 export const GLOBALS = [
   'setTimeout',
   'setInterval',
@@ -224,8 +228,8 @@ function createBuiltinLoader(factories: Readonly<Record<string, () => unknown>>)
 }
 
 /**
- * Makes the function passed to `polder.expose` run in its process's realm. It is called between events, when another
- * realm may be current.
+ * Wraps `polder.expose` so that the program's state callback runs in its own process's realm. The simulator invokes
+ * that callback between events, when another realm may be current.
  */
 function bindToRealm(realm: Realm, polder: Simulator): Simulator {
   return {

@@ -20,7 +20,10 @@ export class ThreadPool {
     this.#host.setTimer(minUs + this.#host.draw(maxUs - minUs), AsyncResource.bind(complete));
   }
 
-  /** Computes immediately, because the caller may modify its buffers afterwards, but settles after a delay. */
+  /**
+   * Runs `compute` immediately, because the caller may modify its buffers afterwards. The returned promise settles only
+   * after a delay.
+   */
   async run<T>(compute: () => T, kind?: WorkKind): Promise<T> {
     try {
       return compute();

@@ -11,8 +11,8 @@ export interface Finding extends RunStory {
   /** The number of runs that shrinking took. */
   readonly runs: number;
   /**
-   * How far the trace was shrunk. `whole` means that its replay did not reproduce the violation, so nothing was
-   * removed.
+   * How far the trace was shrunk. `whole` means not at all, because replaying the trace did not reproduce the
+   * violation.
    */
   readonly size: 'minimal' | 'smaller' | 'whole';
 }
@@ -32,7 +32,10 @@ export function realTimeMs(): number {
   return process.uptime() * 1_000;
 }
 
-/** Shrinks the trace of a violation and returns its story. Candidates that make the scenario throw are skipped. */
+/**
+ * Shrinks the trace of a violation, and returns the result with its story. If a candidate trace makes the scenario
+ * throw, that candidate is skipped.
+ */
 export async function investigate<Types extends ProtocolTypes>(
   typedScenario: Scenario<Types>,
   trace: Trace,

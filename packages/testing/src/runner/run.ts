@@ -80,7 +80,7 @@ export interface PlayOptions<Types extends ProtocolTypes> extends RunOptions {
   readonly onBegin?: (run: Run<Types>) => void;
 }
 
-/** Runs one seed, or one trace. It never throws a `Violation`; the report contains it. */
+/** Runs one seed or one trace. A `Violation` is returned in the report, never thrown. */
 export async function play<Types extends ProtocolTypes>(
   scenario: Scenario<Types>,
   seed: number,
@@ -100,7 +100,7 @@ export async function play<Types extends ProtocolTypes>(
   return (await drive({ begin })).report();
 }
 
-/** Returns the spec with a protocol whose members `drive` can run. */
+/** Returns a copy of the spec that uses the asynchronous form of its protocol, as `drive` requires. */
 function toAsyncSpec<Types extends ProtocolTypes>(spec: Spec<Types>, trace?: Trace): Spec<Types> {
   const frameKinds = trace?.frames.map(({ kind }) => kind) ?? [];
   const replicas = (seed: number, members?: number): Protocol<Types> =>

@@ -86,7 +86,7 @@ const DEFAULT_BODY_SEEDS = 100;
 /** With fewer seeds, an unreached coverage point is only a warning. `polder hunt` uses the same threshold. */
 const MIN_SEEDS_FOR_COVERAGE = 100;
 const WIDTH_COLUMNS = 120;
-/** Real time allowed after Vitest's timeout for finishing the current run and its story (the failure report). */
+/** Extra real time after Vitest's timeout, to finish the current run and build its failure report (its "story"). */
 const GRACE_PERIOD_MS = 120_000;
 
 /**
@@ -96,12 +96,14 @@ const GRACE_PERIOD_MS = 120_000;
  */
 export function simulate(body: () => unknown, options?: SimulateBodyOptions): TestFunction;
 /**
- * Returns a test function that runs a scenario: `test('no seat is sold twice', simulate({ scenario }))`. It fails with
- * a `PolderError` whose code is `RuleBroken` (with the seed, the steps that led to the violation, and a command that
- * reproduces it), `NothingShown` (insufficient coverage) or `OutOfTime`.
+ * Returns a test function that runs a scenario: `test('no seat is sold twice', simulate({ scenario }))`. A failing test
+ * throws a `PolderError` with one of these codes:
+ * - `RuleBroken`: a violation. The message has the seed, the steps that led to it, and a command to reproduce it.
+ * - `NothingShown`: the result is inconclusive, because coverage was insufficient.
+ * - `OutOfTime`: the test timed out.
  *
  * If the environment variable `POLDER_SEED` is set, only that seed runs. An attached debugger then stops before the
- * last reported step, or before the step at the time in `POLDER_STOP` (in milliseconds).
+ * last reported step. To stop at another step, set `POLDER_STOP` to that step's time in milliseconds.
  */
 export function simulate<Types extends ProtocolTypes>(options: SimulateOptions<Types>): TestFunction;
 export function simulate(bodyOrOptions: object, bodyOptions: SimulateBodyOptions = {}): TestFunction {
@@ -269,7 +271,10 @@ function checkCoverage(report: CampaignReport, { name }: TestInfo): void {
   for (const gap of [...gaps, ...(report.evidence?.blindSpots ?? [])]) console.warn(`${name}: ${gap}`);
 }
 
-/** Replays a seed's saved trace, or runs the seed if no saved trace fails. Returns null if there is no violation. */
+/**
+ * Replays a seed's saved trace. If the trace is missing or no longer fails, reruns the seed from scratch. Returns null
+ * if there is no violation.
+ */
 async function reproduceSeed(settings: Settings, test: TestInfo, seed: number): Promise<Finding | null> {
   const { scenario } = settings;
   const saved = await loadFailingTrace(scenario, getTracePath(settings, test, seed));

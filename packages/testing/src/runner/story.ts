@@ -10,9 +10,12 @@ import {
 } from '@polder/core/simulator';
 import { play } from './run.ts';
 
-/** The story (failure report) of an unshrunk run can be as long as the run, so only its last steps are kept. */
+/**
+ * The maximum number of steps in a story (failure report). Without shrinking, a story can be as long as the whole run,
+ * so only its last steps are kept.
+ */
 const MAX_STORY_STEPS = 2_000;
-/** For runs with more steps, the HTML report contains only the story. */
+/** If a run has more steps than this, the HTML report contains only the story. */
 const MAX_REPORT_STEPS = 20_000;
 
 /** What happened in a run. Its *story* is the part that explains a violation. */
@@ -38,8 +41,8 @@ export async function narrateRun<T extends ProtocolTypes>(
   if (violation === null || storyRecorder === null) return { story: [], steps: [] };
   storyRecorder.observe();
   const { steps } = storyRecorder;
-  // Simulated Node programs get a higher limit, because repeated steps are collapsed when printed, and the cause of an
-  // endless loop is at its start.
+  // Simulated Node programs get a higher limit. Their repeated steps are collapsed when printed, and truncating an
+  // endless loop would cut off its cause.
   const story = causalSlice(steps).slice(hasProgramActions(steps) ? -MAX_REPORT_STEPS : -MAX_STORY_STEPS);
   return { story, steps: steps.length > MAX_REPORT_STEPS ? story : steps };
 }

@@ -13,8 +13,8 @@ const REAL_IO_ADVICE =
   'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it synchronously.';
 
 /**
- * The key of the global through which the command `polder hunt` finds the current simulation if a member blocks the
- * thread.
+ * The key of a global that holds the current simulation. If a member blocks the thread, `polder hunt` uses this global
+ * to inspect the simulation.
  */
 export const CURRENT_SIMULATION = Symbol.for('polder.simulation');
 
@@ -32,8 +32,8 @@ const { setImmediate: realSetImmediate } = globalThis;
 const settleEventLoop: Settle = () => new Promise((resolve) => void realSetImmediate(resolve));
 
 /**
- * Waits only for promises to settle, which is five times faster. Unhandled errors surface only after an event-loop
- * iteration, so a run with such an error is rerun with `settleEventLoop`.
+ * Waits only for promises to settle, which is five times faster than `settleEventLoop`. However, unhandled errors
+ * surface only after an event-loop iteration, so a run with such an error is repeated with `settleEventLoop`.
  */
 const settlePromises: Settle = () => new Promise((resolve) => process.nextTick(resolve));
 

@@ -57,7 +57,10 @@ function createSimulatedGlobals(host: Host) {
 const RANDOM_FUNCTIONS = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'randomUUID'];
 const IO_MODULES = ['child_process', 'dns', 'dns/promises', 'fs', 'fs/promises', 'http', 'https', 'net', 'tls'];
 
-/** Permanently replaces Node's globals with wrappers that dispatch on the caller. Idempotent. */
+/**
+ * Permanently wraps Node's globals, so that members get the simulated versions and all other code gets the real ones.
+ * Idempotent.
+ */
 export function routeGlobals(): void {
   if (isInstalled) return;
   isInstalled = true;
@@ -101,9 +104,9 @@ export function routeGlobals(): void {
 }
 
 /**
- * Replaces `Blob.stream()`, which `fetch` bodies use and which waits for a real event-loop iteration after each part.
- * The replacement yields all bytes as one part. It applies to every blob during a run, because Node creates blobs in
- * many places.
+ * Replaces `Blob.stream()` with a version that yields all bytes as one part. `fetch` bodies use this method, and Node's
+ * version waits for a real event-loop iteration after each part. During a run, the replacement applies to every blob,
+ * because Node creates blobs in many places.
  */
 function streamBlobsInOnePart(): void {
   const { stream: real } = Object.getOwnPropertyDescriptors(Blob.prototype);

@@ -51,8 +51,9 @@ export interface Host {
   disk(): SimulatedDisk;
   /**
    * Marks a crash point inside a synchronous call. If the `crashInCall` fault hits this point, the method calls
-   * `onCrash` (which may report a final action) and `release` (which closes the process's handles), and then throws.
-   * Peers notice the closed handles unless the crash is a power loss. Later calls have no effect.
+   * `onCrash`, calls `release`, and throws. Later calls have no effect.
+   * `onCrash` may report a final action. `release` closes the process's handles; peers notice this unless the crash is
+   * a power loss.
    */
   step(onCrash: () => void, release?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */
@@ -67,13 +68,13 @@ export interface Host {
    *   await write(path, data);
    *   report?.({ type: 'file', action: 'write', path, data });
    *
-   * Returns null unless a story is being recorded, so it costs nothing during a search. It never changes the run.
+   * Returns null unless a failure report is being recorded, so normal runs pay nothing. It never changes the run.
    * Modules need not report HTTP/1 messages, printed lines or data lost in a crash: the tracer finds those itself.
    */
   here(): ReportAction | null;
   /**
-   * Counts a visit to a named coverage point. With `sometimes(name, hasOccurred(name))`, a campaign (a run over many seeds)
-   * must reach it.
+   * Counts a visit to a named coverage point. Add `sometimes(name, hasOccurred(name))` to the scenario to require at
+   * least one visit per campaign (a set of runs with different seeds).
    */
   mark(name: string): void;
   /** Counts a call to an unsupported API, for the campaign summary. */
@@ -108,8 +109,8 @@ export interface Program<Request = ClientOperation> {
   /** Returns false between `onTerminate` and the program's restart. */
   isReady?(): boolean;
   /**
-   * Returns a higher value for the `turns` option (idle event-loop iterations per event), if this member currently
-   * needs one.
+   * Returns the number of idle event-loop iterations that this member currently needs after each event. It takes effect
+   * only if it exceeds the `turns` option.
    */
   turns?(): number;
   /** Called with an error that nobody caught. Returns whether the program has handled it. */
@@ -143,7 +144,7 @@ export interface ProgramsOptions<Request, State> {
    * lost and client operations on it complete with `fail`.
    */
   readonly start: (host: Host) => Program<Request> | Promise<Program<Request>>;
-  /** The number of idle event-loop iterations after which an event is over. HTTP/2 needs 3. Default: 1. */
+  /** An event counts as finished after this many idle event-loop iterations. HTTP/2 needs 3. Default: 1. */
   readonly turns?: number;
   /** Whether the members schedule only promises: no `process.nextTick`, no streams. Such runs are faster. */
   readonly onlyPromises?: boolean;
@@ -152,7 +153,7 @@ export interface ProgramsOptions<Request, State> {
    * reports also use this function to attribute actions to source lines.
    */
   readonly whereOf?: (error: Error) => string | null;
-  /** Returns the host name that stories show next to a member's number. */
+  /** Returns the host name that failure reports show next to a member's number. */
   readonly hostname?: (member: number) => string | undefined;
   /** Invariants, checked after every event. Each returns true, or a message that describes the violation. */
   readonly always?: readonly { readonly name: string; readonly holds: (states: States<State>) => true | string }[];

@@ -38,9 +38,9 @@ export interface RunState {
   readonly kinds: MessageKinds;
   /** Whether the members schedule nothing but promises. */
   readonly onlyPromises: boolean;
-  /** The number of idle event-loop iterations after which an event is over. */
+  /** An event counts as finished after this many idle event-loop iterations. */
   readonly turns: number;
-  /** Returns the file and line of the program from which an error came, or null. */
+  /** Returns the `file:line` in the program where an error originated, or null. */
   readonly whereOf: (error: Error) => string | null;
   /** The number of host calls so far. An event-loop iteration without a new call counts as idle. */
   hostCalls: number;
@@ -50,7 +50,10 @@ export interface RunState {
   readonly waiting: Incarnation<never, never>[];
   /** The incarnation whose code is running. */
   active: Incarnation<never, never> | null;
-  /** Describes a host call that a member made outside any event, or is null. Such a call ends the run. */
+  /**
+   * Normally null. If a member calls its host outside any event, this holds a description of the call, and the run
+   * ends.
+   */
   stray: string | null;
   /** The number of visits to each named coverage point. */
   readonly marks: Map<string, number>;
@@ -103,7 +106,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     };
   }
 
-  // ── Called by the simulation, while promises cannot settle ──────────────────────────────────────────────────────
+  // ── Called synchronously by the simulation ──────────────────────────────────────────────────────────────────────
 
   start(): void {
     this.#tasks.push(() => {
@@ -113,7 +116,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     });
   }
 
-  /** The number of idle iterations of the event loop after which an event is over. */
+  /** An event counts as finished after this many idle event-loop iterations. */
   get turns(): number {
     return Math.max(this.#runState.turns, this.#program?.turns?.() ?? 0);
   }

@@ -1,8 +1,8 @@
 const MAX_KINDS = 63;
 
 /**
- * Maps message type names to numbers by hashing. A name must have the same number in every run and every version of a
- * program, because simulated latencies depend on it. If two names collide, traces use the first name for both.
+ * Maps message type names to numbers by hashing. Simulated latencies depend on these numbers, so a name must get the
+ * same number in every run and every version of a program. If two names collide, traces use the first name for both.
  */
 export class MessageKinds {
   readonly names: string[];

@@ -15,12 +15,12 @@ export interface NodesOptions<State>
 }
 
 /**
- * A raw message or a client operation. The node receives an operation as a request whose type is the operation's `f`,
- * with the fields `key` and `value`.
+ * A raw message or a client operation. An operation `{ f, key, value }` reaches the node as the request `{ type: f,
+ * key, value }`.
  */
 type Request = ClientOperation | Body;
 
-/** Creates a protocol whose members run this program, for `scenario`. */
+/** Creates a protocol to pass to `scenario`. Each of its members runs this program. */
 export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
   checkProtocolOptions(
     nodesOptions,

@@ -44,7 +44,7 @@ export interface AsyncRun<Types extends ProtocolTypes> extends ProtocolRun<Types
   readonly shared: RunState;
 }
 
-/** Creates a protocol whose members run asynchronous code, for `scenario`. */
+/** Creates a protocol to pass to `scenario`. Its members run asynchronous code. */
 export function programs<Request = ClientOperation, State = unknown>(
   options: ProgramsOptions<Request, State>,
 ): AsyncProtocol<ProgramTypes<Request>> {
@@ -117,7 +117,10 @@ function createRun<Request, State>(
   options: ProgramsOptions<Request, State>,
   shared: RunState,
 ): AsyncRun<ProgramTypes<Request>> {
-  /** The kernel's frame handler for each member whose process is dead while its machine runs. */
+  /**
+   * Frame handlers by member number. If a member's process has died but its machine is still up, the kernel handles its
+   * incoming frames.
+   */
   const kernels: ReturnType<Incarnation<never, never>['abandon']>[] = [];
   return {
     shared,

@@ -128,7 +128,7 @@ function traceServerRequest(
   if (exchange !== undefined) exchange.response = outgoingResponse;
 }
 
-/** Removes and returns the in-flight request that matches an incoming one, by its source port. */
+/** Finds the in-flight request with the same source port as an incoming request, and removes and returns it. */
 function takeMatchingRequest(
   inFlight: Exchange[],
   { method, url, socket }: IncomingMessage,
@@ -144,7 +144,10 @@ function takeMatchingRequest(
   return index < 0 ? undefined : inFlight.splice(index, 1)[0];
 }
 
-/** Calls `report` once: when the whole message has arrived, or before the task does anything else. */
+/**
+ * Calls `report` exactly once: when the whole message has arrived, or just before the task's next action, whichever
+ * comes first.
+ */
 function reportOnArrival(message: IncomingMessage, task: Task, report: (body: Uint8Array) => void): void {
   const chunks: Uint8Array[] = [];
   let isReported = false;

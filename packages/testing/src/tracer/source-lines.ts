@@ -29,7 +29,7 @@ export class SourceLines {
   readonly #framesByPosition = new Map<string, Frame>();
   readonly #linesByFile = new Map<string, readonly string[]>();
 
-  /** `locateError` returns `file:line` of the first frame of an error that belongs to the program or its packages. */
+  /** `locateError` returns the `file:line` of the topmost stack frame that belongs to the program or its packages. */
   constructor(locateError: (error: Error) => string | null) {
     this.#locateError = locateError;
   }
@@ -112,7 +112,10 @@ export class SourceLines {
   }
 }
 
-/** Returns the lines up to the one that closes the first line's brackets, or only the first line if they stay open. */
+/**
+ * Returns the first line, plus any following lines needed to close its brackets. If the brackets never close, returns
+ * only the first line.
+ */
 function extractCode(lines: readonly string[]): string {
   let bracketDepth = 0;
   const closingLineIndex = lines.findIndex((line) => {

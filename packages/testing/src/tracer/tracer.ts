@@ -1,6 +1,6 @@
 /**
- * Traces programs while a story (the report of a failed run) is being recorded: what they do, at which source line, and
- * for which client. It schedules nothing and uses no randomness, so it does not change the run.
+ * Traces what programs do, at which source line, and for which client. The tracer is active only while a failure report
+ * is being recorded. It schedules nothing and uses no randomness, so it does not change the run.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
@@ -30,8 +30,8 @@ export interface Task {
    */
   maySendForOthers?: boolean;
   /**
-   * Collects the statements whose real sender is not known yet, because the task that sent them has `maySendForOthers`
-   * set.
+   * SQL statements whose real sender is not known yet. They were written to the socket by a task with
+   * `maySendForOthers` set.
    */
   unattributed?: UnattributedStatement[];
 }
@@ -83,12 +83,12 @@ export class Tracer {
   readonly #cleanups: (() => void)[];
   /** The incarnation that is handling an event. */
   #incarnation: TracedIncarnation | null = null;
-  /** The task to which code outside any task is attributed during the current event. */
+  /** Code that runs outside any task is attributed to this task. Each event gets a new one. */
   #fallbackTask = this.newTask();
   #actionCount = 0;
   /**
-   * Reports the timer that started the current event, if a package set that timer. The report is deferred, and made
-   * only if the program then acts.
+   * A deferred report of the timer that started the current event. It is used for timers that packages set, and is
+   * emitted only if the program goes on to perform an action.
    */
   #deferredTimerReport: (() => void) | null = null;
   /** The writes on each route (one direction of a connection), oldest first. Datagrams are keyed by their content. */
@@ -96,8 +96,8 @@ export class Tracer {
   /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
   readonly #postgresRoutes = new Map<string, 'to server' | 'from server'>();
   /**
-   * For each incarnation, the action that sent its most recent unreported input. That action becomes the cause of the
-   * incarnation's next action.
+   * Some input, such as a PostgreSQL response, is not reported as an action. This maps each incarnation to the action
+   * that sent its latest such input. That action is recorded as the cause of the incarnation's next action.
    */
   readonly #pendingCauses = new Map<TracedIncarnation, number>();
   /** The last action of each incarnation. */
@@ -186,8 +186,8 @@ export class Tracer {
   }
 
   /**
-   * Attributes a statement to the task that awaits its response. A pool dispatches queued statements before it delivers
-   * the result, so that task's promise is the last one that the response settles.
+   * Attributes a SQL statement to the task that awaits its response. A response may settle several promises. The last
+   * of them belongs to that task, because a pool dispatches queued statements before it delivers the result.
    */
   #attributeResponse(): void {
     const { unattributed = [], waiter } = this.#currentResponse ?? {};

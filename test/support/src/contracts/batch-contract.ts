@@ -20,7 +20,7 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
       await server.close();
     });
 
-    it('calls made in one tick share a transaction, and each gets its own response', async () => {
+    it('calls made in the same tick are sent as one transaction, and each gets its own response', async () => {
       await store.put('old', '1');
       const [firstPut, secondPut, deleteResult, getResult, rangeResult] = await Promise.all([
         store.put('a', '1'),

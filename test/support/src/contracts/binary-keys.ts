@@ -1,7 +1,7 @@
 /**
- * Operations on keys that are not valid UTF-8, which other etcd clients may write. `put` and `del` reject such keys, so
- * these helpers build an operation first and then overwrite its key. No other contract test code relies on an
- * operation's fields.
+ * Operations on keys that are not valid UTF-8. Other etcd clients may write such keys, but `put` and `del` reject them.
+ * These helpers therefore build an operation first and then overwrite its key. This is the only place where the
+ * contract tests depend on an operation's internal fields.
  */
 import { del, type Lease, type Operation, put } from '@polder/client';
 

@@ -27,8 +27,8 @@ const FAULTS: readonly Fault[] = [
 
 export interface KnownBugs {
   /**
-   * A paused leader that resumes still acts as the leader for a moment, and revokes leases that it believes have expired
-   * (https://github.com/etcd-io/etcd/issues/15247).
+   * After resuming from a pause, a former leader briefly still acts as the leader, and revokes leases that it believes
+   * have expired (https://github.com/etcd-io/etcd/issues/15247).
    */
   readonly resumedLeaderRevokes?: boolean;
 }
@@ -43,7 +43,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
     afterEach(() => cluster.repair());
     afterAll(() => cluster.close());
 
-    it.each(FAULTS)('calls and watches continue when the member that they use %s', async (_, injectFault) => {
+    it.each(FAULTS)('calls and watches keep working when their member %s', async (_, injectFault) => {
       await cluster.leader();
       const events: ConnectionEvent[] = [];
       await using store = await connectTo(cluster, { onConnection: (event) => events.push(event) });
@@ -63,7 +63,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await changes.return?.();
     });
 
-    it('a member without a quorum fails writes with the outcome notApplied, not unknown', async () => {
+    it('writes to a member without a quorum fail with the outcome notApplied, not unknown', async () => {
       const member = await cluster.leader();
       await using store = await connect([member.address], LONG_TIMEOUT);
       await store.put('alone', '1', LONG_TIMEOUT);

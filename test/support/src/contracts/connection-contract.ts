@@ -76,7 +76,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
         expect(await failureOf(call)).toMatchObject({ code: 'Misused', outcome: 'notApplied' });
     });
 
-    it('reports requests that the server rejects as notApplied', async () => {
+    it('reports the outcome notApplied when the server rejects a request', async () => {
       await using store = await openStore();
       const { revision } = await store.put('a', '1');
       const tooManyOperations = Array.from({ length: 129 }, (_, index) => put(`many/${index}`, ''));

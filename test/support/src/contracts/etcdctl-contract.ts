@@ -17,7 +17,7 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
     });
     afterAll(() => server.close());
 
-    /** Starts `etcdctl` and resolves on its first output, which appears once it holds the lock or is the leader. */
+    /** Starts `etcdctl` and waits for its first output. It prints nothing until it holds the lock or is the leader. */
     const startEtcdctl = async (...command: string[]): Promise<ChildProcess> => {
       const etcdctl = spawn('etcdctl', ['--endpoints', server.proxy.address, ...command], {
         env: { ...process.env, ETCDCTL_API: '3' },

@@ -43,7 +43,7 @@ export function followContract(start: StartWorld): void {
     await states.return?.();
   });
 
-  it('misses no key that sorts after many non-UTF-8 keys', async (context) => {
+  it('includes a key that sorts after a thousand non-UTF-8 keys', async (context) => {
     const store = await context.open();
     for (let part = 0; part < 10; part++) {
       const names = Array.from({ length: 100 }, (_, index) => Uint8Array.of(0x61, 0x2f, 0x80, part, index));

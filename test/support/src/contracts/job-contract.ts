@@ -87,7 +87,7 @@ export function jobContract(start: StartWorld): void {
     }
   });
 
-  it('the jobs of one process keep their order when its clock is set back', async (context) => {
+  it("jobs added by one process stay in order when that process's clock is set back", async (context) => {
     const clock = new SkippingClock(context.world.clock);
     const store = await context.open({ clock });
     const queue = store.queue<string>('mail');

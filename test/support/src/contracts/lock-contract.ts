@@ -46,7 +46,7 @@ export function lockContract(start: StartWorld): void {
     expect((await third.lock).token).toBeGreaterThan(token);
   });
 
-  it('two locks in one process exclude each other', async (context) => {
+  it('two acquisitions within one process are mutually exclusive', async (context) => {
     const store = await context.open();
     await store.lock('index');
     await expect(store.lock('index', { timeout: 50 })).rejects.toMatchObject({
@@ -93,7 +93,7 @@ export function lockContract(start: StartWorld): void {
     await lock;
   });
 
-  it('a paused holder sees the loss as soon as it resumes, and `held` fences its writes', async (context) => {
+  it('a paused holder learns on resuming that it lost the lock, and `held` fences its writes', async (context) => {
     const clock = new SkippingClock(context.world.clock);
     const [paused, other] = [await context.open({ clock }), await context.open()];
     const lock = await paused.lock('index', { ttl: '30s' });

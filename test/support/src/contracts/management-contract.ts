@@ -85,7 +85,7 @@ function expectBetween(ms: number | undefined, fromMs: number, toMs: number): vo
 }
 
 function lookUpContract(it: Test, jobOptions: JobOptions): void {
-  it('Q11: `get` reports each state of a job until completion, consistently with the list methods', async (context) => {
+  it('Q11: `get` reports each state of a job until it completes, and agrees with the list methods', async (context) => {
     const { clock } = context.world;
     const [store, observer] = [await context.open(), await context.open()];
     const queue = observer.queue('mail');
@@ -134,7 +134,7 @@ function lookUpContract(it: Test, jobOptions: JobOptions): void {
     expect(await queue.get('A/1')).toBeNull();
   });
 
-  it('Q11: `get` finds generated ids, but not jobs that are cancelled, done or in another queue', async (context) => {
+  it('Q11: `get` finds a job by its generated id, unless it is cancelled, done or in another queue', async (context) => {
     const store = await context.open();
     const queue = store.queue('mail');
     const [first, second] = [await queue.add(1, jobOptions), await queue.add(2, jobOptions)];
@@ -354,7 +354,7 @@ function postponeContract(it: Test, jobOptions: JobOptions): void {
 }
 
 function cancelContract(it: Test, jobOptions: JobOptions): void {
-  it('cancelling a running job aborts and fences it, with no retry whatever its handler does', async (context) => {
+  it('cancelling a running job aborts and fences it; it is not retried, whatever its handler does', async (context) => {
     const [store, operator] = [await context.open(), await context.open()];
     const queue = operator.queue('mail');
     const ids = ['returns', 'throws', 'postpones'];
@@ -396,7 +396,7 @@ function cancelContract(it: Test, jobOptions: JobOptions): void {
 }
 
 function rateLimitContract(it: Test, jobOptions: JobOptions): void {
-  it('workers together start no more attempts than the rate limit allows, retries included', async (context) => {
+  it('the rate limit caps the attempts started by all workers combined, including retries', async (context) => {
     const stores = [await context.open(), await context.open(), await context.open()] as const;
     const queue = stores[0].queue('mail');
     await queue.addAll(Array.from({ length: 9 }, (_, value) => ({ ...jobOptions, value })));

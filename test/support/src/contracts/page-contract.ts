@@ -95,7 +95,9 @@ async function writeFailedJobs(store: Store, name: string, ids: readonly string[
   );
 }
 
-/** Wraps a store to record how many entries its range reads return and how many keys they match. */
+/**
+ * Wraps a store to meter range reads. `entriesRead` totals the returned entries, and `keysCounted` the matching keys.
+ */
 function createMeteredStore(store: BasicStore): { store: BasicStore; entriesRead: number; keysCounted: number } {
   const record = ({ entries, count }: Awaited<ReturnType<BasicStore['range']>>): void => {
     meter.entriesRead += entries.length;
@@ -195,7 +197,7 @@ function listContract(start: StartWorld, serve: Serve): void {
     expect(visibleText(runningPage)).toMatch(/1 worker runs.* film running for .* · attempt 1 · key ann 300 of 1,200/);
   });
 
-  test('finds every queue, whatever its name and whichever of its keys exist', async (context) => {
+  test('discovers every queue, even one with an unusual name or only some of its keys', async (context) => {
     const store = await context.open();
     const renderMetrics = queueMetrics(store);
     const listQueueNames = async (): Promise<string[]> =>

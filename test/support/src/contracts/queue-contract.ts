@@ -149,7 +149,7 @@ export function queueContract(start: StartWorld): void {
     expect(await store.queue('mail').failed()).toEqual([]);
   });
 
-  it('a job is added and completed together with the writes of a transaction', async (context) => {
+  it('a transaction can add or complete a job atomically with its other writes', async (context) => {
     const store = await context.open();
     const queue = store.queue<string>('mail');
     const placeOrder = (id: string, isPaid: boolean) =>

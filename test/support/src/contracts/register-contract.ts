@@ -42,7 +42,7 @@ export function registerContract(start: StartWorld): void {
     await waitForServices(context, b, {});
   });
 
-  it('registering an id that a live service holds fails with `Taken`', async (context) => {
+  it('registering fails with `Taken` if a live service already holds the id', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
     const first = await a.register('api', '1', 'a');
     await expect(b.register('api', '1', 'b', { timeout: '1s' })).rejects.toMatchObject({

@@ -86,8 +86,8 @@ export function transactContract(start: StartWorld): void {
 
   for (const [title, interfere] of [
     ['a key that was missing appears', (store) => store.put('x/new', '')],
-    ['a key in a range that was read disappears', (store) => store.delete('x/old')],
-    ['a key in a range that was read changes', (store) => store.put('x/old', '2')],
+    ['a key is deleted from a range that it read', (store) => store.delete('x/old')],
+    ['a key is modified in a range that it read', (store) => store.put('x/old', '2')],
   ] satisfies [string, (store: Store) => Promise<unknown>][]) {
     it(`runs again if ${title}`, async (context) => {
       const [store, other] = [await context.open(), await context.open()];

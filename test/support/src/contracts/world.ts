@@ -1,5 +1,5 @@
 /**
- * The environment in which the contract tests of recipes (locks, queues and so on) run: a store, its clients, and ways
+ * The environment for the contract tests of recipes (locks, queues and so on). It provides a store, clients, and ways
  * to inject faults.
  */
 

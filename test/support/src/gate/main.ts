@@ -18,7 +18,7 @@ const MAX_RETRIED_FILES = 5;
 
 const [summaryPath = '', ...command] = process.argv.slice(2);
 const skipReasonsByFile: Record<string, string> = JSON.parse(readFileSync(ALLOWED_SKIPS, 'utf8'));
-/** Failures that belong to no file. */
+/** Failures of the run as a whole, as opposed to failures in one test file. */
 const runFailures: string[] = [];
 
 // On a timeout, CI signals the whole process group. This process survives to report the unfinished files.
@@ -53,7 +53,10 @@ async function runVitest([program = '', ...args]: readonly string[]): Promise<Fi
   return results;
 }
 
-/** Reruns each failed file once, on its own, unless retries cannot make the run pass. */
+/**
+ * Reruns each failed file once, on its own. Retries nothing if too many files failed, or if any failure is
+ * deterministic.
+ */
 async function retryFailedFiles(results: readonly FileResult[]): Promise<FileResult[]> {
   const failed = results.filter(hasFailed);
   if (failed.length > MAX_RETRIED_FILES || !failed.every(({ usesRealTime }) => usesRealTime)) return [...results];

@@ -67,7 +67,8 @@ export default class GateReporter implements Reporter {
   #addFailure(path: string, failure: string): void {
     const file = relative('', path);
     const result = this.#results.get(file) ?? { file, passed: 0, failures: [], skips: [] };
-    // Never retried: an unhandled error may stem from an earlier file of the same worker, which a retry would not run.
+    // Clear `usesRealTime`, so that the file is never retried. An unhandled error may come from an earlier file in the
+    // same worker, and a retry would not run that file.
     this.#write({ ...result, usesRealTime: false, failures: [...result.failures, failure] });
   }
 

@@ -18,8 +18,8 @@ function compileJsx(path: string): string {
 
 registerHooks({
   resolve(specifier, context, next) {
-    // Only `import` is redirected. `require.resolve` still finds the build, which tests need to run programs as
-    // processes.
+    // Only `import` is redirected. `require.resolve` still finds the build, because tests use it to locate programs
+    // that they spawn.
     const source = context.conditions.includes('import') ? sourceOf(specifier) : null;
     return next(source?.href ?? specifier, context);
   },

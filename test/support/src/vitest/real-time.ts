@@ -1,4 +1,7 @@
-/** Observes whether a test file depends on the machine's speed: whether it starts processes or threads, or opens sockets. */
+/**
+ * Detects whether a test file starts processes or threads, or opens sockets. Such a file depends on the machine's
+ * speed.
+ */
 import childProcess from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { syncBuiltinESMExports } from 'node:module';

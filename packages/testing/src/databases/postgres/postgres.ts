@@ -20,8 +20,8 @@ export interface PostgresOptions {
    */
   readonly schema?: string | URL | readonly (string | URL)[];
   /**
-   * Additional extensions from PGlite's `contrib` folder that the program creates. `citext`, `pgcrypto`, `uuid-ossp`
-   * and the extensions that `schema` creates are always available.
+   * Additional extensions that the program creates. They must be in PGlite's `contrib` folder. There is no need to list
+   * `citext`, `pgcrypto`, `uuid-ossp` or extensions that `schema` creates.
    */
   readonly extensions?: readonly string[];
   /** Default: 5432. */
@@ -42,6 +42,7 @@ export interface Postgres extends HostService {
 const LIBRARIES = ['plpgsql', 'dict_snowball'];
 /** Extensions that ORMs create when they connect. */
 const DEFAULT_EXTENSIONS = ['citext', 'pgcrypto', 'uuid-ossp'];
+/** Tells the user which bugs a simulation with this server can miss. */
 const BLIND_SPOT =
   'PostgreSQL: the search cannot rule out races within one statement, races under SERIALIZABLE, or races and deadlocks after a transaction has written or locked rows, except by INSERT … VALUES or by UPDATE or SELECT … FOR with a unique key, on tables without triggers. docs/DATABASES.md has the exact rule.';
 const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitMoment>> = {

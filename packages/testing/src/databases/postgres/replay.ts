@@ -1,6 +1,6 @@
 /**
- * Replays a transaction's log on the engine (PGlite). Each statement's *tape* supplies its original clock readings and
- * random bytes.
+ * Replays a transaction's log on the engine (PGlite). Each statement has a *tape*: a recording of the clock readings
+ * and random bytes that it originally consumed. The replay supplies the same values.
  */
 import type { Engine } from './engine.ts';
 import { encodeMessages, type Message, message, parseErrorFields, readCString } from './messages.ts';
@@ -26,8 +26,8 @@ export class Divergence extends Error {
 }
 
 /**
- * Messages that make the open transaction fail: one for the simple query protocol, and one for the extended protocol,
- * where the server then skips to `Sync`.
+ * Messages that make the open transaction fail. The first is for the simple query protocol. The second is for the
+ * extended protocol, and makes the server discard messages until the next `Sync`.
  */
 export const FAILING_QUERY = message('Q', 'fail');
 export const FAILING_EXECUTE = message('E', 'no such portal', 0);
@@ -44,8 +44,8 @@ export interface ReplayOptions {
   /** The value of `now()`. */
   readonly startUs: number;
   /**
-   * Whether the replay only has to take the locks. Such a replay skips `NOTIFY` and `LISTEN`, which `PREPARE
-   * TRANSACTION` rejects, and uses REPEATABLE READ instead of SERIALIZABLE.
+   * Whether the only purpose of the replay is to take the transaction's locks. Such a replay uses REPEATABLE READ
+   * instead of SERIALIZABLE. It also skips `NOTIFY` and `LISTEN`, because `PREPARE TRANSACTION` rejects them.
    */
   readonly isLockOnly?: boolean;
   /** Whether a statement can be skipped if it affected no rows. */
@@ -53,8 +53,9 @@ export interface ReplayOptions {
 }
 
 /**
- * Replays the log entries. Throws `Divergence` if a result differs. A plain read may differ on replay, because the
- * client already has its result. Statements rolled back to a savepoint may fail; they run only to advance sequences.
+ * Replays the log entries, and throws `Divergence` if a result differs. There are two exceptions. An ordinary read may
+ * differ, because the client already has its result. A statement that was undone by `ROLLBACK TO` may fail, because it
+ * is replayed only to advance sequences.
  */
 export function replay(engine: Engine, entries: readonly LogEntry[], options: ReplayOptions): void {
   const rolledBackEntries = findUndoneEntries(entries);
@@ -96,8 +97,8 @@ function replayStep(step: Step, send: (outgoingMessage: Message, tape?: Tape) =>
   const { type, body } = step.message;
   let responses: Message[] = [];
   if (type === 'B' && step.definition !== undefined) {
-    // The client may have replaced or closed its statement, so parse it again as the engine's unnamed statement, which
-    // no connection uses.
+    // The client may have replaced or closed its prepared statement, so parse the SQL again. The engine's unnamed
+    // statement is free for this purpose: no connection uses it.
     const [portal, rest] = readCString(body);
     responses = send(message('P', '', step.definition));
     responses.push(...send(message('B', portal, '', readCString(rest)[1]), step.tape));

@@ -21,7 +21,8 @@ const STALL_US = 10_000;
 /** The maximum wait of a non-urgent request. */
 const MAX_WRITE_WAIT_US = 100_000;
 /**
- * Idle time and request wait time after which even a fragile transaction (one that may not be resumable) is pre-empted.
+ * A fragile transaction is one that may not be resumable. It is pre-empted only after it has been idle for
+ * `FRAGILE_STALL_US`, or after a request has waited for `FRAGILE_MAX_WAIT_US`.
  */
 const FRAGILE_STALL_US = 400_000;
 const FRAGILE_MAX_WAIT_US = 1_000_000;
@@ -41,8 +42,8 @@ interface Request {
   readonly queuedAtUs: number;
   readonly mayWrite: boolean;
   /**
-   * Whether the request is read-only, or fails instead of waiting for a lock. If such a request were delayed, it could
-   * never observe another transaction's locks.
+   * Whether the request is read-only or takes locks without waiting (as with `NOWAIT`). If such a request were delayed,
+   * it could never observe another transaction's locks.
    */
   readonly isUrgent: boolean;
   /** Whether a replay is sure to reproduce everything that the request adds to the log. */
@@ -57,13 +58,13 @@ export class Scheduler {
   /** The connections that have messages, in the order of their arrival. */
   readonly #queue = new Map<Session, Request>();
   /**
-   * Statements after which a transaction has waited for another connection. Later transactions are pre-empted
-   * immediately at these statements; otherwise, delays would accumulate while locks are held, until the clients of a
-   * correct program time out.
+   * A stall point is a statement after which some transaction has waited for another connection. Later transactions are
+   * pre-empted as soon as they reach a stall point. Otherwise, delays would accumulate while locks are held, and the
+   * clients of a correct program would time out.
    */
   readonly #stallPoints = new Set<string>();
   #lastAdmissionUs = 0;
-  /** For each transaction, whether it was plain when it last ran, and its last log entry at that time. */
+  /** Caches whether each transaction is plain. A result is valid while `entry` is the transaction's last log entry. */
   readonly #classifications = new WeakMap<
     Transaction,
     { readonly entry: LogEntry | undefined; readonly isPlain: boolean }

@@ -20,7 +20,8 @@ const COPY_FILE = '/tmp/copy';
 const IDENTIFIER = String.raw`(?:"(?:[^"]|"")+"|[\w$]+)`;
 const CREATE_EXTENSION = /^create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-]+)/i;
 /**
- * Statements to skip: the server already has its one database and its superuser, and meta-commands are only for `psql`.
+ * Statements to skip. The server's only database and its superuser already exist, and only `psql` understands
+ * meta-commands.
  */
 const SKIPPED_STATEMENT =
   /^(?:\\(?:restrict|unrestrict|connect|c|echo)\b|(?:create|drop)\s+database\b|create\s+role\s+postgres$)/i;
@@ -96,7 +97,8 @@ function runStatement(engine: Engine, statement: ScriptStatement): void {
   } catch (error) {
     const [, role] = (error instanceof SqlError && /^role "(.*)" does not exist$/.exec(error.message)) || [];
     if (role === undefined) throw error;
-    // Let an owner create tables and extensions, but do not make it a superuser, which would bypass row-level security.
+    // A role that owns objects must be able to create tables and extensions. It must not be a superuser, because
+    // superusers bypass row-level security.
     const isOwner = /\bowner\s+to\b|\bauthorization\b/i.test(text);
     try {
       const user = queryRows(engine, 'select session_user')[0]?.[0] as string;

@@ -50,6 +50,7 @@ export interface Database {
   lastPid: number;
 }
 
+/** When a lost-commit fault resets the connection: before or after the commit takes effect. */
 export type CommitMoment = 'before' | 'after';
 
 /** The time between a commit and its response. A crash can strike in between. */

@@ -58,7 +58,7 @@ export class Session {
   lockWait: LockWait | null = null;
   /** Why the session accepts no messages now, or null. */
   pauseReason: 'commit' | 'sleep' | 'lock' | null = null;
-  /** Whether a switch to another connection has cleared this session's state, such as `currval`, from the engine. */
+  /** Whether the engine has discarded this session's state (such as `currval`) in order to serve another connection. */
   hasLostEngineState = false;
   isClosed = false;
   /** How many times the session has released row or table locks. */
@@ -68,9 +68,9 @@ export class Session {
   readonly #socket: Socket;
   #unparsedBytes: Buffer = Buffer.alloc(0);
   #outbox: Message[] = [];
-  /** The body of each prepared statement's `Parse` message, without the name, keyed by the program's statement name. */
+  /** Maps the program's name for each prepared statement to the rest of its `Parse` message. */
   readonly #definitions = new Map<string, Buffer>();
-  /** The program's statement names. In the engine, each is named after the connection and its index in this list. */
+  /** The program's statement names. The engine knows each statement as `polder_<pid>_<index in this list>`. */
   readonly #statementNames: string[] = [];
   readonly #portals = new Map<string, Statement>();
 
@@ -96,7 +96,8 @@ export class Session {
   }
 
   /**
-   * Sends the final messages and closes the connection. With null, resets the connection and drops unsent responses.
+   * Sends the final messages and closes the connection. If `finalMessages` is null, resets the connection instead and
+   * drops unsent responses.
    */
   close(finalMessages: readonly Message[] | null): void {
     this.isClosed = true;
@@ -119,14 +120,15 @@ export class Session {
     this.lockWait = null;
   }
 
-  /** Releases the locks that end when a transaction finishes or fails. */
+  /** Releases the transaction-scoped locks. Called when a transaction finishes or fails. */
   releaseTransactionLocks(): void {
     this.locks = this.locks.filter(({ scope }) => scope === 'session');
     this.lockReleaseCount++;
   }
 
   /**
-   * Returns the SQL of the pending messages up to the next `Query` or `Sync`, and whether such a message has arrived.
+   * Returns the SQL of the pending messages, up to the next `Query` or `Sync`. `isSynced` is false if neither has
+   * arrived yet.
    */
   peekStatements(): { readonly texts: string[]; readonly isSynced: boolean } {
     const end = this.inbox.findIndex(({ type }) => type === 'Q' || type === 'S');

@@ -1,6 +1,4 @@
-/**
- * Extracts information from SQL text, for cases where the responses of the engine (PGlite) would reveal it too late.
- */
+/** Analyses SQL text. The simulator needs some facts about a statement before the engine (PGlite) responds to it. */
 import { splitStatements } from './sql-script.ts';
 
 const COMMENTS = /--.*|\/\*[\s\S]*?\*\//g;
@@ -38,7 +36,10 @@ export function willCommit(sql: string, isInTransaction: boolean): boolean {
   return /(?:^|;)\s*(?:commit|end)(?:\s+\w+)?[\s;]*$/i.test(withoutComments) || (isWrite && !isInTransaction);
 }
 
-/** Whether the SQL defines or runs a routine or block containing a non-local `SET`, which no response would reveal. */
+/**
+ * Whether the SQL contains a non-local `SET` inside a routine or a `DO` block. The engine's responses do not reveal
+ * such a `SET`.
+ */
 export function containsSetInRoutine(sql: string): boolean {
   return (
     /\b(?:do|function|procedure)\b/i.test(sql) && /(?:\b(?:begin|then|else|loop)|[;$'])\s*set\s+(?!local\b)/i.test(sql)
@@ -75,7 +76,7 @@ export function mayLockTables(sql: string): boolean {
   return splitStatements(sql).some(({ text }) => !READ.test(text) && !DML.test(text));
 }
 
-/** Whether the first of these statements takes a snapshot. Only `LOCK` counts as not taking one. */
+/** Whether the first of these statements takes a snapshot. Every statement except `LOCK` is assumed to. */
 export function takesSnapshot(sql: string): boolean {
   return !/^\s*lock\b/i.test(sql.replace(COMMENTS, ' '));
 }
@@ -128,7 +129,10 @@ export class Routines {
     return splitStatements(sql).some(isWrite) || this.isCalledBy(sql);
   }
 
-  /** Whether the statements call a routine that runs `SET` or `NOTIFY`, whose effects no lock or write reveals. */
+  /**
+   * Whether the statements call a routine that runs `SET` or `NOTIFY`. These commands take no locks and write no rows,
+   * so they would otherwise go unnoticed.
+   */
   hasHiddenEffects(sql: string): boolean {
     return this.#findReachableRoutines(sql).some((text) =>
       /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text),

@@ -35,7 +35,10 @@ export interface Step {
 /** A log entry with a statement that the simulator generated. */
 export interface Directive {
   readonly sql: string;
-  /** `control` replaces pruned steps. `rewind` resets sequences and `random()` for the following steps. */
+  /**
+   * A `control` directive stands in for steps that `pruneQueries` removed. A `rewind` directive resets sequences and
+   * `random()` before the steps that follow it.
+   */
   readonly kind: 'control' | 'rewind';
 }
 
@@ -69,8 +72,8 @@ export class Transaction {
   /** Whether the current statement commits changes. */
   isCommitting = false;
   /**
-   * The count of write transactions when this transaction acquired the engine. Set only if a lost-commit fault is
-   * pending.
+   * The engine's write transaction counter, read when this transaction acquired the engine. Null unless a lost-commit
+   * fault is pending.
    */
   writeCountAtStart: string | null = null;
   /** Total `pg_sleep` time since the last response. */
@@ -78,7 +81,7 @@ export class Transaction {
   /** Whether the transaction has committed and continued, as with `COMMIT AND CHAIN`. If so, it cannot be replayed. */
   hasCommittedMidway = false;
   /**
-   * Whether the transaction's reads must stay in the log, because it has written, has locked rows or holds a snapshot.
+   * Whether the transaction has written, has locked rows or holds a snapshot. If so, its reads must stay in the log.
    */
   isPinned = false;
   /**

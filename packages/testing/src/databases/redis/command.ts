@@ -11,8 +11,8 @@ export interface CommandCall {
   /** Returns a random integer from 0 to `bound` - 1. */
   readonly randomInt: (bound: number) => number;
   /**
-   * The command to write to the append-only file if data changes. A randomized command must substitute a deterministic
-   * one.
+   * The command to write to the append-only file if data changes. A command with a random effect, such as `SPOP`, must
+   * replace this field with a deterministic equivalent.
    */
   aofCommand: readonly string[];
 }
@@ -133,7 +133,7 @@ function shiftAndRound(value: bigint, bits: bigint): bigint {
   return (value + (1n << (bits - 1n)) - 1n + ((value >> bits) & 1n)) >> bits;
 }
 
-/** Turns two inclusive positions, which may count from the end, into the arguments of `slice`. */
+/** Converts an inclusive index range into arguments for `slice`. Negative indexes count from the end. */
 export function toSliceBounds(first: number, last: number, length: number): [number, number] {
   const start = Math.max(0, first < 0 ? length + first : first);
   return [start, Math.max(start, Math.min(length, (last < 0 ? length + last : last) + 1))];

@@ -96,7 +96,7 @@ export class Database {
     return this.get(key, kind) ?? EMPTY_VALUE_FACTORIES[kind]();
   }
 
-  /** Stores a value, and keeps the key's expiry. An empty list, hash or set removes the key. */
+  /** Stores a value, and keeps the key's expiry. Storing an empty list, hash or set removes the key. */
   store<K extends Kind>(key: string, kind: K, value: ValuesByKind[K]): void {
     const typedValue = { kind, value } as Value;
     if (isEmpty(typedValue)) return void this.remove(key);

@@ -33,7 +33,7 @@ function toInt32(value: LuaValue | undefined): number {
   return Number.isNaN(number) ? raise('bad argument (number expected)') : Math.round(number) | 0;
 }
 
-/** Returns the largest key of a table whose keys are all positive integers, or else null. */
+/** Returns the table's largest key if all its keys are positive integers, and null otherwise. */
 function getArrayLength(table: Table): number | null {
   let length = 0;
   for (const key of table.keys()) {

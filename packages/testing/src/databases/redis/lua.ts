@@ -1,6 +1,7 @@
 /**
- * Lua 5.1 (the version that Redis embeds), compiled to WebAssembly. One interpreter serves all servers and runs of a
- * process, so each script is compiled once. Scripts cannot change their environment, so runs stay isolated.
+ * Lua 5.1 (the version that Redis embeds), compiled to WebAssembly. All servers and simulation runs in a process share
+ * one interpreter, so each script is compiled once. Scripts cannot change their environment, so one run cannot affect
+ * another.
  */
 import { PolderError } from '@polder/core/base';
 import { throwNotSimulated } from './command.ts';
@@ -33,7 +34,10 @@ export function toLuaTable(items: readonly LuaValue[]): Table {
   return new Map(items.map((item, index) => [index + 1, item]));
 }
 
-/** Virtual time does not advance while a script runs, so an infinite loop would hang the simulator. */
+/**
+ * The instruction limit per script. Virtual time does not advance while a script runs, so without a limit an infinite
+ * loop would hang the simulator.
+ */
 const MAX_INSTRUCTIONS = 100_000_000;
 const MAX_DEPTH = 100;
 
@@ -162,8 +166,8 @@ type CFunction =
   | '_free';
 
 /**
- * Lua's C API. It is used directly because the package's own conversions decode strings as UTF-8, whereas Redis needs
- * bytes.
+ * Lua's C API. This file calls it directly, because the wrappers in `wasmoon-lua5.1` decode strings as UTF-8, and Redis
+ * needs raw bytes.
  */
 interface LuaCApi extends Readonly<Record<CFunction, (...args: number[]) => number>> {
   readonly HEAPU8: Uint8Array;
@@ -174,7 +178,9 @@ interface LuaCApi extends Readonly<Record<CFunction, (...args: number[]) => numb
 const TYPES = ['nil', 'boolean', 'pointer', 'number', 'string', 'table'] as const;
 /** Stack indexes of the two functions that the prelude returns. They stay at the bottom of Lua's stack. */
 const [COMPILE_INDEX, RUN_INDEX] = [1, 2];
-/** The pseudo-index of the first upvalue, where a closure created by `importHost` stores the host function's name. */
+/**
+ * The pseudo-index of the first upvalue. Each closure that `importHost` creates stores its host function's name there.
+ */
 const UPVALUE = -10_003;
 
 export class Lua {
@@ -281,7 +287,8 @@ export class Lua {
     else if (value instanceof Map) {
       c._lua_createtable(state, 0, 0);
       for (const [key, item] of value) {
-        // Lua would raise an error for a nil or NaN key, which would unwind through JavaScript frames.
+        // Skip nil and NaN keys. Lua would raise an error for them, and the error would unwind through JavaScript
+        // frames.
         if (key === null || Number.isNaN(key)) continue;
         this.#push(key);
         this.#push(item);
@@ -349,7 +356,8 @@ async function createInterpreter(luaPackage: {
 }): Promise<Lua> {
   const existingGlobals = new Set(Object.getOwnPropertyNames(globalThis));
   const { module } = await luaPackage.default.LuaApi.initialize();
-  // The package adds a hundred global getters that only print warnings, under names such as `buffer`.
+  // Remove the hundred or so global getters that the package adds. They have names such as `buffer`, and only print
+  // warnings.
   for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(globalThis))) {
     if (!existingGlobals.has(name) && 'get' in descriptor && !descriptor.enumerable)
       Reflect.deleteProperty(globalThis, name);

@@ -8,7 +8,7 @@ import { loadLua } from './lua.ts';
 import { decode, encode, type Message } from './resp.ts';
 import { type Change, Server, type ServerEnvironment } from './server.ts';
 
-/** Whether Redis 7.0 is installed. Other versions word some errors differently. */
+/** Whether Redis 7.0 is installed. Some error messages differ in other versions. */
 export const hasRealRedis = / v=7\.0\./.test(
   spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout ?? '',
 );

@@ -9,7 +9,7 @@ const HANDSHAKE_COMMAND = /^(?:hello|auth|client|info)$/i;
 const MAX_SCRIPT_CHARACTERS = 120;
 const SHORT_SHA_CHARACTERS = 7;
 
-/** One member's end of a connection on which commands have been seen. */
+/** One member's end of a connection that has carried Redis commands. */
 interface Endpoint {
   /** Whether all commands so far belong to the handshake. */
   isInHandshake: boolean;

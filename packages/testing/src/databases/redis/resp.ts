@@ -1,6 +1,6 @@
 /**
- * RESP 2 and 3, the protocol of Redis. Keys, values and replies are bytes. In this folder they are strings with one
- * character for each byte (latin1), so they compare as Redis compares them.
+ * RESP 2 and 3, the Redis protocol. Keys, values and replies are binary data. The code in this folder represents them
+ * as latin1 strings (one character per byte), so that string comparison matches Redis's byte order.
  */
 
 /** A reply. A string is a bulk string, and a number is an integer. */

@@ -74,7 +74,7 @@ export class Server {
   #nowMs = 0;
   #lastSessionId = 0;
 
-  /** `persistedChanges` holds the changes that earlier incarnations passed to `persist`. They are replayed. */
+  /** Replays `persistedChanges`: the changes that earlier incarnations of the server passed to `persist`. */
   constructor(environment: ServerEnvironment, persistedChanges: readonly Change[] = []) {
     this.#environment = environment;
     const owner: DatabaseOwner = {
@@ -186,7 +186,8 @@ export class Server {
     try {
       if (!hasValidArity(words)) failArity(name.toLowerCase());
       const result = getCommand(name)[1](call, ...args);
-      // A script or transaction is not logged itself: its inner commands were logged, and have cleared the flag.
+      // A script or transaction is not logged as a whole. Each of its inner commands has already been logged, and has
+      // reset `#hasCommandChangedData`.
       if (this.#hasCommandChangedData) this.#unpersistedChanges.push([this.#nowMs, db.index, ...call.aofCommand]);
       return result;
     } catch (error) {
@@ -228,7 +229,7 @@ export class Server {
     this.#runnableSessions.add(session);
   }
 
-  /** Serves the sessions that are blocked on keys that the last command changed. That may change further keys. */
+  /** Retries blocked commands whose keys have changed. A retried command may in turn change more keys. */
   #serveBlockedSessions(): void {
     for (const [db, key] of this.#readyKeys) {
       for (const [session, { command }] of this.#blockedSessions) {

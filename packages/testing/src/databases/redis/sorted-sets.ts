@@ -166,8 +166,8 @@ function withScores(items: readonly ScoredMember[]): [Reply, Reply][] {
 }
 
 /**
- * Creates the handler of a `ZRANGE` variant. Pass null for a setting that comes from the command's options (`BYSCORE`,
- * `BYLEX`, `REV`) instead of its name.
+ * Creates the handler of a `ZRANGE` variant. Most variants fix the range kind and the direction. Pass null to take them
+ * from the command's options (`BYSCORE`, `BYLEX`, `REV`) instead.
  */
 function createRangeHandler(fixedKind: RangeKind | null, fixedReversed: boolean | null): Commands[string][1] {
   return (call, key, from, to, ...options) => {

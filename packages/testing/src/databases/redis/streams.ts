@@ -6,8 +6,8 @@ import { fail, NULL_ARRAY, type Reply } from './resp.ts';
 const MAX_ID_PART = 2n ** 64n - 1n;
 const MAX_ID = 2n ** 128n - 1n;
 /**
- * With `~`, Redis trims only whole blocks of this many entries. Real blocks are also limited to 4 KiB, which is not
- * simulated.
+ * The number of entries per block. Approximate trimming (`~`) removes only whole blocks. Real Redis also limits a block
+ * to 4 KiB; that limit is not simulated.
  */
 const BLOCK_ENTRIES = 100;
 

@@ -16,7 +16,10 @@ import {
 import type { Entry } from './database.ts';
 import { fail, OK, type Reply, statusReply } from './resp.ts';
 
-/** The expiry options: in seconds or milliseconds, and relative or as Unix time. */
+/**
+ * The expiry options. `ex` and `px` take a TTL, and `exat` and `pxat` a Unix time, in seconds and milliseconds
+ * respectively.
+ */
 const EXPIRY_OPTIONS = ['ex', 'px', 'exat', 'pxat'];
 
 /** Each entry is `[arity, handler]`. As in Redis, the arity includes the command name, and -n means at least n. */

@@ -13,7 +13,7 @@ const MAX_REPORTED_ROWS = 5;
 const MAX_REPORTED_CHARACTERS = 200;
 export const OPEN = { readOnly: 0x1, readWrite: 0x2, create: 0x4, uri: 0x40 };
 const SETTINGS = { foreignKeys: 1_002, defensive: 1_010, quotedInQueries: 1_013, quotedInSchemas: 1_014 };
-/** Errors about features that the native builds have and the WebAssembly build lacks. */
+/** Matches errors about features that exist in native SQLite builds but not in the WebAssembly build. */
 const MISSING_FEATURE_ERROR = /^no such (?:module: (fts[34]|geopoly)|function: (soundex|geopoly_\w+))$/i;
 
 /** The WebAssembly build supports only UTF-8, and lacks this pragma. */
@@ -51,7 +51,7 @@ export interface Column {
   readonly type: string | null;
 }
 
-/** Returns the VFS and the process identity that are needed to open a connection. */
+/** Returns what is needed to open a connection: the VFS and the owning process. */
 export type Opener = () => { readonly vfs: Vfs; readonly owner: SqliteProcess };
 
 /**
@@ -125,8 +125,8 @@ export class Connection implements Caller {
   }
 
   /**
-   * Runs `callback` so that it fails immediately on a locked database. `wouldWaitMs` is how long SQLite would have
-   * waited.
+   * Runs `callback` without a busy timeout, so that a locked database causes an immediate error. `wouldWaitMs` is how
+   * long SQLite would otherwise have waited.
    */
   withoutWaiting<T>(callback: () => T): {
     readonly result?: T;
@@ -415,7 +415,7 @@ export class Connection implements Caller {
     }
   }
 
-  /** Does what the option SQLITE_DEFAULT_WAL_SYNCHRONOUS does in the build of better-sqlite3. */
+  /** Emulates the compile-time option SQLITE_DEFAULT_WAL_SYNCHRONOUS, which better-sqlite3 sets. */
   #applyWalSyncDefault(): void {
     const isWal = this.#isWal;
     if (!this.#driver.usesNormalSyncInWal || this.#isSyncLowered !== !isWal || this.inTransaction) return;

@@ -28,8 +28,8 @@ interface Table {
 const Wasm = Reflect.get(globalThis, 'WebAssembly');
 let compiledModule: unknown;
 /**
- * For each signature, a module that re-exports an imported function, because a WebAssembly table rejects plain
- * JavaScript functions.
+ * Adapter modules, keyed by function signature. A WebAssembly table rejects plain JavaScript functions, so an adapter
+ * imports the function and re-exports it as a WebAssembly function.
  */
 const adapters = new Map<string, unknown>();
 
@@ -81,7 +81,7 @@ export class Engine {
     return wasmFunction(...args);
   }
 
-  /** Allocates `length` zeroed bytes and returns their address. SQLite's `free` frees them. */
+  /** Allocates `length` zeroed bytes and returns their address. Release them with `sqlite3_free`. */
   allocate(length: number): number {
     const address = this.call('malloc', length);
     if (address === 0) throw new NotSimulated('SQLite with more than 2 GiB of memory', 'it runs as WebAssembly');

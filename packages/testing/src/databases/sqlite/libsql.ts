@@ -1,5 +1,6 @@
 /**
- * The native addon of the package libsql 0.4 and 0.5, for local databases. `@libsql/client` uses it for `file:` URLs.
+ * A replacement for the native addon of the libsql package (0.4 and 0.5). It supports only local databases.
+ * `@libsql/client` uses the addon for `file:` URLs.
  */
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { ThreadPool } from '../../node/thread-pool.ts';
@@ -123,7 +124,10 @@ function getOpenConnection({ connection }: Database): Connection {
   return connection;
 }
 
-/** Rejects a statement whose database is closed. The real addon would keep the connection open for it. */
+/**
+ * Returns the compiled statement. Throws `NotSimulated` if the database is closed, whereas the real addon would keep
+ * the connection open for the statement.
+ */
 function getStatement({ connection, statement }: PreparedStatement): Statement {
   return connection.db === 0 ? throwNotSimulated('A statement of a closed database') : statement;
 }

@@ -62,7 +62,8 @@ db.serialize(() => {
 });
 await call(db, 'wait');
 
-// A writer waits for the lock until its busy timeout. A reader that wants to write does not wait.
+// A writer waits for the lock until its busy timeout expires. A read transaction that tries to upgrade to a write fails
+// immediately.
 const other = new sqlite3.Database('a.db');
 await call(db, 'exec', 'begin immediate');
 await Promise.all([

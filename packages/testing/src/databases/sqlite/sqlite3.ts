@@ -1,7 +1,7 @@
 /**
  * A replacement for the native addon of the sqlite3 package. As in the real addon, calls are queued per database and
- * per statement, and run on the thread pool. Without `serialize` they can therefore be reordered, and they can wait for
- * a lock.
+ * per statement, and run on the thread pool. Calls can therefore wait for a lock, and can be reordered unless the
+ * program uses `serialize`.
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';

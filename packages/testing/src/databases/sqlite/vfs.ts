@@ -20,7 +20,7 @@ const CONTROL_PRAGMA = 14;
 /** Tells SQLite that a write never damages neighbouring bytes, even on power loss. */
 const POWERSAFE_OVERWRITE = 0x1000;
 const MAX_PATH_BYTES = 512;
-/** The offset of the header byte that is 2 in WAL mode. */
+/** The offset of the file format version in the database header. Version 2 means WAL mode. */
 const FORMAT_OFFSET = 18;
 const UNIX_EPOCH_JULIAN_MS = 210_866_760_000_000n;
 
@@ -34,8 +34,8 @@ export interface SqliteProcess {
 export interface Caller {
   readonly owner: SqliteProcess;
   /**
-   * Called before each disk operation with a description such as `sync shop.db-wal`. Throws if the process crashes
-   * there.
+   * Called before each disk operation, with a description such as `sync shop.db-wal`. Throws if the simulator crashes
+   * the process at this point.
    */
   beforeDiskOperation(description: string): void;
   /** Called when the header of a database has been read or written. */
@@ -48,7 +48,7 @@ interface File {
   readonly path: string;
   readonly fd: number;
   readonly isDatabase: boolean;
-  /** Whether the next sync includes the directory, which makes the name of a new journal durable. */
+  /** Whether the next sync must also sync the parent directory, to make a new journal's directory entry durable. */
   needsDirectorySync: boolean;
   lockLevel: number;
   /**
@@ -73,7 +73,7 @@ export class Vfs {
   /** The open files, by the address of their `sqlite3_file`. */
   readonly #files = new Map<number, File>();
   readonly #ioMethodsAddress: number;
-  /** The holder of the lock that was last denied. */
+  /** The process whose lock caused the most recent lock request to be denied. */
   #blockingProcess: SqliteProcess | null = null;
   #temporaryFileCount = 0;
 
@@ -312,7 +312,10 @@ export class Vfs {
     return OK;
   }
 
-  /** Returns immediately if the lock is held by the same thread, because no wait could release it. */
+  /**
+   * Implements `xSleep`, which SQLite calls while it waits for a lock. Returns immediately if the calling thread holds
+   * the lock itself, because waiting could not help.
+   */
   #sleep(): void {
     if (this.#blockingProcess === null || this.#blockingProcess === this.#caller.owner) return;
     throw new NotSimulated(

@@ -13,9 +13,9 @@ import { play } from '../../runner/run.ts';
 import { program } from '../program.ts';
 
 /**
- * The source of one module, or a map from file names to sources whose first entry is the entry point. A program must
- * print with `console.log`, close what it opens, and leave no state for the next program in its process. It starts in
- * an empty working directory.
+ * The source of one module, or a map from file names to sources. The first file in a map is the entry point. Each
+ * program starts in an empty working directory, and must print with `console.log`. Programs share processes, so each
+ * must close what it opens and leave no state behind.
  */
 export type Source = string | Readonly<Record<string, string>>;
 

@@ -80,7 +80,7 @@ function generateRsaKey(host: Host, { modulusLength = 0, publicExponent = 65_537
   }
   const e = BigInt(publicExponent);
   const generatePrime = (bits: number): bigint => {
-    // With the two highest bits set, the product has the full length.
+    // Setting the top two bits of each prime ensures that the modulus has exactly `modulusLength` bits.
     let candidate =
       BigInt.asUintN(bits, toBigInt(randomBuffer(host, Math.ceil(bits / 8)))) | (3n << BigInt(bits - 2)) | 1n;
     while (modInverse(e, candidate - 1n) === 0n || !crypto.checkPrimeSync(candidate)) candidate += 2n;

@@ -21,7 +21,7 @@ const PURE_EXPORTS = [
   ...['argon2Sync', 'checkPrimeSync', 'hkdfSync', 'pbkdf2Sync', 'scryptSync'],
 ];
 
-/** Functions that Node runs on its thread pool, with their synchronous forms. */
+/** Functions that Node runs on its thread pool. Each entry is `[name, name of the synchronous form, WorkKind]`. */
 const POOLED_FUNCTIONS = [
   ['argon2', 'argon2Sync', 'passwordHash'],
   ['checkPrime', 'checkPrimeSync', 'brief'],

@@ -14,7 +14,7 @@ export function randomBuffer(host: Host, size: number): Buffer {
   return fillRandom(host, Buffer.alloc(size));
 }
 
-/** Formats 16 bytes as a UUID (RFC 9562), whose version and variant overwrite six of their bits. */
+/** Formats 16 bytes as a UUID (RFC 9562). Six bits are overwritten with the version and variant. */
 export function formatUuid(bytes: Buffer, version: number): string {
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | (version << 4);
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;

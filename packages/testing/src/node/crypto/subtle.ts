@@ -11,7 +11,7 @@ import { randomBuffer } from './random.ts';
 type Key = webcrypto.CryptoKey;
 type Usage = webcrypto.KeyUsage;
 
-/** The fields of all algorithms. `name` is in upper case, and `hash` is OpenSSL's name. */
+/** The parameters of any Web Crypto algorithm. `name` is upper-cased, and `hash` is the digest's OpenSSL name. */
 interface AlgorithmParams {
   readonly name: string;
   readonly hash: string;
@@ -136,8 +136,7 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
 }
 
 /**
- * Imports a generated key. Returns a secret key, or a key pair with the usages split between its public and private
- * key.
+ * Imports a generated secret key or key pair. For a pair, `usages` is split between the public key and the private key.
  */
 async function importGeneratedKey(
   key: Buffer | KeyObject,

@@ -127,7 +127,8 @@ export function parseTime(value: unknown, name: string, nowMs: number): number {
 }
 
 /**
- * Parses the arguments of `read` after the descriptor: a buffer, then its range as an options object or three numbers.
+ * Parses the arguments that follow the descriptor in `fs.read`: a buffer, then `offset`, `length` and `position`. The
+ * last three may also come as an options object.
  */
 export function parseReadArguments(buffer: unknown, rest: readonly unknown[]): Transfer {
   if (!ArrayBuffer.isView(buffer)) throw invalidTypeError('buffer', EXPECTED_VIEW_TYPE, buffer);
@@ -151,8 +152,8 @@ export function parseReadArguments(buffer: unknown, rest: readonly unknown[]): T
 }
 
 /**
- * Parses the arguments of `write` after the descriptor: a string with position and encoding, or a buffer with its
- * range.
+ * Parses the arguments that follow the descriptor in `fs.write`: either `(string, position, encoding)` or `(buffer,
+ * offset, length, position)`.
  */
 export function parseWriteArguments(data: unknown, rest: readonly unknown[]): Transfer {
   if (typeof data === 'string') return { bytes: toBytes(data, rest[1]), position: parsePosition(rest[0]) };

@@ -1,7 +1,7 @@
 /**
- * The functions of `node:fs`, implemented once as generators for their synchronous, callback and promise forms. Each
- * validates its arguments, and then yields wherever an asynchronous call would wait for the disk. Other calls and
- * crashes can interleave at those points.
+ * The functions of `node:fs`. Each is implemented once, as a generator that serves the synchronous, callback and
+ * promise APIs. A generator validates its arguments, and then yields wherever an asynchronous call would wait for the
+ * disk. At each yield, other calls may run and the process may crash.
  */
 import { constants, type Dirent } from 'node:fs';
 import { posix } from 'node:path';
@@ -377,7 +377,8 @@ function unlink({ kernel }: Context, file: unknown): Steps {
 // ── Attributes ────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Creates `stat`, `chmod`, `chown` and `utimes`, or their `f` (by descriptor) or `l` (no symlink following) variants.
+ * Creates `stat`, `chmod`, `chown` and `utimes` with the given prefix. The `f` variants take a descriptor, and the `l`
+ * variants do not follow symlinks.
  */
 function createAttributeCalls(prefix: '' | 'f' | 'l'): Record<string, Call> {
   const parseLocation = prefix === 'f' ? parseFd : parsePath;

@@ -11,7 +11,7 @@ const NOOP_OPERATION: DiskOperation = { type: 'size', file: '' };
 export class Files {
   readonly kernel: Kernel;
   readonly host: Host;
-  /** Callbacks that resume the calls that are waiting for the disk. */
+  /** One resume callback for each call that is waiting for the disk. */
   readonly #waiters: (() => void)[] = [];
 
   constructor(host: Host, programFiles: ProgramFiles, print: (bytes: Uint8Array) => void) {

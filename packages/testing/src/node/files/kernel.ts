@@ -24,7 +24,10 @@ export interface FileStatus extends Attributes {
   readonly nlink: number;
 }
 
-/** Receives the absolute path of each entry that changes. An entry that a rename replaces counts as removed. */
+/**
+ * Called with the absolute path of each entry that changes. If a rename overwrites an entry, that entry is reported as
+ * removed.
+ */
 export type ChangeListener = (change: 'create' | 'modify' | 'move' | 'remove', path: string) => void;
 
 /** The listeners of all processes that share a disk. */
@@ -87,7 +90,7 @@ export class Kernel {
     return this.#host.disk().find(this.#tree.toDiskName(path)) !== undefined;
   }
 
-  /** Returns the entry at this path, or throws the error of the given system call. */
+  /** Returns the entry at this path. If there is none, throws an error that names `syscall`. */
   getExisting(path: string, syscall: string, dest?: string): Entry {
     const entry = this.find(path);
     if (entry === null) throw fileError(this.#getLookupError(path), syscall, path, dest);
@@ -177,8 +180,8 @@ export class Kernel {
   }
 
   /**
-   * Syncs a descriptor. `earlierResult` is the result of the operation from `createSyncOperation`, if the caller has
-   * already waited for it. The sync is executed again, because the file may have been renamed meanwhile.
+   * Syncs a descriptor. An asynchronous caller first waits for the operation from `createSyncOperation`, and passes its
+   * result as `earlierResult`. The sync is then executed again, because the file may have been renamed during the wait.
    */
   sync(fd: number, earlierResult?: DiskResult): void {
     const { entry } = this.#getOpenFile(fd, 'fsync');
@@ -300,7 +303,10 @@ export class Kernel {
     this.#reportAndCheck(result, 'ftruncate', entry, 'truncate', { offset: length });
   }
 
-  /** Copies a program file up to the simulated disk if needed, and redirects its open descriptors to the copy. */
+  /**
+   * Copy-up, as in overlayfs: copies a file that ships with the program to the simulated disk, unless it is already
+   * there. Open descriptors are redirected to the copy.
+   */
   #copyUp(entry: Entry): Entry {
     if (entry.file !== null) return entry;
     const copy = { ...entry, file: this.#tree.copyUp(entry) };
@@ -338,7 +344,7 @@ export class Kernel {
     }
   }
 
-  /** Returns the error code that creating this missing path would fail with, or null. */
+  /** Checks whether a missing path can be created. Returns null if so, and the error code otherwise. */
   #getCreationError(path: string): string | null {
     const errorCode = this.#getLookupError(path);
     if (errorCode !== 'ENOENT' || path === '') return errorCode;

@@ -13,7 +13,10 @@ import { createWatchFunctions } from './watch.ts';
 
 type FsFunction = (...args: unknown[]) => unknown;
 
-/** The calls whose callback also gets the buffer, with the property names that `promisify` gives to the two results. */
+/**
+ * The calls that pass two results to their callback: a byte count and the buffer. Each entry lists the property names
+ * of these results under `promisify`.
+ */
 const BUFFER_RESULT_NAMES: Readonly<Record<string, readonly [string, string]>> = {
   read: ['bytesRead', 'buffer'],
   readv: ['bytesRead', 'buffers'],

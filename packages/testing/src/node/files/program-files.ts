@@ -10,8 +10,8 @@ export interface ProgramFile {
 }
 
 /**
- * A program's read-only view of the real disk: the given root directories with their contents, and their ancestors.
- * Each result is cached, so all seeds see the same files.
+ * A program's read-only view of the real disk. Only the given root directories, their contents and their ancestors are
+ * visible. Each result is cached, so every run sees the same files.
  */
 export class ProgramFiles {
   /** The working directory in which the program starts. */
@@ -63,7 +63,7 @@ export class ProgramFiles {
     return this.#roots.some((root) => isInside(path, root));
   }
 
-  /** Returns the children of this directory that are ancestors of a visible root, or are such a root. */
+  /** Returns the names of this directory's children that lie on the path to a visible root. */
   #childrenTowardsRoots(path: string): string[] {
     const prefix = path === '/' ? path : `${path}/`;
     const descendants = [...this.#alwaysPresentDirectories(), ...this.#roots].filter(

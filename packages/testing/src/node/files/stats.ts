@@ -22,7 +22,7 @@ const MISSING_FILE_STATUS: FileStatus = {
   birthtimeMs: 0,
 };
 
-/** `watchFile` passes null for a file that does not exist. */
+/** Creates a `Stats` object. `watchFile` passes a null status for a file that does not exist. */
 export function createStats(fileStatus: FileStatus | null, bigint: boolean): Stats {
   const status = fileStatus ?? MISSING_FILE_STATUS;
   const { isDirectory, nlink, uid, gid, ino, size } = status;
@@ -37,7 +37,7 @@ export function createStats(fileStatus: FileStatus | null, bigint: boolean): Sta
     stats[`${time}Ns`] = BigInt(Math.round(status[`${time}Ms`] * 1_000)) * 1_000n;
     Object.defineProperty(stats, time, { value: new Date(status[`${time}Ms`]) });
   }
-  // Node's `isFile` and similar methods call `_checkModeProperty`, whose original implementation would mix bigint and
+  // Override `_checkModeProperty`, the helper behind `isFile` and similar methods. Node's version would mix bigint and
   // number.
   return Object.defineProperty(stats, '_checkModeProperty', { value: (kind: number) => (mode & 0o170000) === kind });
 }

@@ -51,7 +51,8 @@ export class OverlayTree {
   }
 
   /**
-   * Converts a path to its name on the simulated disk, by removing the start directory, which differs between machines.
+   * Converts a path to its name on the simulated disk. The name omits the start directory, because that prefix differs
+   * between machines.
    */
   toDiskName(path: string): string {
     const { startDirectory } = this.#programFiles;
@@ -98,7 +99,7 @@ export class OverlayTree {
     return isInside(this.#programFiles.startDirectory, path);
   }
 
-  /** Creates an entry and the directories above it that are missing. */
+  /** Creates an entry and any missing parent directories. */
   create(path: string, isDirectory: boolean, mode: number): Entry {
     this.#ensureDirectory(posix.dirname(path));
     const file = this.#disk().link(this.toDiskName(path) + (isDirectory ? '/' : ''));
@@ -213,8 +214,8 @@ export class OverlayTree {
   }
 
   /**
-   * Returns the disk. A power loss may keep a file but lose its directory, so the first call recreates such
-   * directories.
+   * Returns the disk. A file can survive a power loss while its parent directory does not, so the first call recreates
+   * missing parents.
    */
   #disk(): SimulatedDisk {
     const disk = this.#host.disk();

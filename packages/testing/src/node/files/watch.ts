@@ -1,5 +1,6 @@
 /**
- * `fs.watch` with the events of Linux's inotify, and `fs.watchFile`. They see the changes of all processes of a member.
+ * Implements `fs.watch` and `fs.watchFile`. `fs.watch` emits the same events as Linux's inotify. Both see changes made
+ * by any process on the same member.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter, on } from 'node:events';
@@ -72,8 +73,8 @@ class FSWatcher extends Watcher {
     const onChange: ChangeListener = (change, changedPath) => {
       const type = change === 'modify' ? 'change' : 'rename';
       if (changedPath === path) {
-        // inotify follows the inode, so a removal causes events for the link count, the deletion and the end of the
-        // watch.
+        // inotify watches the inode, so one removal causes several events: the link count changes, the inode is
+        // deleted, and the watch ends.
         const types = change === 'remove' ? [...(isDirectory ? [] : ['change']), type, type] : [type];
         if (change !== 'modify') unsubscribe();
         this.#enqueue(types, posix.basename(path));

@@ -164,8 +164,8 @@ function toReplacementKey(specifier: string): string {
 }
 
 /**
- * Returns the real files that a program can see: its working directory, its modules' packages, and the `node_modules`
- * folders in all ancestor directories of its entry point.
+ * Returns the part of the real disk that a program can see: its working directory, the packages that contain its
+ * modules, and every `node_modules` folder above its entry point.
  */
 function createProgramFiles(file: string, cwd: string, loadedFiles: ReadonlySet<string>): ProgramFiles {
   const nodeModulesFolders: string[] = [];

@@ -45,8 +45,8 @@ export class EsModule implements Importable {
   #readExport!: (index: number) => unknown;
   #writeImport!: (index: number, value: unknown) => void;
   /**
-   * The indexes of unbound imports. A name that `export *` re-exports from a CommonJS module can be bound only after
-   * that module has run.
+   * The indexes of imports that are not bound yet. If a name comes from a CommonJS module through `export *`, it can be
+   * bound only after that module has run.
    */
   #unboundImports: readonly number[];
   #namespace: object | undefined;
@@ -151,7 +151,8 @@ export class EsModule implements Importable {
 
   #finishEvaluation(): void {
     this.#state = 'evaluated';
-    // Publish all exports again, because a `var` in a block or loop does not report its assignment.
+    // Publish all exports again, because the generated code does not report a `var` that is initialized inside a block
+    // or loop.
     for (const [index, listeners] of this.#listeners) for (const listener of listeners) this.#publish(index, listener);
     if (this.#namespace !== undefined) this.#fillNamespace();
   }

@@ -28,9 +28,12 @@ export interface Reference {
 export interface ModuleRecord {
   /** The specifiers of static imports, in the order of evaluation. */
   readonly requests: readonly string[];
-  /** The imported bindings, by the index that `ModuleHooks.link`'s `write` takes. */
+  /** The imported bindings. The `write` callback of `ModuleHooks.link` takes an index into this array. */
   readonly imports: readonly Reference[];
-  /** Maps each exported name to a re-export, or to the index that `ModuleHooks.link`'s `read` takes. */
+  /**
+   * Maps each exported name to a `Reference` if it is a re-export, and otherwise to an index for the `read` callback of
+   * `ModuleHooks.link`.
+   */
   readonly exports: ReadonlyMap<string, Reference | number>;
   readonly starExports: readonly string[];
   /** The indexes of exported function declarations, which have a value before the body runs. */
@@ -67,7 +70,7 @@ class ModuleTransform {
   readonly #requests = new Set<string>();
   /** The imports, by local name. */
   readonly #imports = new Map<string, Reference>();
-  /** The local name or the re-export, by exported name. */
+  /** Maps each exported name to its local name, or to a `Reference` if it is a re-export. */
   readonly #exports = new Map<string, Reference | string>();
   readonly #starExports: string[] = [];
   readonly #exportIndexByLocal = new Map<string, number>();

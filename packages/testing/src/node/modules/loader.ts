@@ -47,7 +47,8 @@ export class Loader {
     return new Promise((done, fail) => {
       const file = String(this.#resolve(path, path, 'require'));
       if (this.#compile(file).record !== null) return done(this.import(file, file));
-      // Node does not start CommonJS inside a microtask, so its `nextTick` callbacks run before its promise callbacks.
+      // Node does not start a CommonJS script inside a microtask. Use `nextTick` here, so that the script's own
+      // `nextTick` callbacks run before its promise callbacks, as in Node.
       process.nextTick(() => {
         try {
           done(void this.#require(file, null));

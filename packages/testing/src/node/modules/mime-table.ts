@@ -8,7 +8,10 @@ const READ_ONLY_IMPORTERS =
  * the rest of Express.
  */
 export class MimeTable {
-  /** The cached exports, by importer and specifier, or null if the program could modify them. */
+  /**
+   * The cached exports, keyed by importer and specifier. Null disables the cache, because the program could modify the
+   * table.
+   */
   #cache: Map<string, unknown> | null = new Map();
 
   /** Must be called for each static import before the first run. */

@@ -4,7 +4,7 @@ import { findAddonStub } from '../stubs/addons.ts';
 import type { Loader } from './loader.ts';
 import type { ResolveKind, Sources } from './sources.ts';
 
-/** Creates the exports that one process gets instead of a package. */
+/** Creates the exports that stand in for a package. Called once per process. */
 export type Stub = (loader: Pick<Loader, 'system' | 'entry' | 'import'>) => unknown;
 
 /** A file, the name of a built-in module, or a stub. */

@@ -26,9 +26,9 @@ export type ResolveKind = 'import' | 'require';
 
 export interface CompiledFile {
   /**
-   * Binds the file's code to a process's globals. The returned function takes the `import()` implementation, the ES
-   * module hooks, and the arguments of Node's module wrapper. For an ES module, it returns the module's generator
-   * function.
+   * Binds the file's code to a process's globals, and returns a wrapper function. The wrapper takes the `import()`
+   * implementation, the ES module hooks, and the CommonJS arguments (`exports`, `require` and so on). For an ES module,
+   * the wrapper returns the module's generator function.
    */
   readonly bindGlobals: (
     onChange: System['onGlobalsChange'],
@@ -162,7 +162,8 @@ function compileFunction(filename: string, head: string, body: string, map?: obj
   if (map === undefined || debuggerUrl() === undefined) {
     return new Script(code, { filename, lineOffset: -1 }).runInThisContext();
   }
-  // Inline the source map so that TypeScript breakpoints work. Shift it by one line, because a debugger counts `head`.
+  // Inline the source map so that TypeScript breakpoints work. Shift the mappings by one line, because a debugger also
+  // counts the line that holds `head`.
   const encodedMap = Buffer.from(JSON.stringify({ ...map, mappings: `;${Object(map).mappings}` })).toString('base64');
   const codeWithMap = `${code}\n//# sourceMappingURL=data:application/json;base64,${encodedMap}`;
   return new Script(codeWithMap, { filename, lineOffset: -1 }).runInThisContext();

@@ -66,7 +66,10 @@ export function applyEdits(code: string, edits: readonly Edit[]): string {
   return result + code.slice(position);
 }
 
-/** Collects the edits that route `import()` to the simulator, and the literal specifiers of those calls. */
+/**
+ * Finds `import()` calls. Collects their literal specifiers, and the edits that redirect the calls to the simulator's
+ * loader.
+ */
 export class DynamicImportScanner {
   readonly edits: Edit[] = [];
   readonly specifiers: string[] = [];
@@ -87,7 +90,8 @@ export class DynamicImportScanner {
   }
 
   /**
-   * Rewrites `import()` inside a string passed to `Function` or `eval`, where TypeORM and pino hide it from compilers.
+   * Rewrites `import()` inside a string passed to `Function` or `eval`. TypeORM and pino use this trick to hide the
+   * call from compilers.
    */
   #visitCall(call: SyntaxNode): void {
     const callee = child(call, 'callee');

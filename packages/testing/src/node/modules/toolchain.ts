@@ -12,7 +12,7 @@ export interface Toolchain {
    * files.
    */
   resolve(from: string, specifier: string, kind: 'import' | 'require'): string | null;
-  /** The source code of the runtime helpers that compiled decorators import, by specifier. */
+  /** The source code of the decorator helpers, keyed by specifier. Compiled TypeScript imports them at run time. */
   readonly helpers: ReadonlyMap<string, string>;
 }
 

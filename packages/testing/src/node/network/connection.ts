@@ -107,7 +107,10 @@ export class Connection {
     return this.#peerId;
   }
 
-  /** Calls `done` once all bytes fit into the peer's receive window, which may be immediately or never. */
+  /**
+   * Queues bytes for sending. Calls `done` once they all fit into the peer's receive window. That may happen
+   * immediately, later or never.
+   */
   write(bytes: Uint8Array, done: () => void): void {
     if (this.#isClosed) return this.events?.onError(systemError('write', 'EPIPE'));
     // Ignore writes after the FIN: the pending promises of an exited process may still run.

@@ -17,7 +17,10 @@ export interface Handle {
    * code.
    */
   closeResource(): void;
-  /** Called after the member's last event, whereas `closeResource` may be called mid-event. */
+  /**
+   * Frees native resources. Called after the member has handled its last simulation event. In contrast, `closeResource`
+   * may be called in the middle of an event.
+   */
   freeNativeResources?(): void;
 }
 
@@ -36,7 +39,7 @@ export interface Context {
 
 export type Dispatch = <T>(event: () => T) => T;
 
-/** Returns a function that delivers an event to the program in the async context of the current call. */
+/** Captures the current async context. Returns a function that delivers events to the program in that context. */
 export function createDispatcher(context: Context): Dispatch {
   const resource = new AsyncResource('SIMULATED', { requireManualDestroy: true });
   return (event) => {
@@ -50,7 +53,7 @@ export function findCallback<Callback = () => void>(args: readonly unknown[]): C
   return args.findLast((argument) => typeof argument === 'function') as Callback | undefined;
 }
 
-/** Returns the first object among the arguments of a call, or an empty one. */
+/** Returns the first argument that is an object, or `{}` if there is none. */
 export function findOptions<Options = object>(args: readonly unknown[]): Options {
   return (args.find((argument) => typeof argument === 'object' && argument !== null) ?? {}) as Options;
 }

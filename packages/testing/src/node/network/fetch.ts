@@ -47,7 +47,7 @@ export function createFetch(context: Context): typeof fetch {
   };
   return async function fetch(input, init) {
     rejectUnsupportedOptions('`fetch`', init ?? {}, UNSUPPORTED_OPTIONS);
-    // `Request` validates the arguments. It does not get the signal, which only the connection needs.
+    // Construct a `Request` to validate the arguments. Leave out the signal, since only the connection needs it.
     const { signal = input instanceof Request ? input.signal : null, ...rest } = init ?? {};
     // Do not pass a string body to `Request`, which would turn it into a stream.
     const stringBody =
@@ -148,7 +148,10 @@ function buildHeaders({ url, method, headers, body }: HttpRequest): Record<strin
   return Object.fromEntries([['host', url.host], ['connection', 'keep-alive'], ...callerHeaders, ...missingDefaults]);
 }
 
-/** Sends one request. Returns the response as soon as its headers have arrived; later errors go to its body. */
+/**
+ * Sends one request, and returns the response as soon as its headers arrive. Later errors are emitted on the response
+ * stream.
+ */
 function sendRequest(call: HttpRequest, agent: http.Agent, { host }: Context): Promise<http.IncomingMessage> {
   const { url, method, body, signal } = call;
   signal?.throwIfAborted();
@@ -262,8 +265,8 @@ const DECODERS: Readonly<Record<string, (bytes: Buffer) => Buffer>> = {
 };
 
 /**
- * Returns a function that decompresses the next chunk of a body. zlib's streams use real threads, so each call instead
- * decompresses all bytes received so far and returns the new part.
+ * Returns a function that decompresses the next chunk of a body. It cannot use zlib's streams, because they run on real
+ * threads. Instead, each call decompresses all bytes received so far and returns only the new output.
  */
 function createDecoder(encoding = ''): (chunk: Buffer) => Buffer {
   const names = encoding

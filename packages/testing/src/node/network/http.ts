@@ -124,8 +124,9 @@ export function getInternalField<Value>(owner: object, suffix: string): Value | 
 }
 
 /**
- * Enforces `headersTimeout` and `requestTimeout` in virtual time. Node uses a real interval, which would also keep the
- * server in memory. A request is timed from the first check that sees it, so it may time out one interval late.
+ * Enforces `headersTimeout` and `requestTimeout` with a periodic check in virtual time. This replaces Node's own check,
+ * whose real `setInterval` would also keep the server in memory. A request's clock starts at the first check after its
+ * arrival, so the timeout may fire one interval late.
  */
 export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
   const server = netServer as http.Server & { readonly connectionsCheckingInterval?: number };

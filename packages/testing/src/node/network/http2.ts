@@ -66,8 +66,8 @@ const SOCKET_PROPERTIES = ['localAddress', 'localPort', 'remoteAddress', 'remote
 const SESSION_PROPERTIES = ['alpnProtocol', 'encrypted'];
 
 /**
- * Node wraps a custom socket in an object that has no addresses, and measures idle time by the real clock. This
- * forwards both the addresses and the idle timeout to the simulated socket.
+ * Makes a session use the simulated socket's addresses and idle timeout. Node wraps a custom socket in an object
+ * without addresses, and would measure idle time with the real clock.
  */
 function adaptSession<Session extends http2.Http2Session>(session: Session): Session {
   const wrapper = getInternalField<{ readonly stream?: unknown }>(session, 'socket');

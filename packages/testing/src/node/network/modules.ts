@@ -7,7 +7,7 @@ import { createHttp2Module } from './http2.ts';
 import { createNetModule } from './server.ts';
 import { createTlsModule } from './tls.ts';
 
-/** Returns a factory for each of Node's network modules, so that a process creates only those that it loads. */
+/** Returns a factory for each of Node's network modules, so that a module is created only when a process loads it. */
 export function createNetworkModuleFactories(
   context: Context,
   load: (name: string) => unknown,

@@ -16,7 +16,10 @@ const SEGMENT_DEFAULTS = { sequence: 0, acknowledged: 0, windowEdge: 0, payload:
 export interface Binding extends Endpoint {
   /** Whether other shared bindings may use the same port, as with `SO_REUSEPORT`. */
   readonly isShared?: boolean;
-  /** Bindings to port 0 that have the same group get the same port, like `node:cluster` workers. */
+  /**
+   * Bindings that request port 0 and have the same `portGroup` are assigned the same port. Used for `node:cluster`
+   * workers.
+   */
   readonly portGroup?: string | undefined;
 }
 
@@ -117,8 +120,9 @@ export class Network {
   }
 
   /**
-   * Sends a datagram to one member, or to all for a broadcast or multicast address. The segment carries the ports in
-   * `from` and `to`, and the IPv4 address in `sequence`, where 0 stands for `::1`. Returns false if there is no route.
+   * Sends a datagram, or returns false if there is no route. A broadcast or multicast goes to all members.
+   * Datagrams reuse the fields of `Segment`: `from` and `to` hold the ports, and `sequence` holds the destination's
+   * IPv4 address (0 means `::1`).
    */
   sendDatagram(fromPort: number, to: Endpoint, payload: Uint8Array): boolean {
     const address = normalizeDestination(to.address);
@@ -171,8 +175,8 @@ export class Network {
     const listener = [...this.#listeners].find((each) => matchesBinding(target, each));
     if (listener === undefined) return this.#sendReset(from, segment);
     const key = toConnectionKey(from, segment.from);
-    // An old duplicate SYN may open a connection that its sender has closed. The sender answers the SYN-ACK with an
-    // RST.
+    // Ignore a duplicate SYN. A very late duplicate may get past this check and reopen a closed connection; its sender
+    // then answers the SYN-ACK with an RST.
     if (this.#inboundConnections.has(key)) return;
     const local = { address: mapAddressFor(listener, target.address), port: target.port };
     const remote = { address: mapAddressFor(listener, getSourceAddress(from, target.address)), port: peerPort };
@@ -282,7 +286,7 @@ function getSourceAddress(member: number, destination: string): string {
   return destination === '::1' ? '::1' : '127.0.0.1';
 }
 
-/** An IPv6 socket sees IPv4 addresses as IPv4-mapped ones. */
+/** Returns the address as the binding sees it. An IPv6 socket sees IPv4 addresses in IPv4-mapped form. */
 function mapAddressFor(binding: Endpoint, address: string): string {
   return binding.address === '::' && !address.includes(':') ? `::ffff:${address}` : address;
 }

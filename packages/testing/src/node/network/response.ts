@@ -12,7 +12,10 @@ interface ResponseMetadata {
 type Body = Uint8Array | ReadableStream<Uint8Array> | null;
 
 const UTF8 = new TextDecoder();
-/** Node's types declare the methods of `Response` as properties, which a subclass could not override. */
+/**
+ * `Response` with a narrower type. Node's typings declare its methods as properties, and a subclass cannot override a
+ * property with a method.
+ */
 const Base: new (body: null, init: ResponseInit) => Pick<Response, 'headers'> = Response;
 
 export class SimulatedResponse extends Base {

@@ -92,7 +92,8 @@ export class Socket extends Duplex {
     const { allowHalfOpen = false, keepAlive, keepAliveInitialDelay } = options;
     const names = ['highWaterMark', 'readableHighWaterMark', 'writableHighWaterMark'];
     const streamOptions = Object.fromEntries(names.map((name) => [name, Reflect.get(options, name)]));
-    // As in `net.Socket`: destroy the stream when it ends, and emit `close` manually, because it has an argument.
+    // As in `net.Socket`, destroy the stream when it ends. Emit `close` manually, because that event needs the
+    // `hadError` argument.
     super({ ...streamOptions, allowHalfOpen, autoDestroy: true, emitClose: false, decodeStrings: true });
     this.#context = context;
     if (keepAlive === true) this.setKeepAlive(true, keepAliveInitialDelay);

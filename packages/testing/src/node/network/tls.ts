@@ -1,7 +1,7 @@
 /**
- * TLS without cryptography. The two sides exchange one line, which costs a round trip like a real handshake, negotiates
- * ALPN, and fails if only one side speaks TLS. After that, bytes travel in plaintext. Certificates are never read and
- * always count as valid.
+ * TLS without cryptography. For the handshake, each side sends one line of text. Like a real handshake, this costs a
+ * round trip, negotiates ALPN, and fails if only one side speaks TLS. After that, bytes travel in plaintext.
+ * Certificates are never read and always count as valid.
  */
 import type { EventEmitter } from 'node:events';
 import * as net from 'node:net';

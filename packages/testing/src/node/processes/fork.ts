@@ -33,7 +33,7 @@ export interface ForkOptions {
 
 type SendCallback = (error: Error | null) => void;
 
-/** Returns the code of the file that a program starts. */
+/** Returns the executable for a file that the program starts as a child process or thread. */
 export function resolveCode(parent: RunningProcess, file: string | URL): Executable {
   const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(parent.process.cwd(), file);
   return parent.machine.options.getCode(path);

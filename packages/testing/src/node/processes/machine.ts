@@ -21,7 +21,10 @@ import { createChannelGlobals, createWorkerThreadsModule } from './threads.ts';
 const IPC_LATENCY_US = 50;
 /** The downtime between a member's old process and its new one. */
 const RESTART_DELAY_US = 50_000;
-/** PIDs differ between members, because programs use them to tell each other apart. */
+/**
+ * The gap between consecutive PIDs on one member. It keeps PIDs unique across members, because programs use PIDs as
+ * identifiers.
+ */
 const PID_STRIDE = 100;
 const MAX_PROCESSES = 256;
 
@@ -89,7 +92,7 @@ export class Machine {
     return this.#cancelKill === null;
   }
 
-  /** Creates a process or thread. Its program runs when the caller calls `run`. */
+  /** Creates a process or thread. Call `run` on the result to start its program. */
   launch(launch: LaunchOptions): RunningProcess {
     if (this.processes.size >= MAX_PROCESSES) {
       throw new NotSimulated(
@@ -128,7 +131,7 @@ export class Machine {
     for (const handle of this.releasedHandles.splice(0)) handle.freeNativeResources?.();
   }
 
-  /** May be called in the middle of an event. */
+  /** Ends every process and thread. Unlike `dispose`, this may be called in the middle of an event. */
   endAllProcesses(): void {
     for (const runningProcess of [...this.processes]) runningProcess.releaseResources();
   }
@@ -234,7 +237,7 @@ export class RunningProcess {
     this.context.host.setTimer(IPC_LATENCY_US, callback);
   }
 
-  /** Like `process.exit`, except that it returns. */
+  /** Like `process.exit`, but returns to the caller. */
   exit(exitCode?: number | string): void {
     if (this.hasEnded) return;
     const { process } = this;
@@ -259,7 +262,8 @@ export class RunningProcess {
     try {
       if (process.emit(process.listenerCount(event) > 0 ? event : 'uncaughtException', error, event)) return true;
     } catch {
-      // A listener that calls `process.exit` also throws. Any other exception leaves the original error unhandled.
+      // The simulated `process.exit` throws, so a listener that exits ends up here. Any other exception from a listener
+      // leaves the original error unhandled.
       if (this.hasEnded) return true;
     }
     if (launchOptions.onError === undefined) return false;

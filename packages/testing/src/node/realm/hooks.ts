@@ -1,4 +1,7 @@
-/** `node:diagnostics_channel` and `node:async_hooks`, whose subscribers see only their own process. */
+/**
+ * Per-process versions of `node:diagnostics_channel` and `node:async_hooks`. Subscribers see only the events of their
+ * own simulated process.
+ */
 import asyncHooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
 import { invalidTypeError } from '../errors.ts';

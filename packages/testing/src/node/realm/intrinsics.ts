@@ -25,7 +25,8 @@ export const INTRINSICS = [
 ];
 
 /**
- * Creates the built-ins of one process. `scope` returns its globals by name, for code that is compiled from strings.
+ * Creates the built-ins of one process. `scope` returns the process's globals by name, so that code compiled by `new
+ * Function` can see them.
  */
 export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports): Exports {
   const { clock } = realm;
@@ -58,7 +59,10 @@ function createMath(host: Host): object {
   });
 }
 
-/** Copies `Reflect` without what packages have added in the real process, such as the registry of reflect-metadata. */
+/**
+ * Copies the standard functions of `Reflect`. Anything that packages have added in the real process, such as the
+ * reflect-metadata registry, is left out.
+ */
 function createReflect(): object {
   const copy = Object.defineProperty({}, Symbol.toStringTag, { value: 'Reflect', configurable: true });
   for (const name of REFLECT_FUNCTIONS) {
@@ -67,7 +71,10 @@ function createReflect(): object {
   return copy;
 }
 
-/** Returns a proxy for a class with one per-process static function, which the program may replace. */
+/**
+ * Returns a proxy for a class that overrides one static function. The program may reassign that function without
+ * affecting other processes.
+ */
 function overrideStatic<T extends object>(real: T, name: string, initial: unknown, traps: ProxyHandler<T> = {}): T {
   const overrides = { [name]: initial };
   const getOwner = (key: PropertyKey): object => (key === name ? overrides : real);
@@ -118,7 +125,7 @@ function createTemporalNow(clock: Clock): object {
   });
 }
 
-/** Returns a constructor such as `Function` whose functions see the process's globals. */
+/** Wraps a constructor such as `Function`, so that the functions it compiles see the process's globals. */
 function createFunctionConstructor(real: FunctionConstructor, scope: () => Exports): FunctionConstructor {
   const compile = (args: unknown[], target: Function = real): Function => {
     const unbound: Function = Reflect.construct(real, args, target);
@@ -142,7 +149,10 @@ function createFunctionConstructor(real: FunctionConstructor, scope: () => Expor
   });
 }
 
-/** Permanently replaces built-in functions with wrappers that dispatch on the running process. Call it once. */
+/**
+ * Permanently wraps some built-in functions, so that their behaviour depends on which simulated process is running.
+ * Must be called only once.
+ */
 export function interceptBuiltins(): void {
   const { defineProperty, defineProperties } = Object;
   const replace = (

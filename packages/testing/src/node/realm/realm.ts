@@ -1,12 +1,13 @@
 /**
- * Gives each simulated process its own view of the built-in objects, which all processes physically share. As in a
- * context switch, changing the running process saves one realm's values and restores the next one's. `node:vm` contexts
- * would isolate processes too, but Node's errors, buffers and promises fail `instanceof` inside them.
+ * A realm is one simulated process's private view of the built-in objects, which all processes physically share.
+ * Switching processes works like a context switch: one realm's values are saved, and the next realm's are restored.
+ * `node:vm` contexts would isolate processes too, but Node's errors, buffers and promises fail `instanceof` inside
+ * them.
  *
- * Settings and properties defined with `defineProperty` are always tracked exactly. A plain assignment to a built-in
- * object can be found only by scanning all such objects, which is too slow for every switch. So the scan runs only around
- * events in which a process loads modules, and when a process ends. Any change found is attributed to all processes that have
- * run since the previous scan.
+ * Two kinds of changes are tracked exactly: known settings such as `Error.stackTraceLimit`, and calls to
+ * `defineProperty`. A plain assignment can be found only by scanning all built-in objects, which is too slow for every
+ * switch. The scan therefore runs only around events that load modules, and when a process ends. Any change found is
+ * attributed to all processes that have run since the previous scan.
  */
 import buffer from 'node:buffer';
 import { EventEmitter } from 'node:events';
@@ -16,7 +17,7 @@ import type { Clock } from '../clock.ts';
 import type { Handle } from '../network/context.ts';
 import { findDifferences, isWatched, takeSnapshot, watchMembers, watchObject } from './snapshots.ts';
 
-/** A piece of shared state of which each realm has its own value. */
+/** A piece of shared state, such as a property of a built-in object. Each realm has its own value for it. */
 interface Slot {
   readonly read: () => unknown;
   readonly write: (value: unknown) => void;
@@ -59,8 +60,8 @@ export class Realm implements Handle {
   }
 
   /**
-   * Makes a realm current before an event of its process. For null, or a process that loads no modules, restores the
-   * real state.
+   * Makes a realm current. Called before each event of the realm's process. Restores the real process's state instead
+   * if `realm` is null or has loaded no modules.
    */
   static enter(realm: Realm | null): void {
     const next = realm !== null && realm.#state === 'living' ? realm : null;
@@ -110,7 +111,10 @@ export class Realm implements Handle {
     slot.write(Object.hasOwn(processGlobals, name) ? accessor : undefined);
   }
 
-  /** Registers a cleanup that removes a reference from the real process to this realm. */
+  /**
+   * Registers a callback to run when the realm ends. Use it to drop references that the real process holds to this
+   * realm.
+   */
   onEnd(cleanup: () => void): void {
     this.#cleanups.add(cleanup);
   }

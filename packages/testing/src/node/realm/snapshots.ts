@@ -40,7 +40,7 @@ export function watchObject(object: unknown): void {
   if (typeof object === 'function') watchObject(object.prototype);
 }
 
-/** Watches the classes among the members of a namespace, and the objects that it shares with `realNamespace`. */
+/** Watches a namespace's classes. Also watches each object-valued member that is identical in `realNamespace`. */
 export function watchMembers(namespace: object, realNamespace: object = namespace): void {
   for (const key of Object.getOwnPropertyNames(namespace)) {
     const isClassName = /^[A-Z]/.test(key);
@@ -75,7 +75,9 @@ function mayDiffer(
   return false;
 }
 
-/** Counts only the keys that an assignment can add, which takes half the time of `ownKeys`. */
+/**
+ * Counts enumerable keys and symbols, the only kinds that an assignment can add. This is twice as fast as `ownKeys`.
+ */
 function countKeys(object: object): number {
   return enumerableKeys(object).length + getOwnPropertySymbols(object).length;
 }

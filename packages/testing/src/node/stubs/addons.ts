@@ -21,8 +21,8 @@ const PACKAGE_FILE = /[\\/]node_modules[\\/]([\w-]+)[\\/](?:lib[\\/])?[\w-]+\.c?
 const addonsByProcess = new WeakMap<System, Map<string, object>>();
 
 /**
- * Returns a stub if a supported package is importing its addon, or a helper that locates the addon. Otherwise returns
- * null.
+ * Returns a stub for the import, or null. An import is stubbed if it comes from a package in `ADDONS` and refers either
+ * to the native addon or to an addon loader such as `bindings`.
  */
 export function findAddonStub(from: string, specifier: string): Stub | null {
   const [, name = ''] = PACKAGE_FILE.exec(from) ?? [];

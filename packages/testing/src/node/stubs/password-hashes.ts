@@ -1,7 +1,7 @@
 /**
  * Replacements for the native addons of bcrypt and argon2. A real hash takes 50 ms or more, which is too slow for
- * thousands of runs. Salts generated in the simulator therefore begin with a marker, and get a cheap digest of the same
- * length. Any other salt, such as one from a fixture, gets the real algorithm.
+ * thousands of runs. Salts generated in the simulator therefore begin with a marker. With a marked salt, a cheap digest
+ * of the same length replaces the real hash. With any other salt, such as one from a fixture, the real algorithm runs.
  */
 import crypto, { createHash } from 'node:crypto';
 import { createRequire } from 'node:module';

@@ -1,6 +1,6 @@
 /**
- * Turns a test body into a scenario. A closure cannot be moved into the simulator, so each run reloads the test file as
- * a simulated program and calls the body that is declared there under the same title.
+ * Turns a test body into a scenario. A closure cannot be moved into the simulator. Instead, each run reloads the test
+ * file as a simulated program, finds the test by its title, and calls its body.
  */
 import { pathToFileURL } from 'node:url';
 import { PolderError } from '@polder/core/base';
@@ -78,7 +78,7 @@ class BodyHarness implements Harness {
   readonly #delayUs: number;
   readonly #timeoutUs: number;
   readonly #collectors = new WeakMap<object, TestCollector>();
-  /** Set during `verify`, which runs no body. Called with the number of tests whose name matches. */
+  /** Set only during the dry run in `verify`. Called with the number of tests whose name matches. */
   #onCollected: ((count: number) => void) | null = null;
 
   constructor(fullName: string, vitest: Exports | null, delayUs: number, timeoutUs: number) {
@@ -162,7 +162,7 @@ function declareGlobals({ system }: Loader, exports: object): void {
   }
 }
 
-/** Imports the copy of Vitest that the test file uses, whose `expect` knows the running test. */
+/** Imports the same copy of Vitest as the test file does. Only that copy's `expect` is bound to the running test. */
 async function importVitest(path: string): Promise<Exports> {
   const file = (await loadToolchain()).resolve(path, 'vitest', 'import');
   return file === null ? {} : import(/* @vite-ignore */ pathToFileURL(file).href);

@@ -36,7 +36,7 @@ export class TestCollector {
   #isVitest = false;
   #suite: Suite = { parent: null, title: '', before: [], after: [], pendingSuites: [] };
 
-  /** Runs the callbacks, which may be asynchronous, of the suites that the file has declared. */
+  /** Collects nested tests by running the file's `describe` callbacks, which may be asynchronous. */
   async collect(): Promise<void> {
     const parent = this.#suite;
     for (const [title, declare] of parent.pendingSuites) {
