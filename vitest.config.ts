@@ -59,7 +59,7 @@ const longTests = [
 ];
 
 /**
- * The slowest files. If one of them started late, it would still be running on one core after all other files had
+ * The slowest test files. They start first, so that none is left running on a single core after all other files have
  * finished.
  */
 const START_FIRST =
@@ -78,9 +78,9 @@ class SlowestFirst extends BaseSequencer {
 const alwaysExcluded = ['**/node_modules/**', '**/dist/**'];
 
 /**
- * Whether Vite compiles the tests. It must on Node 22, which lacks `using`, and in Bun and Deno, which lack Node's
- * module hooks. Elsewhere Node's own loader is used, because Vite turns every use of an import into a getter call,
- * which slows down simulations.
+ * Whether Vite compiles the tests. Vite is required on Node 22 (no `using`) and on Bun and Deno (no Node module hooks).
+ * Elsewhere the tests use Node's own loader, because Vite slows down simulations by turning every use of an import into
+ * a getter call.
  */
 const usesVite = Number.parseInt(process.versions.node, 10) < 24 || 'Bun' in globalThis || 'Deno' in globalThis;
 const sourcesForVite = {

@@ -4,7 +4,7 @@ import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
 import { readSamples, runSamples } from './run-samples.test-support.ts';
 
-/** Code that starts a web server at `address`, whose first response is a 503. */
+/** Code that starts a web server at `address`. The server's first response is a 503. */
 const SERVER_PRELUDE = `
 import { createServer } from 'node:http';
 let requests = 0;

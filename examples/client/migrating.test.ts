@@ -1,4 +1,6 @@
-/** Checks that the `etcd3` sample in docs/MIGRATING.md compiles, and that its before and after versions both run. */
+/**
+ * Checks that the `etcd3` sample in docs/MIGRATING.md compiles, and that its "before" and "after" versions both run.
+ */
 
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';

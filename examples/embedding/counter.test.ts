@@ -46,7 +46,7 @@ describe('the counter', () => {
     const url = await listen(first);
     expect([await fetchTotal(url, 'POST'), await fetchTotal(url, 'POST')]).toEqual([1, 2]);
     await new Promise((resolve) => first.close(resolve));
-    // The member closes after its server, and holds the directory's lock until then.
+    // The member shuts down after its HTTP server, so the data directory may still be locked.
     const restarted = await waitFor('the data directory to be released', () =>
       startCounter({ dataDirectory }).catch((error: { code?: string }) => {
         if (error.code === 'DirectoryLocked') return null;

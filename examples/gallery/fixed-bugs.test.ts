@@ -1,4 +1,6 @@
-/** Checks the score in docs/GALLERY.md: each detected bug violates its rule before the fix, but not after it. */
+/**
+ * Checks the score in docs/GALLERY.md: each detected bug violates an invariant before its upstream fix, but not after.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '@polder/testing';

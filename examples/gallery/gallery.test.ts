@@ -1,4 +1,7 @@
-/** Reproduces each entry of docs/GALLERY.md. `--update` writes the seeds and stories to this folder's README. */
+/**
+ * Reproduces each entry of docs/GALLERY.md. `--update` writes the seeds and failure reports ("stories") to this
+ * folder's README.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -16,7 +19,9 @@ import { describe, expect, test } from 'vitest';
 const README = join(import.meta.dirname, 'README.md');
 const isInstalled = existsSync(join(import.meta.dirname, 'node_modules'));
 
-/** Each entry has a scenario, its expected violation message, and a pattern for the story lines to quote. */
+/**
+ * Each entry has a scenario name, the expected violation message, and a pattern that selects the report lines to quote.
+ */
 const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[] = [
   ['stores/aedes', /message \d+b was received where \d+a was due/, /prints `PUB(?:LISH #\d+ 1|REL)|"1a", "1b"/],
   ['locks/proper-lockfile', /hold the lock at once/, /has the lock|SIGKILL|removes|reads/],
@@ -45,7 +50,7 @@ async function loadScenario(name: string): Promise<Scenario<ProtocolTypes>> {
   return (module as { default: Scenario<ProtocolTypes> }).default;
 }
 
-/** Clauses that excerpts leave out: traffic other than votes, and timers. */
+/** Matches the clauses to omit from excerpts: timers, and all network traffic except votes. */
 const OMITTED_CLAUSES = new RegExp(
   `(?:${[
     '(?:sends|receives) `(?![^`]*granted)[^`]*` (?:to|from) member \\d',
@@ -55,7 +60,7 @@ const OMITTED_CLAUSES = new RegExp(
   'g',
 );
 
-/** Shortens a story to the lines that match `excerptPattern`, without source locations. */
+/** Shortens a failure report to the lines that match `excerptPattern`, and strips their source locations. */
 function makeExcerpt(story: string, excerptPattern: RegExp): string[] {
   return story
     .split('\n')
@@ -93,7 +98,7 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
     readme = readme.replace(existingBlock, () => `${block.join('\n')}\n\`\`\``);
   });
 
-  test('the README has these seeds and stories', () => expect(readme).toMatchFileSnapshot(README));
+  test('the README shows the current seeds and failure reports', () => expect(readme).toMatchFileSnapshot(README));
 
   test('the page lists packages without findings', () => expect(PASSING_SCENARIOS).not.toEqual([]));
 

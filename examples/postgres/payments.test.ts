@@ -14,7 +14,7 @@ it('finds the duplicate payment after a lost COMMIT response, and reports the so
   expect(text.match(/runs `INSERT INTO payments.*returns `INSERT 0 1` \(\S*payments\.mjs:28,/g)).toHaveLength(2);
 });
 
-it('finds nothing in the corrected service, although commits are lost', async () => {
+it('finds no violation in the fixed service, even when connections drop during COMMIT', async () => {
   const { violations, counts } = await run(await createPaymentsScenario(true), { seeds: 30 });
   expect(violations).toEqual([]);
   expect(counts['a connection that is lost before its commit takes effect']).toBeGreaterThan(0);

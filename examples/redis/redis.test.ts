@@ -24,7 +24,7 @@ test('finds no violation if one command both acquires the lock and sets its expi
   expect((await run(await createReportsScenario(true), { seeds: 30 })).violations).toEqual([]);
 });
 
-test('redlock’s `using` lets a routine outlive its lock, but checking `expiration` does not', async () => {
+test('a routine can outlive its lock with redlock’s `using`, but not if it checks `expiration`', async () => {
   const { violations } = await run(await createRedlockScenario('using'), untilFirstViolation);
   expect(violations.map(({ rule }) => rule)).toEqual(['One holder']);
   expect((await run(await createRedlockScenario('acquire'), { seeds: violations[0]?.seed ?? 0 })).violations).toEqual(
@@ -38,7 +38,7 @@ test('BullMQ completes every job if Redis syncs every write, but loses jobs with
   expect(violations.map(({ rule }) => rule)).toEqual(['Completed']);
 });
 
-test('a BullMQ run is deterministic, with or without a story recorder', async () => {
+test('a BullMQ run is deterministic, with or without a StoryRecorder attached', async () => {
   const scenario = await createBullmqScenario('everysec');
   expect(await play(scenario, 2, { onBegin: (startedRun) => new StoryRecorder(startedRun) })).toEqual(
     await play(scenario, 2),

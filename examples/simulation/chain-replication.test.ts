@@ -8,7 +8,7 @@ const TWO_WRITES = [
 ];
 
 describe('chain replication', () => {
-  it('is linearizable under faults, and every update reaches the tail after they end', () => {
+  it('is linearizable under faults, and every update reaches the tail once the faults end', () => {
     const report = chainReplication().run({ seeds: 25 });
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);
@@ -27,7 +27,7 @@ describe('chain replication', () => {
   it.each<[InjectedBug, string, number]>([
     ['reads anywhere', 'Linearizability', 6],
     ['forwards early', 'Update Propagation', 4],
-  ])('with the bug "%s" violates %s, and the trace shrinks to a few steps', (bug, rule, maxSteps) => {
+  ])('the injected bug "%s" violates %s, and its trace shrinks to a few steps', (bug, rule, maxSteps) => {
     const buggyScenario = chainReplication(bug);
     const { violations } = buggyScenario.run({ seeds: 50, onSeed: ({ violation }) => violation === null });
     const { trace } = buggyScenario.record(violations[0]?.seed ?? 0);

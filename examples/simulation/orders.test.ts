@@ -2,7 +2,7 @@ import { narrateRun, narrateStory, type ProtocolTypes, run, type Scenario } from
 import { expect, it } from 'vitest';
 import { createOrdersScenario } from './orders.scenario.ts';
 
-it('an order that is stored in two steps loses its item, and the story names the line', async () => {
+it('an order stored in two steps loses its item, and the failure report cites the source line', async () => {
   const twoSteps = await createOrdersScenario({});
   const [violation] = (await run(twoSteps, { seeds: 1 })).violations;
   if (violation === undefined) expect.unreachable('no seed finds the bug');

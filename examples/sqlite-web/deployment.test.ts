@@ -17,7 +17,10 @@ const NOTES_PER_USER = 5;
 /** Loading better-auth and Drizzle is slow on a busy machine. */
 const STARTUP_WAIT = { timeoutMs: 300_000, pollMs: 50 };
 
-/** What drizzle-kit writes for a changed constraint. With foreign keys on, dropping `user` would delete all notes. */
+/**
+ * The migration that drizzle-kit generates for a changed constraint. If foreign keys were enforced, dropping `user`
+ * would delete all notes.
+ */
 const MIGRATION = `
   PRAGMA foreign_keys=OFF;--> statement-breakpoint
   CREATE TABLE __new_user (id text PRIMARY KEY NOT NULL, createdAt integer NOT NULL, updatedAt integer NOT NULL,
@@ -84,7 +87,7 @@ async function createSite() {
     expect(child.exitCode).toBeNull();
   }
 
-  /** Returns null if the connection fails. A response with an error is not retried, so it fails the test. */
+  /** Returns null if the connection fails. HTTP error responses are not retried, so they fail the test. */
   async function send(path: string, init: RequestInit = {}, index = requests++ % 3) {
     try {
       const response = await fetch(`${ORIGIN}:${ports[index]}${path}`, init);

@@ -9,7 +9,10 @@ import { fileURLToPath } from 'node:url';
 
 export const projectRoot = fileURLToPath(new URL('../..', import.meta.url));
 
-/** The docs wait for members in `until` loops, which never end by themselves if something is broken. */
+/**
+ * Timeout per step. The documented commands poll members in `until` loops, which would run forever if something were
+ * broken.
+ */
 const STEP_TIMEOUT_MS = 180_000;
 
 /** A fake `systemctl` that runs the unit's command as the unit's user. */
@@ -125,7 +128,7 @@ export async function startHosts(scratch: string, count: number): Promise<Shell[
   execFileSync('bash', ['-c', networkSetupScript(count)]);
   const shells = Array.from({ length: count }, (_, index) => new Shell(`m${index + 1}`));
   await Promise.all(shells.map((shell) => shell.run(hostSetupScript(scratch, shell.name))));
-  // The logs disappear with the namespaces.
+  // Print the logs on failure, because they are lost when the namespaces are destroyed.
   process.once('uncaughtExceptionMonitor', () => {
     for (const shell of shells) console.error(`Logs of ${shell.name}:\n${shell.readLogTails()}`);
   });
@@ -133,7 +136,7 @@ export async function startHosts(scratch: string, count: number): Promise<Shell[
 }
 
 export interface Step {
-  /** The paragraph above the commands, which says where they run. */
+  /** The paragraph above the command block. It says on which hosts to run the commands. */
   readonly where: string;
   readonly commands: string;
 }

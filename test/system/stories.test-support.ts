@@ -1,5 +1,5 @@
 /**
- * Finds the bugs in the services in test/services, and prints their stories (failure reports) as `polder hunt` does.
+ * Searches for the bugs planted in test/services, and formats their failure reports ("stories") as `polder hunt` does.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,8 @@ import { expect } from 'vitest';
 export type AnyScenario = Scenario<ProtocolTypes>;
 
 /**
- * A bug: its name, its service, a snippet of the faulty line, and a pattern for the sentence that must cite that line.
+ * A planted bug. `code` is a snippet of the faulty line. `says` matches the sentence of the failure report that must
+ * cite this line.
  */
 export type Bug = readonly [name: string, service: string, code: string, says: RegExp];
 

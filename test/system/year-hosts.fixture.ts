@@ -1,6 +1,6 @@
 /**
  * Simulates a year of cluster operations on the hosts of `year.test.ts`: three members and two spares. It runs the
- * commands from the docs, starting with the first release, whose build is in `versions/8eb0bdf`.
+ * commands from the docs. The cluster starts on the first release, which is built in `versions/8eb0bdf`.
  */
 import { KvStateMachine } from '@polder/core';
 import { readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
@@ -71,8 +71,9 @@ await runOn(
   [m1],
   `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${LATEST_RULES_VERSION}' | wc -l)" = 3 ]; do sleep 1; done`,
 );
-// The store records the new rules with its next checkpoint. Wait for two, because one may already be in progress.
-// Before that, the first release can still open the store, and keeps running although its peers reject it.
+// The store persists the new rules version with its next checkpoint. Wait for two checkpoints, because one may already
+// be in progress. Until the version is persisted, the first release can still open the store, and would keep running
+// even though its peers reject it.
 const countCheckpoints = `curl -fsS --cacert /etc/polder/client-ca.crt https://10.0.0.3:2379/metrics |
 sed -n 's/^etcd_disk_backend_commit_duration_seconds_count //p'`;
 await runOn([m3], `before=$(${countCheckpoints}); until (( $(${countCheckpoints}) >= before + 2 )); do sleep 1; done`);
@@ -148,7 +149,7 @@ await stopLoadAndVerify();
 console.log('\nthe year is over');
 process.exit();
 
-/** Writes the configuration as the first release understands it. */
+/** Rewrites the configuration file in the format of the first release. */
 function downgradeConfig(): void {
   const fs = process.getBuiltinModule('node:fs');
   const file = '/etc/polder.json';

@@ -61,7 +61,7 @@ afterAll(async () => {
   if (cluster.exitCode === null) await once(cluster, 'exit');
 });
 
-/** Uses a separate state directory, so that a developer's own cluster stays the default. */
+/** Uses a separate state directory, so that the test cluster does not replace the developer's default cluster. */
 function environment(): NodeJS.ProcessEnv {
   return { ...process.env, XDG_STATE_HOME: join(directory, 'state'), ETCDCTL_API: '3', NO_COLOR: '1' };
 }
@@ -78,7 +78,7 @@ async function fetchEndpoints(): Promise<string> {
   return (await fetchStatus()).members.map(({ clientUrl }) => clientUrl.replace('http://', '')).join(',');
 }
 
-/** Waits for a leader, because a busy machine may elect a new one at any time. */
+/** Polls until there is a leader. On a busy machine, an election may be in progress at any time. */
 async function waitForLeader(): Promise<string> {
   for (;;) {
     const found = (await fetchStatus()).members.find(({ role }) => role === 'leader');
@@ -127,7 +127,7 @@ describe('a cluster of processes', () => {
     expect(await once(watchProcess, 'exit')).toEqual([0, null]);
   });
 
-  it('serves registers at every level on both sides of a partition, and keeps them after a kill', async () => {
+  it('serves registers at each consistency level during a partition, and keeps them after a kill', async () => {
     const session = join(directory, 'session');
     const runForFailure = (...args: string[]) =>
       polder(...args).then(
@@ -179,7 +179,7 @@ describe('a cluster of processes', () => {
     await expect.poll(memberStates).toEqual(['m1 ready', 'm2 ready', 'm3 ready']);
   });
 
-  it('writes consistent event logs, although members were killed and links cut', async () => {
+  it('writes consistent event logs despite killed members and cut links', async () => {
     const [trace] = JSON.parse(await polder('trace', 'summary', join(directory, 'events'), '--json')) as [
       { valid: boolean; processes: { process: string }[]; messages: number },
     ];

@@ -1,4 +1,4 @@
-/** docs/COMMANDS.md is generated from the help texts: `npm run commands` writes it, and this test fails while it is stale. */
+/** Checks that docs/COMMANDS.md is up to date. `npm run commands` regenerates the page from the CLI help. */
 import { Command, Help, type Option } from 'commander';
 import { expect, test } from 'vitest';
 import { CONNECTION_FLAGS_HEADING, HELP_LAYOUT } from './command-help.ts';
@@ -10,7 +10,7 @@ const PAGE = '../../../docs/COMMANDS.md';
 const WIDTH_COLUMNS = 110;
 /** A flag with identical text in at least this many commands is documented only once. */
 const COMMON_FLAG_MIN_COMMANDS = 4;
-/** Lines of a command's help that add nothing to the general list of exit codes. */
+/** Exit codes that the page documents once, at the end. They are omitted from each command's section. */
 const USUAL_EXIT_CODES = [
   '0  done',
   '0  stopped as requested',
@@ -26,13 +26,13 @@ const USUAL_EXIT_CODES = [
 const DAILY_COMMANDS_TABLE = `| to | run |
 |---|---|
 | [start a cluster](#polder-up) on this machine | \`polder up --members 3\` |
-| [see who leads](#polder-status), and who is healthy | \`polder status\` |
+| [show the leader](#polder-status) and member health | \`polder status\` |
 | [write](#polder-put) a key | \`polder put app/colour blue\` |
 | [read](#polder-get) keys | \`polder get app/ --prefix\` |
 | [watch](#polder-watch) keys | \`polder watch app/ --prefix\` |
 | [delete](#polder-del) a key | \`polder del app/colour\` |
 | [run a command under a lock](#polder-lock) | \`polder lock deploy -- ./deploy.sh\` |
-| [look at job queues](#polder-queues) | \`polder queues\` |
+| [inspect job queues](#polder-queues) | \`polder queues\` |
 | [make a backup](#polder-snapshot-save) | \`polder snapshot save backup.polder\` |
 | [check a backup](#polder-snapshot-status) | \`polder snapshot status backup.polder\` |
 | [list the members](#polder-member-list) | \`polder member list\` |
@@ -67,7 +67,7 @@ const isCommon = (option: Option): boolean =>
     COMMON_FLAG_MIN_COMMANDS;
 const startsMember = ({ options }: Command): boolean => options.filter(isSetting).length === settings.length;
 
-/** Returns the first line of a command's help. It names the flags that the page explains elsewhere. */
+/** Returns a command's usage line. The line lists the shared flags, which are described at the end of the page. */
 function formatUsage(command: Command): string {
   const common = command.options
     .filter(isCommon)
@@ -84,8 +84,8 @@ function formatUsage(command: Command): string {
 }
 
 /**
- * Returns a command's help without the shared parts. `commandByExitCodes` maps each list of exit codes to the first
- * command that printed that list.
+ * Returns a command's help without the shared flags and exit codes. `commandByExitCodes` records which command first
+ * printed each list of exit codes, so that later commands can refer to that command.
  */
 function formatHelp(command: Command, commandByExitCodes: Map<string, string>): string {
   const chunks: string[] = [];
@@ -123,7 +123,10 @@ function codeBlock(text: string): string {
   return `\`\`\`\n${text}\n\`\`\`\n`;
 }
 
-/** Writes arguments and flags as code: GitHub would take `<file>` for an HTML tag and drop it. */
+/**
+ * Formats a description as a Markdown sentence. Arguments and flags go in backticks, because GitHub would treat
+ * `<file>` as an HTML tag and drop it.
+ */
 function formatSentence(text: string): string {
   const markdown = text.replace(/<[\w-]+>|\[\w+\]|--[\w-]+/g, '`$&`');
   return `${markdown.charAt(0).toUpperCase()}${markdown.slice(1)}${text.endsWith('?') ? '' : '.'}`;
@@ -156,12 +159,12 @@ function renderCommandsPage(): string {
   const commandByExitCodes = new Map<string, string>();
   return [
     '# Commands\n',
-    '`npm run commands` generates this page from the help texts, which `polder COMMAND --help` prints.',
-    'In a clone, write `npx polder`. Results go to stdout, and progress and errors to stderr.\n',
+    '`npm run commands` generates this page from the output of `polder COMMAND --help`.',
+    'In a source checkout, use `npx polder`. Results go to stdout, and progress and errors to stderr.\n',
     `## Daily commands\n\n${DAILY_COMMANDS_TABLE}`,
     '## All commands\n',
     ...contents,
-    '\nThe first line of a command names its [common flags](#common-flags), with their defaults. `CONNECTION` stands for the',
+    '\nEach command’s usage line lists its [common flags](#common-flags), with their defaults. `CONNECTION` stands for the',
     '[connection flags](#connection-flags). A command lists only the exit codes that differ from the [usual ones](#exit-codes-and-environment).\n',
     ...groups.flatMap(({ heading, commands }) => [
       `## ${heading}\n`,
@@ -173,6 +176,6 @@ function renderCommandsPage(): string {
   ].join('\n');
 }
 
-test('docs/COMMANDS.md has the current help texts (if not, run: npm run commands)', async () => {
+test('docs/COMMANDS.md matches the CLI help (if not, run: npm run commands)', async () => {
   await expect(renderCommandsPage()).toMatchFileSnapshot(PAGE);
 });

@@ -15,7 +15,7 @@ function parse(...args: string[]): unknown {
   return command.parse(args, { from: 'user' }).getOptionValue('trials');
 }
 
-test('a deprecated flag sets the current one, with the same validation', () => {
+test('a deprecated flag sets its replacement, with the same validation', () => {
   expect([parse(), parse('--trials', '2'), parse('--starts', '3')]).toEqual([1, 2, 3]);
   expect(() => parse('--starts', '10')).toThrow(expect.objectContaining({ code: 'commander.invalidArgument' }));
 });

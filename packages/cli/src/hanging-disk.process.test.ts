@@ -10,8 +10,8 @@ import { freePort } from '@polder/test-support/ports';
 import { expect, onTestFinished, test } from 'vitest';
 
 /**
- * A preload script that makes every sync hang once the FIFO exists. The sync opens the FIFO, which has no writer, so a
- * libuv thread blocks as it would in a hanging fsync.
+ * A preload script that simulates a hung fsync. Once the test creates the FIFO, every sync call opens the FIFO instead.
+ * The FIFO has no writer, so a libuv thread blocks forever.
  */
 const HANGING_SYNCS = `
 const fs = require('node:fs');
@@ -31,7 +31,7 @@ require('node:module').syncBuiltinESMExports();
 `;
 
 test.each(['serves', 'starts'])(
-  'SIGTERM ends a member whose fsync hangs while it %s',
+  'SIGTERM terminates a member even if fsync hangs while the member %s',
   async (phase) => {
     const directory = temporaryDirectory();
     const [preload, peerPort, clientPort] = [join(directory, 'preload.cjs'), await freePort(), await freePort()];

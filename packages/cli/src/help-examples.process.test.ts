@@ -2,7 +2,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { startPolder } from './processes.test-support.ts';
 
-test('the three examples of --help work in order', async () => {
+test('the three examples in --help work when run in order', async () => {
   const directory = temporaryDirectory();
   const env = { XDG_STATE_HOME: directory, TMPDIR: directory, POLDER_ENDPOINTS: undefined, POLDER_DATA: undefined };
   const help = startPolder(['--help']);
@@ -10,7 +10,7 @@ test('the three examples of --help work in order', async () => {
   const examples = [...help.stdout.matchAll(/^ {2}polder (.*?) +#/gm)].map(([, args = '']) => args.split(' '));
   expect(examples).toHaveLength(3);
   const [up = [], ...others] = examples;
-  // Only the ports differ from the example, because the default ones may belong to a real cluster.
+  // Override only the ports, because a real cluster may be using the default ports.
   const cluster = startPolder([...up, '--base-port=0'], env);
   await expect.poll(() => cluster.stderr).toContain('The cluster stays up');
   for (const args of others) {

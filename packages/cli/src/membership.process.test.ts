@@ -1,4 +1,4 @@
-/** Changes the members of a cluster of processes while clients read and write. */
+/** Tests membership changes on a multi-process cluster while clients read and write. */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -169,7 +169,7 @@ describe('membership of a cluster of processes', () => {
   });
 
   it('reuses a name with a new ID, resumes an interrupted command, and survives a restart of "polder up"', async () => {
-    // Simulates an interrupted run of the command.
+    // Simulate a `member add` that was interrupted after starting the new process.
     await sendControlRequest({ directory: dataDirectory, file: readCluster() }, { type: 'join', id: 11 }, 'm1');
     const pidBefore = findPid('m1');
     const added = JSON.parse(await runMemberCommand('add', 'm1', '--learner', '--json')) as {
@@ -198,7 +198,7 @@ describe('membership of a cluster of processes', () => {
     expect((await exited)[0]).toBe(4);
   });
 
-  it('adds a member before it runs, and explains how to start it', async () => {
+  it('adds a member that has not started yet, and explains how to start it', async () => {
     const peerPort = await freePort();
     const id = await nextMemberId();
     const addArgs = ['member', 'add', 'late', '--endpoints', endpoints(), '--peer-url', `http://127.0.0.1:${peerPort}`];

@@ -56,7 +56,7 @@ class Deployment {
     void this.#queue.work(({ value }) => this.completedJobs.add(value.number), { concurrency: 16 });
   }
 
-  /** Adds up to 100 jobs, a fifth of them in groups. Returns whether all fit within the quota. */
+  /** Tries to add 100 jobs, of which every fifth has a group key. Returns false if the quota was exceeded. */
   async addJobs(): Promise<boolean> {
     const add = async (number: number): Promise<boolean> => {
       try {
@@ -94,7 +94,7 @@ class Deployment {
     await promisify(execFile)('sh', ['-c', `polder() { "$NODE" "$POLDER" "$@"; }; ${command}`], { env });
   }
 
-  /** Restarts the members one at a time, with the flags of `command`, which comes from the runbook. */
+  /** Performs a rolling restart, using the flags from the runbook's `command`. */
   async restartWith(command: string): Promise<void> {
     const words = command.match(/--\S+ \S+/g)?.flatMap((flag) => flag.split(' ')) ?? [];
     this.#flags = words.map((word) => (/^\d+$/.test(word) ? String(Number(word) / SCALE) : word));
@@ -114,7 +114,7 @@ class Deployment {
   }
 }
 
-test('when finished jobs have filled the store, compaction alone lets a worker continue', async () => {
+test('if finished jobs fill the store, compaction is enough for the worker to continue', async () => {
   const deployment = await Deployment.start(polderProgram({}), '--quota-bytes', 3);
   deployment.startWorker();
   while (await deployment.addJobs()) await expect.poll(() => deployment.isIdleOrFull(), { interval: 250 }).toBe(true);
@@ -132,7 +132,7 @@ test('a worker started on a full store drains the backlog after compaction and a
   expect(deployment.completedJobs.size).toBeGreaterThan(1_000);
 });
 
-test.skipIf(!(await hasEtcd()))('a backlog that has filled etcd drains after following the etcd runbook', async () => {
+test.skipIf(!(await hasEtcd()))('the etcd runbook drains a backlog that has exhausted etcd’s quota', async () => {
   const deployment = await Deployment.start(etcdProgram(), '--quota-backend-bytes', 1);
   // etcd checks its file size only at the next commit, so some batches exceed the quota.
   while (await deployment.addJobs()) expect(deployment.addedJobs.size).toBeLessThan(20_000);

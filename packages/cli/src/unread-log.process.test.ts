@@ -6,7 +6,7 @@ import { POLDER } from '@polder/test-support/polder-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, onTestFinished, test } from 'vitest';
 
-test('a member whose stdout is never read keeps serving, and SIGTERM ends it', async () => {
+test('a member keeps serving, and exits on SIGTERM, even if nobody reads its stdout', async () => {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   // Each log line contains the name, so a long name fills the pipe in a few lines.
   const name = 'm'.repeat(50_000);

@@ -29,12 +29,12 @@ function writeTrace(fields: object): string {
   return writeInput(JSON.stringify({ ...trace, script: [], frames: [], hashes: [], ...fields }));
 }
 
-test('replay escapes the rule that a trace names', async () => {
+test('replay escapes the invariant name stored in a trace', async () => {
   const output = await runForOutput('replay', writeTrace({ violation: { rule: CONTROL_SEQUENCES, sentence: '' } }));
   expect(output).toContain(`no longer violates "${ESCAPED}`);
 });
 
-test('an error escapes what it quotes from a file', async () => {
+test('error messages escape text quoted from a file', async () => {
   expect(await runForOutput('replay', writeTrace({ scenario: CONTROL_SEQUENCES }))).toContain(`scenario "${ESCAPED}"`);
 });
 
@@ -50,7 +50,7 @@ test('plan escapes the name of a file', async () => {
   expect(await runForOutput('plan', '--requests', '10', '--svg', svg)).toContain('plan\\u202e.svg');
 });
 
-test('the name of a member is escaped, and adds no row to a table', async () => {
+test('a member’s name is escaped, so it cannot inject a table row', async () => {
   const name = `a${CONTROL_SEQUENCES}\nb`;
   await using member = await startMember({ name, members: [{ name, id: 1, clientPort: 0 }] });
   await member.put('ready', '');
@@ -59,7 +59,7 @@ test('the name of a member is escaped, and adds no row to a table', async () => 
   }
 });
 
-test('keeps a message’s own colours, but escapes those in a name', () => {
+test('keeps the CLI’s own colour codes, but escapes colour codes inside a name', () => {
   const lines: string[] = [];
   const print = (text: string): void => void lines.push(text);
   const red = (text: string): string => `\u001b[31m${text}\u001b[39m`;

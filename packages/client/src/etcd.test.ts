@@ -41,7 +41,7 @@ it('serves stale reads from a member without a leader', async () => {
   await member.close();
 });
 
-it('watches from exactly the requested revision, which may be the compacted one', async () => {
+it('watches from exactly the requested revision, which may be the compaction revision', async () => {
   const server = await ScriptedServer.start();
   const client = new EtcdClient([server.address]);
   const changes = client.watch({ ...KEY, rangeEnd: new Uint8Array(0) }, { from: 9 })[Symbol.asyncIterator]();

@@ -44,7 +44,7 @@ test('a lease is renewed at intervals of a third of its TTL', async () => {
   expect(lease.lost.aborted).toBe(false);
 });
 
-test('an unanswered keep-alive is retried after a tenth of the TTL, and the lease is lost after nine tenths', async () => {
+test('retries an unanswered keep-alive every 0.1 × TTL, and loses the lease at 0.9 × TTL', async () => {
   const { lease, sent } = startLease(neverRespond);
   const { atMs, reason } = await waitForLoss(lease);
   expect(sent).toEqual([3_000, 3_900, 4_800, 5_700, 6_600, 7_500]);
@@ -99,7 +99,7 @@ test.each([
       }
     },
   ],
-])('after a process pause, the first read of `%s` shows the loss', async (_, isLost) => {
+])('after a process pause, `lost.%s` reports the lost lease immediately', async (_, isLost) => {
   for (const pause of ['jump', 'jumpWall'] as const) {
     const { lease, sent } = startLease(async () => TTL_MS);
     await clock.sleep(3_500);

@@ -24,7 +24,7 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-/** Runs the command. `onLine` gets each line of its progress. */
+/** Runs `polder chaos`, and calls `onLine` for each line of progress output. */
 async function runChaos(args: readonly string[], onLine: (line: string, interrupt: () => void) => void = () => {}) {
   const child = spawn(process.execPath, [COMMAND, 'chaos', ...args, '--out', directory], {
     env: { ...process.env, NO_COLOR: '1' },
@@ -42,7 +42,7 @@ async function runChaos(args: readonly string[], onLine: (line: string, interrup
   return { code, out, stderr: stderr.join('\n') };
 }
 
-test('the README’s script breaks a real cluster, which loses no data and is removed afterwards', async () => {
+test('the README’s fault script runs on a real cluster without data loss, then cleans up', async () => {
   const [, script = ''] = /```json\n(\{\n {2}"members".*?)```/s.exec(readFileSync(README, 'utf8')) ?? [];
   const path = join(directory, 'faults.json');
   writeFileSync(path, script);
@@ -111,7 +111,7 @@ test('Ctrl-C ends the run, stops its members and removes their data', async () =
   expect(existsSync(join(directory, 'seed-1', 'members'))).toBe(false);
 });
 
-/** Runs a fixture workload under faults, given as `[second, fault]` pairs. */
+/** Runs a fixture workload under faults. Each fault is a `[timeInSeconds, fault]` pair. */
 async function runWorkload(fixture: string, faults: readonly (readonly [number, object])[]) {
   const path = join(directory, 'own.json');
   const script = faults.map(([second, fault]) => ({ atUs: second * 1_000_000, do: 'fault', fault }));
@@ -127,7 +127,7 @@ test('the jobs workload passes when a worker and a lock holder pause for longer 
   expect(result.summary.join()).toMatch(/told of [1-9]\d* lost locks? and [1-9]\d* lost job/);
 });
 
-test('the jobs workload finds a worker that ignores job.held, a lost job, and a holder that ignores its lost lock', async () => {
+test('the jobs workload detects an ignored job.held, a lost job, and an ignored loss of a lock', async () => {
   vi.stubEnv('MISTAKES', 'yes');
   const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
   expect(code, output).toBe(1);
@@ -149,7 +149,7 @@ test('the jobs workload finds a job that stalls while workers are idle', async (
 });
 
 test("a workload's process is killed, paused and cut off, and its clock is shifted", async () => {
-  // A full heal waits for successful operations, so the process is running when the next fault arrives.
+  // The heal-all step waits until operations succeed, so the process is running again before the next fault.
   const healAll = { type: 'heal', all: true };
   const { code, output, result } = await runWorkload('probe', [
     [0, healAll],
@@ -192,7 +192,7 @@ test('the README’s workload runs under random faults for the requested duratio
   expect(out).toMatch(/found nothing wrong after [1-9]\d* faults.*counted to [1-9]/s);
 });
 
-test('an exception in a workload process is reported as a finding', async () => {
+test('an exception in a workload process is reported as a failure', async () => {
   vi.stubEnv('MISTAKES', 'yes');
   const { code, result } = await runWorkload('probe', [[1, { type: 'heal' }]]);
   expect(code).toBe(1);

@@ -66,7 +66,7 @@ test.each([
     'needs "links": the links to cut, each as [from, to]',
   ],
   [scriptJson([faultStep({ type: 'diskSlow', member: 1, times: 'very' })]), 'needs "times": an integer from 1'],
-])('rejects %s, and says what to do', (text, message) => {
+])('rejects %s with an actionable message', (text, message) => {
   expect(() => parseScript(text)).toThrow(message);
 });
 

@@ -54,7 +54,7 @@ test('heals everything after every ten faults, so that clients make progress', (
   expect(repairs).toBe(3);
 });
 
-test('damages one member between two full heals, and none if the cluster is too small to repair it', () => {
+test('damages one member’s data between full heals, unless the cluster is too small to recover', () => {
   const isDamage = ({ fault }: TimedFault) => fault.type === 'wipe' || fault.type === 'storeRot';
   const counts = [0];
   for (const step of generateFaults(7, 3, { faults: 100 }).faults) {

@@ -78,7 +78,7 @@ function runCommand(type: 'read' | 'write', ...urls: readonly string[]): Promise
   return callCluster(cluster, type, type === 'read' ? 'range' : 'put', key, { timeoutMs: TIMEOUT_MS });
 }
 
-test('a write with a timeout, a lost connection or an unrecognized error is unknown, not failed (R23)', async () => {
+test('a write’s outcome is unknown after a timeout, lost connection or unrecognized error (R23)', async () => {
   for (const status of AMBIGUOUS_ERRORS) {
     errorStatuses = [status, status, status];
     expect(await runOperation('write')).toBe('info');
@@ -88,7 +88,7 @@ test('a write with a timeout, a lost connection or an unrecognized error is unkn
   }
 });
 
-test('a write without a leader is retried, fails definitely, and says what the cluster needs', async () => {
+test('without a leader, a write is retried, then fails definitively with a hint about the quorum', async () => {
   alwaysFailWith(NO_LEADER);
   expect(await runOperation('write')).toBe('fail');
   expect(requestCount).toBeGreaterThan(1);
@@ -102,19 +102,19 @@ test('reports one member’s rejection rather than another member’s connection
   await expect(runCommand('write', url, unreachableUrl)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 
-test('a write to a full store says how to free space', async () => {
+test('the error for a write to a full store says how to free space', async () => {
   errorStatuses = [[8, 'etcdserver: mvcc: database space exceeded']];
   await expect(runCommand('write', url)).rejects.toThrow(
     /nothing was written. Delete keys \(polder del .*polder compact/,
   );
 });
 
-test('a read of a revision that does not exist yet says what to do', async () => {
+test('the error for a read at a future revision suggests an earlier revision', async () => {
   errorStatuses = [[11, 'etcdserver: mvcc: required revision is a future revision']];
   await expect(runCommand('read', url)).rejects.toThrow('not reached that revision yet. Choose an earlier one');
 });
 
-test('a write that was never sent, or that was rejected, has failed', async () => {
+test('a write counts as failed if it was never sent or was rejected', async () => {
   expect(await runOperation('write', unreachableUrl)).toBe('fail');
   errorStatuses = [INVALID_ARGUMENT, INVALID_ARGUMENT];
   expect(await runOperation('write')).toBe('fail');
@@ -124,7 +124,7 @@ test('a write that was never sent, or that was rejected, has failed', async () =
   });
 });
 
-test('once a request was sent, only reads are retried (R23)', async () => {
+test('only reads are retried once the request has been sent (R23)', async () => {
   const [unavailable] = AMBIGUOUS_ERRORS as [ErrorStatus];
   errorStatuses = [unavailable];
   expect(await runOperation('read')).toBe('ok');

@@ -4,7 +4,8 @@ import type { ChaosRecord } from './chaos-run.ts';
 import { checkRun, formatResultJson, formatResultText, toExitCode } from './result.ts';
 
 /**
- * Builds a sequential history with enough writes, reads and compare-and-sets. `lastRead` is the result of the last read.
+ * Builds a sequential history with enough writes, reads and compare-and-sets for a conclusive check. The final read
+ * returns `lastRead`.
  */
 function buildHistory(lastRead: string): HistoryEvent[] {
   const events: HistoryEvent[] = [];
@@ -50,7 +51,7 @@ test.each([
     2,
     'Inconclusive',
   ],
-] as const)('%s determines the exit code', (_, changes, code, message) => {
+] as const)('picks the exit code and message for %s', (_, changes, code, message) => {
   const result = checkRun(createRecord(changes));
   expect(formatResultText(result)).toContain(message);
   expect(toExitCode(result)).toBe(code);

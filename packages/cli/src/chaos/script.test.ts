@@ -8,7 +8,7 @@ const failingStep: Step<string> = {
 };
 const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault, afterMs, getFaults: () => [fault] });
 
-test('injects a step’s faults before awaiting its expectation, and continues after a failed step', async () => {
+test('injects a step’s faults before verifying the step, and continues after a failed step', async () => {
   const calls: string[] = [];
   const steps = [
     { description: 'cut', getFaults: async () => ['a', 'b'], verify: async () => `after ${calls.join()}` },

@@ -43,7 +43,7 @@ test('rejects the history if any read is altered', () => {
   }
 });
 
-test('rejects the history if any acknowledged write that was read is removed', () => {
+test('rejects the history after removing any acknowledged write that a read observed', () => {
   const writes = recordedHistory.filter(
     (event) => isAcknowledgedWrite(event) && recordedHistory.some(isReadOf(event.value)),
   );
@@ -52,14 +52,14 @@ test('rejects the history if any acknowledged write that was read is removed', (
     const historyWithoutWrite = recordedHistory.filter(
       (event) => !(event.f === 'write' && isSameOperation(event, write)),
     );
-    expect(historyWithoutWrite.length, 'its invocation and its acknowledgement').toBe(recordedHistory.length - 2);
+    expect(historyWithoutWrite.length, 'both events of the write are removed').toBe(recordedHistory.length - 2);
     const verdict = checkHistory(historyWithoutWrite, LOW_MINIMUMS);
     expect(verdict.passed, `write ${write.index} dropped`).toBe(false);
     expect(verdict.lines.join('\n')).toContain('NOT linearizable');
   }
 });
 
-test('the final read of a key finds that its last acknowledged write is lost', () => {
+test('detects a lost acknowledged write through the final read of its key', () => {
   const write = recordedHistory.findLast((event) => isAcknowledgedWrite(event) && event.key.includes('/once/'));
   if (write === undefined) throw new Error('the recorded history has no write-once key');
   const historyWithLoss = recordedHistory.map((event) =>

@@ -11,7 +11,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close());
 
-/** Returns the status and the actions that the request caused. */
+/** Sends a request. Returns its HTTP status and the actions that the server performed. */
 async function send(authorization: string | undefined, method = 'POST'): Promise<[number, string[]]> {
   const headers = authorization === undefined ? {} : { authorization };
   const response = await fetch(`${url}/members/m1/fail`, { method, headers });

@@ -9,7 +9,7 @@ import { CLUSTER_FILE_VERSION, writeClusterFile } from './cluster-file.ts';
 let directory: string;
 let clientPort: number;
 
-/** Writes the cluster file of a one-member cluster whose `polder up` has exited. */
+/** Writes the cluster file that `polder up` would leave behind for a stopped single-member cluster. */
 beforeEach(async () => {
   directory = temporaryDirectory();
   vi.stubEnv('XDG_STATE_HOME', directory);
@@ -75,7 +75,7 @@ test('"polder up" on a cluster whose port is taken does not suggest another --ba
   );
 });
 
-test('a rejected fault explains how to allow faults, and a missing key is reported on stderr', async () => {
+test('explains how to enable fault injection, and reports a missing key on stderr', async () => {
   const member = await startSingleMember();
   try {
     const slowArgs = ['slow', 'm1', '--delay-ms', '1'];

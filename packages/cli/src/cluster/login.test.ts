@@ -9,9 +9,9 @@ import { makeCertificates } from '../up/certificates.ts';
 
 let directory: string;
 let member: Member;
-/** Flags that present a certificate that belongs to no user. */
+/** CLI flags for a client certificate that maps to no user. */
 let anonymousFlags: string[];
-/** Flags that present the certificate of an administrator who has no password. */
+/** CLI flags for the client certificate of an administrator who has no password. */
 let adminFlags: string[];
 
 beforeAll(async () => {
@@ -43,7 +43,7 @@ afterAll(async () => {
   await member.close();
 });
 
-/** Runs `polder copy` from the member to an empty one, as `user`. */
+/** Runs `polder copy` as `user`, from `member` to a new, empty member. */
 async function copyAs(user: string): Promise<{ code: number; stderr: string }> {
   const target = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   const [, from = '', ...files] = anonymousFlags;
@@ -86,7 +86,7 @@ test('--endpoint names a single member, and the other flags still apply', async 
   expect(await run('write', 'register', 'value', '--endpoint', url, ...flags)).toMatchObject({ code: 0 });
 });
 
-test('--user is a name with its password, or a name with a colon whose password is in POLDER_PASSWORD', async () => {
+test('--user takes NAME:PASSWORD, or a name containing a colon if POLDER_PASSWORD is set', async () => {
   for (const [user, password] of [
     ['team:ann', undefined],
     ['team:ann', 'secret'],

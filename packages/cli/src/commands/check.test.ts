@@ -75,7 +75,7 @@ test('--json prints the complete verdict; --model and --format override the dete
   expect(progress).toContain('line 1 has the unknown f "write": the model queue knows enqueue, dequeue');
 });
 
-test('says how to check a part of a file that is too large', () => {
+test('suggests checking only part of a file if the file is too large', () => {
   const path = join(directory, 'large');
   writeFileSync(path, '');
   truncateSync(path, 600 * 2 ** 20);
@@ -134,7 +134,7 @@ test('checks transactions with their default model, or with --model', async () =
   const snapshotResult = await check(writeSkew, '--model', 'snapshot-isolation');
   expect(snapshotResult.code).toBe(0);
   expect(snapshotResult.out).toContain('also found, but snapshot-isolation allows it: G2-item');
-  // A write outside of the transactions may explain their reads.
+  // The result is undecided, because a non-transactional write could explain what the transactions read.
   expect((await check(`${writeSkew}\n${event(0, 'invoke', 'write', 1)}`)).code).toBe(2);
 });
 
@@ -147,7 +147,7 @@ test('initial values for transactions are given as a first transaction', async (
   expect((await check(`${read}\n${response}`, '--first-value', '100')).progress).toContain('Start the file with');
 });
 
-test('reports ignored lines, and is undecided if one may have been an operation', async () => {
+test('reports ignored lines, and is undecided if an ignored line looks like an operation', async () => {
   const { code, out } = await check(`${LOG.replace('VALUE', '1')}INFO jepsen.core - Everything looks good\n`);
   expect(code).toBe(0);
   expect(out).toContain('left out: lines without an operation (1, the first in line 5)');
@@ -160,7 +160,7 @@ test('reports ignored lines, and is undecided if one may have been an operation'
   expect(json.leftOut).toEqual([{ what: 'events of the nemesis', count: 1, firstLine: 1 }]);
 });
 
-test('is undecided if several models fit, with different results', async () => {
+test('is undecided if several models match the history but their verdicts differ', async () => {
   const empty = [event(0, 'invoke', 'read'), event(0, 'ok', 'read', [])].join('\n');
   const { code, out } = await check(empty);
   expect(code).toBe(2);
@@ -226,7 +226,7 @@ test('a kv history may start at any revision, and may contain kv transactions', 
   expect((await check(LOG, '--first-revision', '57')).progress).toContain('only for the model kv');
 });
 
-/** Returns operations that are all invoked first, and then complete in order. */
+/** Returns JSON lines for concurrent operations: first all invocations, then all completions in the same order. */
 function overlappingOperations(key: string, f: string, values: readonly unknown[], process?: string): string[] {
   return ['invoke', 'ok'].flatMap((type) =>
     values.map((value, index) => {
@@ -246,7 +246,7 @@ test('check refers to clients by name, in text and in JSON', async () => {
   expect(violation).toMatchObject({ operation: { process: 'bob' }, order: [{ process: 'ann' }] });
 });
 
-test('check reports a prefix as valid only if the search for every key covered it', async () => {
+test('check reports a prefix as valid only if the prefix was fully checked for every key', async () => {
   const slowToCheck = [
     ...overlappingOperations('a', 'enqueue', [0, 1, 2, 3, 4, 5]),
     ...[0, 1, 2, 3, 4, 5, 0].flatMap((value) => overlappingOperations('a', 'dequeue', [value])),

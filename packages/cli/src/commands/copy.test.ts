@@ -29,7 +29,7 @@ async function copy(...flags: string[]): Promise<{ exitCode: number; data: strin
   return { exitCode, data: data.join('\n'), progress: progress.join('\n') };
 }
 
-test('copies all keys, and replaces other data only with --replace', async () => {
+test('copies all keys, and overwrites differing data in the target only with --replace', async () => {
   const [source, target] = members as [Member, Member];
   const [from, to] = [source.clientUrl ?? '', target.clientUrl ?? ''];
   await source.put('a', '1');

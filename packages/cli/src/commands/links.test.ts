@@ -23,7 +23,7 @@ test('rejects unknown and repeated members, and members in two groups', () => {
   expect(() => planPartition([['a']], false)).toThrow('at least two groups');
 });
 
-test('the end of a prefix is the first key after all keys with the prefix', () => {
+test('prefixEnd returns the first key that sorts after all keys with the prefix', () => {
   expect([...prefixEnd(Uint8Array.of(1, 2))]).toEqual([1, 3]);
   expect([...prefixEnd(Uint8Array.of(1, 0xff))]).toEqual([2]);
   expect([...prefixEnd(Uint8Array.of(0xff))]).toEqual([0]);

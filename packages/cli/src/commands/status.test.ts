@@ -85,7 +85,7 @@ test('status --json has exactly the documented fields, even for stopped members'
   });
 });
 
-test('a member without a majority is partitioned: two of three are a majority, two of four are not', () => {
+test('a member that reaches no majority is partitioned (2 of 3 is a majority, 2 of 4 is not)', () => {
   const reachesOne = { ...leader, peersReachable: ['m2'] };
   expect(toStatusRow(memberEntry('m1', 1), reachesOne, voters(4)).state).toBe('partitioned');
   expect(toStatusRow(memberEntry('m1', 1), reachesOne, voters(3)).state).toBe('healthy');

@@ -53,7 +53,8 @@ test('no other module of the CLI decodes files', () => {
   const directReaders = files
     .filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
     .filter((name) => readFileSync(new URL(name, source), 'utf8').includes('readFileSync('));
-  // These read files of Polder itself or of /proc, serve files as they are, or generate code that reads files.
+  // These modules are exempt. They read Polder's own files or /proc, serve files unchanged, or only generate code that
+  // calls `readFileSync`.
   expect(directReaders.toSorted()).toEqual([
     'chaos/damage.ts',
     'chaos/member/unsynced-data.ts',

@@ -1,4 +1,7 @@
-/** The files that commands write: backups and progress survive a power loss, and secrets are private to the owner. */
+/**
+ * Tests the files written by commands. Backups and resume files must survive a power loss, and secrets must be readable
+ * only by their owner.
+ */
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { startMember } from '@polder/server';

@@ -11,7 +11,7 @@ beforeAll(async () => {
 
 afterAll(() => page.close());
 
-/** Uses `node:http`, because `fetch` does not send a Host header of the caller's choice. */
+/** Uses `node:http`, because `fetch` does not allow overriding the Host header. */
 async function request(path: string, headers: Record<string, string> = {}): Promise<IncomingMessage> {
   const [response] = (await once(get(page.url + path, { headers }), 'response')) as [IncomingMessage];
   return response.resume();
@@ -35,7 +35,7 @@ test.each(['', 'missing', 'open/unknown'])('the response for /%s has the securit
   expect(String(headers['content-security-policy']).split('; ')).toEqual(expect.arrayContaining(required));
 });
 
-test('serves a request target in absolute form, whose host overrides the Host header', async () => {
+test('accepts an absolute-form request target, and checks its host instead of the Host header', async () => {
   const fetchStatusCode = async (path: string): Promise<number | undefined> => {
     const [response] = (await once(get(page.url, { path }), 'response')) as [IncomingMessage];
     return response.resume().statusCode;

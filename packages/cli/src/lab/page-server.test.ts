@@ -36,7 +36,7 @@ test('says which port is taken', async () => {
   await expect(servePage(usedPort)).rejects.toThrow(`Port ${usedPort} cannot be used`);
 });
 
-test('reuses its address after a restart, and picks another while a lab is running', async () => {
+test('reuses its port after a restart, but picks a different port if another lab is running', async () => {
   const first = await servePage();
   const second = await servePage();
   first.close();

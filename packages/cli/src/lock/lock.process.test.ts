@@ -10,9 +10,12 @@ import { startPolder, TestProcess } from '../processes.test-support.ts';
 import { unusedAddress } from '../unused-address.test-support.ts';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
-/** With this TTL, a key that disappears during a test was released rather than expired. */
+/** A TTL that outlasts any test. If a key disappears, it must have been released. */
 const LONG_TTL = ['--ttl', '3600'];
-/** The shell waits for a child that keeps stdout open, so `closed` shows whether the child has ended. */
+/**
+ * A shell command that spawns a child. The child keeps stdout open, so `run.closed` resolves only after the child has
+ * exited too.
+ */
 const WITH_CHILD = ['--', 'sh', '-c', '(echo started; exec sleep 600); true'];
 const IGNORES_SIGNALS = ['--', 'sh', '-c', 'trap "" TERM INT; (echo started; exec sleep 600); true'];
 
@@ -116,8 +119,8 @@ describe('lock with a command', () => {
   test('the command does not survive SIGKILL of polder', async () => {
     const run = polder('lock', 'killed', ...IGNORES_SIGNALS);
     await run.waitForOutput('started');
-    // The command may print before polder has started its watchdog. polder handles signals only after starting it, so a
-    // successful suspend proves that the watchdog exists.
+    // The command may print before polder has started its watchdog. polder installs its signal handlers only after the
+    // watchdog starts, so a successful suspend proves that the watchdog is running.
     run.child.kill('SIGTSTP');
     await expect.poll(() => readProcessState(run.child.pid)).toBe('T');
     expect(await run.stop('SIGKILL')).toBeNull();
@@ -160,7 +163,7 @@ describe.each([
 ])('%s', (command, extraArgs) => {
   const value = extraArgs.join('');
 
-  test('waits until the client releases, prints its key, and releases on a signal', async () => {
+  test('waits for the current holder, prints its key, and releases the key on a signal', async () => {
     const name = `${command}-hold`;
     const lock = await store.lock(name);
     const run = polder(command, name, ...extraArgs, ...LONG_TTL, '--json');
@@ -195,7 +198,7 @@ describe.each([
     expect(run.stderr).toContain('error: Lost the');
   });
 
-  test('releases when stdout is closed', async () => {
+  test('releases its key when stdout is closed', async () => {
     const run = polder(command, `${command}-pipe`, ...extraArgs, ...LONG_TTL);
     run.child.stdout.destroy();
     expect(await run.closed).toBe(0);

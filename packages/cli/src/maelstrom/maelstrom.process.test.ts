@@ -1,4 +1,7 @@
-/** Runs the command with real node processes: the examples pass, and the bugs of broken nodes are found. */
+/**
+ * Runs `polder maelstrom` with real node processes. The example nodes must pass, and the deliberately broken nodes must
+ * fail.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -48,7 +51,8 @@ async function run(workload: string, file: string, flags: string): Promise<Run> 
 }
 
 /**
- * Repeats a run, doubling its time limit, until the expected event occurs. On a busy machine a short run may miss it.
+ * Repeats a run until `isDone` accepts it, doubling the time limit each time. On a busy machine, a short run may miss
+ * the expected event.
  */
 async function runUntil(isDone: (run: Run) => boolean, workload: string, file: string, flags: string): Promise<Run> {
   let lastRun = await run(workload, file, flags);
@@ -59,7 +63,7 @@ async function runUntil(isDone: (run: Run) => boolean, workload: string, file: s
   return lastRun;
 }
 
-/** Repeats a run like `runUntil`. Every run must be valid, or have no successful operations. */
+/** Expects a valid run, retrying as `runUntil` does. An undecided run is retried, but an invalid run fails the test. */
 async function expectValid(
   workload: string,
   file: string,
@@ -177,7 +181,7 @@ describe.concurrent('detects the bugs of broken nodes', () => {
   });
 });
 
-describe.concurrent('the report of a protocol violation names the node and what was expected', () => {
+describe.concurrent('a protocol violation is reported with the node’s name and the expected behaviour', () => {
   test.each([
     ['prints-to-stdout', 'n1 wrote line 2, which is not JSON; expected one message'],
     ['writes-latin1', 'n1 wrote line 2, which is not UTF-8'],

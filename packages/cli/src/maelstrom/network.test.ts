@@ -62,7 +62,7 @@ test('messages between nodes that arrive during a partition are dropped and coun
   });
 });
 
-test("a client's request that a node forwards has latency, and does not cross a partition", () => {
+test('a client request forwarded by a node has latency, and cannot cross a partition', () => {
   const { network, journal, deliveries, deliverDelayed } = createNetwork(100);
   network.send(message('c1', 'n1'), 'n2');
   expect(deliveries).toEqual([]);
@@ -117,7 +117,7 @@ describe('topologies', () => {
 });
 
 describe('partitions', () => {
-  test('in a majorities ring, every node reaches a majority, but not all nodes', () => {
+  test('in a majorities-ring partition, every node reaches a majority, but none reaches all nodes', () => {
     for (let count = 4; count <= 9; count++) {
       const partition = ringPartition(ids(count));
       for (const id of ids(count)) {

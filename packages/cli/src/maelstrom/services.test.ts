@@ -46,7 +46,10 @@ interface Exchange {
   readonly reply: Body;
 }
 
-/** Tries all interleavings, to find one that keeps each client's order and explains every response. */
+/**
+ * Checks sequential consistency by brute force: some interleaving must preserve each client's order and reproduce every
+ * response.
+ */
 function isSequential(exchanges: readonly Exchange[]): boolean {
   const clients = [0, 1, 2].map((client) => exchanges.filter((exchange) => exchange.client === client));
   const search = (positions: readonly number[], prefix: readonly Exchange[]): boolean => {
@@ -133,7 +136,7 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
   });
 });
 
-test('lww-kv may lose acknowledged writes, and converges', () => {
+test('lww-kv may lose acknowledged writes, but eventually converges', () => {
   const service = createLwwKv(5);
   const sawOwnWrite = Array.from({ length: 200 }, (_, value) => {
     service.handle('n1', write('x', value));

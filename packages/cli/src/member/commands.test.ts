@@ -23,7 +23,7 @@ test('the suggested start command quotes the member’s name, which prevents she
   expect(stderr).toContain(`--members '${name}=2@127.0.0.1:${unusedPort}/127.0.0.1:CLIENT_PORT'`);
 });
 
-test('a removal retries while an earlier change is in progress, until its own time limit', async () => {
+test('a removal is retried while an earlier change is in progress, up to --timeout-ms', async () => {
   onTestFinished(closeMembers);
   const { leader, followers } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING });
   const changeSpy = vi.spyOn(PolderMember.prototype, 'changeMembership');

@@ -56,7 +56,7 @@ test('rejects changes with --read-only', async () => {
   await exitCode;
 });
 
-test('prints the counts of all queues, or of the named ones, with --metrics', async () => {
+test('--metrics prints the job counts of all queues, or only of the named queues', async () => {
   const allQueues = startQueuesCommand('--prefix', 'shop/', '--metrics');
   expect([await allQueues.firstOutput, await allQueues.exitCode]).toEqual([
     expect.stringContaining('waiting_jobs{queue="mail"} 1'),

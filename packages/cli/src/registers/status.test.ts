@@ -18,7 +18,7 @@ function createStatus(vector: Record<string, number>): RegistersStatus {
   return { state: 'ready', ...counts, peers, vector, stalenessMs: null, counters: {} };
 }
 
-test('counts how many writes each member is behind the others', () => {
+test('counts how many writes each member is missing', () => {
   const rows = withLag([
     { name: 'm1', status: createStatus({ '1#7': 5, '2#8': 1 }) },
     { name: 'm2', status: createStatus({ '2#8': 4 }) },

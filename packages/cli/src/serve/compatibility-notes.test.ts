@@ -1,4 +1,4 @@
-/** Checks that the notes from which docs/ETCD.md is generated cover every flag of `polder serve`. */
+/** Checks that test/etcd/notes.ts covers every flag of `polder serve`. docs/ETCD.md is generated from those notes. */
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { FLAGS, listNames } from '../../../../test/etcd/notes.ts';

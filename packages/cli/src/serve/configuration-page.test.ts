@@ -1,6 +1,7 @@
 /**
- * Generates docs/CONFIGURATION.md from the flags and fields of `polder serve` (run `npm run commands`). Defaults that
- * are private to the server or core package are checked in that package's `documented-defaults.test.ts`.
+ * Generates docs/CONFIGURATION.md from the flags and fields of `polder serve` (run `npm run commands`). Some defaults
+ * are private to the server or core package. Each of those packages checks its own defaults in
+ * `documented-defaults.test.ts`.
  */
 import type { RaftTiming } from '@polder/core';
 import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '@polder/core/kv';
@@ -17,7 +18,7 @@ const MIB = 1024 * 1024;
 
 /** What the page says about a setting, in addition to its help text. */
 interface Note {
-  /** The text for the column that says whether all members need the same value. Default: "no". */
+  /** Whether all members need the same value, as shown in the table. Default: "no". */
   readonly sameOnAllMembers?: string;
   /** Overrides the default value that the help text states. */
   readonly default?: string;
@@ -49,7 +50,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     timing: {
       sameOnAllMembers: 'should',
       default: '[see below](#timing)',
-      meaning: 'Timeouts of elections and requests',
+      meaning: 'Election and request timeouts',
     },
     leaseReads: {
       sameOnAllMembers: 'must',
@@ -65,7 +66,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     autoCompactionRetention: { sameOnAllMembers: 'should' },
     autoCompactionMode: {
       sameOnAllMembers: 'should',
-      meaning: '`periodic`: the retention is a duration. `revision`: it is a number',
+      meaning: '`periodic`: the retention is a duration. `revision`: it is a number of revisions',
     },
   },
   Addresses: {
@@ -77,7 +78,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
       meaning: 'Where to listen for members, such as `http://0.0.0.0:2380`',
       default: 'from `--members`',
     },
-    listenMetricsUrls: { meaning: 'More addresses for health and metrics, always without TLS' },
+    listenMetricsUrls: { meaning: 'Additional addresses for health and metrics, always without TLS' },
     cors: { meaning: 'Origins of [web pages](SECURITY.md#web-pages) that may use the store; `*` allows all' },
     hostWhitelist: {
       meaning:
@@ -125,11 +126,11 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
 const TIMING: Readonly<Record<keyof RaftTiming, readonly [meaning: string, byDefault: string]>> = {
   heartbeatUs: ['Interval between the leader’s heartbeats. etcd: `--heartbeat-interval`', '100,000'],
   electionTimeoutUs: [
-    'Shortest time without a leader after which a member starts an election. etcd: `--election-timeout`',
+    'Minimum time without a leader before a member starts an election. etcd: `--election-timeout`',
     '1,000,000',
   ],
   electionSpreadUs: ['Maximum jitter added to the election timeout, to avoid split votes', '`electionTimeoutUs`'],
-  proposalTimeoutUs: ['Time after which a request without an answer fails', '5,000,000'],
+  proposalTimeoutUs: ['Time after which an unanswered request fails', '5,000,000'],
 };
 
 const { options } = addMemberFlags(new Command());
@@ -139,7 +140,7 @@ const DEFAULT_SUFFIX = / \(default: (.*)\)$/;
 const documentedDefault = (option?: Option): string | undefined => DEFAULT_SUFFIX.exec(option?.description ?? '')?.[1];
 const fields = Object.values(SECTIONS).flatMap((section) => Object.keys(section));
 
-/** Returns etcd's equivalent flags, from the notes of docs/ETCD.md. */
+/** Returns etcd's equivalent flags, according to test/etcd/notes.ts. */
 function etcdEquivalent(field: string, flag = field): string {
   const differingFlags = FLAGS.filter(
     ([, verdict, note]) => verdict === 'different' && note?.match(`^Use \\[?\`${flag}\``),
@@ -185,7 +186,7 @@ test('members accept exactly the environment variables that the page lists', () 
   expect(findUnknownVariables(undocumentedVariables)).toEqual(Object.keys(undocumentedVariables));
 });
 
-test('the defaults in the help texts match the members’ defaults', () => {
+test('the defaults stated in the CLI help match the actual defaults', () => {
   const { cluster, logLevel } = resolveServeConfig({ name: 'a', data: 'a', members: 'a=1@a:1/a:2' }, {});
   const actualDefaults = {
     cluster,

@@ -69,7 +69,7 @@ test('warns about unknown variables, unless Kubernetes has set them', () => {
   expect(warnings.join()).not.toContain('secret');
 });
 
-test('origins are a comma-separated string, as on the command line, or an array', () => {
+test('CORS origins may be an array or, as on the command line, a comma-separated string', () => {
   const cors = ['https://a.example', 'http://b.example:8080'];
   expect(resolveWithFile({ ...VALID_CONFIG, cors }).cors).toEqual(cors);
   expect(resolveWithFile(VALID_CONFIG, { cors: cors.join(',') }).cors).toEqual(cors);

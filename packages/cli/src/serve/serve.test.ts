@@ -43,7 +43,7 @@ test('SIGTERM cleanly aborts a startup that is waiting for admission', async () 
   const logTo = {
     write: (line: string): void => {
       lines.push(line);
-      // Calls only the listener of `serve`, because the test runner has its own.
+      // Call the SIGTERM listener of `serve` directly, so that the test runner's own listener is not triggered.
       const [listener] = process.listeners('SIGTERM').filter((each) => !existingListeners.includes(each));
       if (line.includes('AwaitsAdmission')) listener?.('SIGTERM');
     },

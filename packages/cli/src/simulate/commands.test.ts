@@ -74,6 +74,6 @@ test('rejects an export that is not a scenario, and lists the module’s scenari
   );
 });
 
-test('the scenario "raft" is Raft’s general random-fault scenario', async () => {
+test('the built-in scenario "raft" is the default random-fault scenario, generalRaft()', async () => {
   expect((await loadScenario({ type: 'builtIn', name: 'raft' })).name).toBe(generalRaft().name);
 });

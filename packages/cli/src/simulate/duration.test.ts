@@ -16,7 +16,7 @@ test('parses durations with units, and formatting round-trips', () => {
   }
 });
 
-test('rejects durations without a unit, and negative, zero and very long ones', () => {
+test('rejects a duration that has no unit, is not positive, or is too long', () => {
   for (const text of ['10', '', '-1s', '0s', '31d', '9000h', '1e3s', ' 1s', 'm']) {
     expect(() => parseDurationFlag(text), text).toThrow('such as 30s, 10m or 2h');
   }

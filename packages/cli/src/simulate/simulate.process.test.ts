@@ -16,7 +16,9 @@ let directory: string;
 
 const quotedModuleUrl = (name: string) => JSON.stringify(pathToFileURL(createRequire(import.meta.url).resolve(name)));
 
-/** The header of a user's module. Its absolute imports work in any directory. */
+/**
+ * The preamble of the scenario files that these tests write. It imports by absolute URL, so it works in any directory.
+ */
 const MODULE_HEADER = `
   import { RAFT_RULES } from ${quotedModuleUrl('@polder/core')};
   import { generalRaft, raftSteady, Scenario } from ${quotedModuleUrl('@polder/core/simulation')};
@@ -24,8 +26,8 @@ const MODULE_HEADER = `
 `;
 
 /**
- * The fault phase of `quickScenario`, a shortened version of Raft's general random-fault scenario. The user module
- * below defines the same scenario.
+ * Length of the fault phase in `quickScenario`, a shortened version of Raft's default random-fault scenario. The file
+ * `own.mjs` below exports the same scenario as `quick`.
  */
 const QUICK_FAULT_PHASE_US = 400_000;
 const { spec } = generalRaft();
@@ -114,7 +116,7 @@ test('a hunt on two threads gives the same results as running its seeds in this 
   expect(code).toBe(0);
 });
 
-test('the parts of a campaign together have the same results as the whole', async () => {
+test('merging the parts of a campaign gives the same results as running it whole', async () => {
   for (const part of ['1/3', '2/3', '3/3']) {
     const { code } = await polder('hunt', '--seeds', '3', '--from', '11', '--part', part, '--out', 'parts');
     expect(code).toBe(0);
@@ -245,7 +247,7 @@ test('asynchronous code that awaits forever without advancing time also ends the
   expect(progress).toMatch(/Seed \d+ hangs: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned/);
 });
 
-test('a hunt of 100 seeds exits with 1 if an expected event never occurred (D5)', async () => {
+test('a hunt of 100 seeds exits with 1 if a coverage point was never reached (D5)', async () => {
   const args = ['--scenario', 'own.mjs', '--export', 'blind', '--seeds', '100', '--json'];
   const { code, out } = await polder('hunt', ...args);
   expect(code).toBe(1);

@@ -1,4 +1,4 @@
-/** Replays traces of bugs that were fixed, so that they stay fixed; see test/traces/README.md. */
+/** Regression tests that replay the traces of fixed bugs. See test/traces/README.md. */
 import { parseTrace } from '@polder/core/simulation';
 import { listRepositoryPaths, readRepoFile } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';

@@ -4,7 +4,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { restoreSnapshot } from './restore.ts';
 
-test('a new disk counts as an empty directory, although ext4 has created lost+found there', async () => {
+test('treats a directory as empty if it contains only ext4’s lost+found', async () => {
   const directory = temporaryDirectory();
   const silentTerminal = { data() {}, bytes() {}, progress() {}, style: (_: unknown, text: string) => text };
   const data = join(directory, 'disk');
@@ -13,7 +13,7 @@ test('a new disk counts as an empty directory, although ext4 has created lost+fo
   writeFileSync(file, 'no backup');
   const restore = () =>
     restoreSnapshot(file, { data, name: 'm1', cluster: 'new', consensus: 'raft', bumpRevision: 0 }, silentTerminal);
-  // The file is read only after the directory was accepted.
+  // This error shows that the directory was accepted, because the backup file is read only after that check.
   await expect(restore()).rejects.toThrow('This is not a Polder backup.');
   writeFileSync(join(data, 'other'), '');
   await expect(restore()).rejects.toThrow(`${data} is not empty (other).`);

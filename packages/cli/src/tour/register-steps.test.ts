@@ -23,7 +23,7 @@ const createSide = (index: number, size: number): PartitionSide => ({
   size,
 });
 
-test('shows each level on both sides of a partition, and convergence after it heals', async () => {
+test('shows each consistency level on both sides of a partition, then convergence after healing', async () => {
   const registerSteps = new RegisterSteps('tour/register');
   await registerSteps.writeInitialValue(urls[0] ?? '');
   network.cut('m1');

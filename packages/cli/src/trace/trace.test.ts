@@ -34,7 +34,10 @@ async function run(...args: string[]): Promise<{ code: number; out: string; prog
   return { code, out: captured.out, progress: captured.progress };
 }
 
-/** `orders` sends a request to `stock` and `payments`. Both change the same order concurrently, and `stock` replies. */
+/**
+ * Builds a small trace. `orders` sends a request to `stock` and `payments`. These two update the same order
+ * concurrently, and then `stock` replies.
+ */
 function buildShopEvents(): LoggedEvent[] {
   const events: LoggedEvent[] = [];
   const [orders, stock, payments] = ['orders', 'stock', 'payments'].map(
@@ -117,7 +120,7 @@ test('the commands `past`, `future` and `concurrent` list events with their line
   });
 });
 
-test('chain prints the shortest chain, or exits with 1 and explains why there is none', async () => {
+test('chain prints the shortest causal chain, or exits with 1 and explains why there is none', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   const { code, out } = await run('chain', path, 'orders:1', 'stock:2');
   expect(code).toBe(0);
@@ -128,7 +131,7 @@ test('chain prints the shortest chain, or exits with 1 and explains why there is
   expect((await run('chain', path, 'orders:2', 'orders:1')).progress).toContain('it happened after orders:1');
 });
 
-test('diagram prints text to a pipe or with --text, and writes SVG from a terminal or with --output', async () => {
+test('diagram prints text when piped or with --text, and writes SVG on a TTY or with --output', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   const captured = captureOutput();
   traceDiagram(path, { limit: 10 }, captured.terminal, false);
@@ -173,7 +176,7 @@ test('wrong usage exits with 2 and explains what to do', async () => {
   }
 });
 
-test('joins the event logs of a directory, without events whose causes are missing', async () => {
+test('merges the event logs in a directory, omitting events whose causes are missing', async () => {
   const files = new Map<string, LoggedEvent[]>([
     ['m1', []],
     ['m2', []],
@@ -192,8 +195,8 @@ test('joins the event logs of a directory, without events whose causes are missi
   write();
   expect(await run('summary', directory)).toMatchObject({ code: 0, out: expect.stringContaining('6 events of 2') });
 
-  // Simulates m1's log being read before the second message was sent. That message's receipt and all later events are
-  // removed.
+  // Simulate reading m1's log before m1 sent its second message. The summary must drop the receive event of that
+  // message, and all later events.
   files.get('m1')?.splice(1);
   write();
   const { code, out } = await run('summary', directory);
@@ -212,7 +215,7 @@ test('joins the event logs of a directory, without events whose causes are missi
   });
 });
 
-test('reads GoVector’s per-process logs from their directory, and gives advice if only one is passed', async () => {
+test('reads a directory of GoVector’s per-process logs, and prints a hint if given only one log', async () => {
   const a = writeLog('a {"a":1}\nInitialization Complete\na {"a":2}\nasks\na {"a":3, "b":2}\nhears\n', 'a-Log.txt');
   writeLog('b {"b":1}\nInitialization Complete\nb {"a":2, "b":2}\nanswers', 'b-Log.txt');
   expect(await run('summary', directory)).toMatchObject({ code: 0, out: expect.stringContaining('5 events of 2') });

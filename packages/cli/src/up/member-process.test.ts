@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { resolveServeConfig } from '../serve/serve-config.ts';
 import { memberEnvironment } from './member-process.ts';
 
-test('members ignore the POLDER_ variables of "polder up", and read only their files', () => {
+test('members use only their config files, and inherit no POLDER_ variables from "polder up"', () => {
   const environment = {
     PATH: '/bin',
     POLDER_DATA: '/cluster',

@@ -1,4 +1,4 @@
-/** A minimal test with real processes, so that every test run includes one. `npm run test:long` has more. */
+/** Smoke tests with real processes, fast enough for `npm test`. `npm run test:long` has more thorough tests. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -26,7 +26,7 @@ async function polder(...args: string[]): Promise<string> {
   return out.join('\n');
 }
 
-test('polder up starts a cluster that keeps a write when a member is killed, and ends with SIGTERM', async () => {
+test('polder up starts a cluster that survives a killed member, and exits cleanly on SIGTERM', async () => {
   const directory = temporaryDirectory();
   const data = join(directory, 'data');
   const cluster = spawn(
@@ -52,7 +52,7 @@ test('polder up starts a cluster that keeps a write when a member is killed, and
     expect(await polder('get', 'key', ...dataFlags)).toContain('value');
     const { members } = JSON.parse(await polder('status', '--json', ...dataFlags)) as { members: { state: string }[] };
     expect(members.map(({ state }) => state)).toContain('failed');
-    // With m1 down, a partition that was applied only in part would separate m2 from m3, and no write could succeed.
+    // The failed partition must change no link. With m1 down, separating m2 from m3 would block the next write.
     await expect(polder('partition', 'm1,m2', 'm3', ...dataFlags)).rejects.toThrow('no link was changed');
     await polder('put', 'key', 'next', ...dataFlags);
     await polder('recover', 'm1', ...dataFlags);
@@ -83,7 +83,7 @@ test('polder up --auto-replace restores members that are wiped, whether running 
   await secondRun.waitForOutput('m1');
   await expect.poll(listVoterIds).toEqual([1, 3, 4]);
   await rm(join(data, 'm1'), { recursive: true, maxRetries: 3 });
-  // If the register store has not applied the first replacement yet, the leader waits a minute for it.
+  // This can be slow: the leader waits up to a minute for the register store to apply the first replacement.
   await expect.poll(listVoterIds, { timeout: 150_000 }).toEqual([3, 4, 5]);
   expect(await polder('get', 'key', '--data', data)).toContain('value');
   await secondRun.stop('SIGTERM');

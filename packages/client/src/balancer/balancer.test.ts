@@ -66,7 +66,7 @@ describe('fetch', () => {
     expect(requests).toEqual(new Array(4).fill('POST /a?b=1'));
   });
 
-  test('copies its arguments when it is called, even if the second one is a Request', async () => {
+  test('copies its arguments at call time, even if the second argument is a Request', async () => {
     const { address, requests } = await startBackend((request, response, body) =>
       response.end(`${request.headers['x-mine']} ${body}`),
     );
@@ -169,7 +169,7 @@ describe('fetch', () => {
     expect(api.status()).toMatchObject([{ calls: 0, isEjected: false }]);
   });
 
-  test('abandons a backend that sends no headers in time, but lets a body take longer', async () => {
+  test('times out while waiting for headers, but not while reading the body', async () => {
     const platform = new VirtualPlatform();
     const send: typeof fetch = async (input, init) => {
       const signal = init?.signal as AbortSignal;

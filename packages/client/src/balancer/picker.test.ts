@@ -21,7 +21,7 @@ interface Behaviour {
   readonly fails?: boolean;
 }
 
-/** Makes a call every `everyMs`, and returns how many each backend got. */
+/** Makes one call every `everyMs` milliseconds, and returns the number of calls per backend. */
 function simulateCalls(
   { platform, picker }: ReturnType<typeof setUp>,
   calls: number,
@@ -39,7 +39,7 @@ function simulateCalls(
   return counts;
 }
 
-/** Makes `times` calls to one backend fail. */
+/** Records `times` failed calls for the backend at `address`. */
 function failCalls(picker: Picker, address: string, times = 5): void {
   for (let time = 0; time < times; time++) picker.pick((each) => each === address)?.end('failed');
 }
@@ -58,7 +58,7 @@ test('sequential calls also reach every backend', () => {
   expect(counts.size).toBe(2);
 });
 
-test('a slow and a failing backend among a hundred get almost no calls', () => {
+test('among 100 backends, a slow backend and a failing backend get almost no calls', () => {
   const behaviours = new Map([
     ['b3', { tookMs: 500 }],
     ['b7', { tookMs: 0.1, fails: true }],
@@ -93,7 +93,7 @@ test('slow start gives a new backend a tenth of its share at first, and its full
   expect(laterCounts.get('b10') ?? 0).toBeGreaterThan(600);
 });
 
-test('five consecutive failures eject a backend, and a single one ejects it again after reinstatement', () => {
+test('ejects a backend after five consecutive failures, or after one failure once reinstated', () => {
   const { platform, picker } = setUp(9);
   for (const address of addresses(9)) picker.pick((each) => each === address)?.end('succeeded');
   failCalls(picker, 'b1', 4);

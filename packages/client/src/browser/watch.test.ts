@@ -1,4 +1,4 @@
-/** Watches over JSON meet the same contract as those over gRPC. Needs etcd (Debian: etcd-server). */
+/** Runs the watch contract tests over the JSON gateway instead of gRPC. Requires etcd (Debian: etcd-server). */
 
 import { watchContract } from '@polder/test-support/contracts/watch-contract';
 import { startEtcd, startPolder } from '@polder/test-support/proxied-server';

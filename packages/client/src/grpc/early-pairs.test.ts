@@ -36,7 +36,7 @@ const PAIRS = Array.from({ length: 100 }, (_, index) => ({
   lease: 0n,
 }));
 
-/** Feeds a framed message to a reader in chunks that end at these offsets, and returns the reassembled message. */
+/** Splits a framed message at `offsets`, feeds the chunks to a reader, and returns the reassembled message. */
 function reassemble(message: Uint8Array, offsets: readonly number[], isRangeResponse = true): Uint8Array | null {
   const reader = new ResponseReader(isRangeResponse);
   const framed = frameMessage(message);
@@ -56,7 +56,7 @@ function tryDecode(decode: () => RangeResponse): unknown {
   }
 }
 
-it('a response that arrives in chunks equals the message that was sent, and has the same pairs', () => {
+it('reassembles a chunked response into the original message and key-value pairs', () => {
   fc.assert(
     fc.property(responses, chunkOffsets, (response, offsets) => {
       const message = RangeResponse.encode(response).finish();
@@ -85,7 +85,7 @@ it('a pair with a corrupt length decodes the same whether or not the response is
   }
 });
 
-it('decodes the pairs before the last chunk has arrived', () => {
+it('decodes key-value pairs incrementally, before the last chunk has arrived', () => {
   const message = RangeResponse.encode({ header: undefined, kvs: PAIRS, more: false, count: 100n }).finish();
   const decodedIncrementally = reassemble(message, [message.length - 200]) as Uint8Array;
   const decodedAtEnd = reassemble(message, [message.length - 200], false) as Uint8Array;

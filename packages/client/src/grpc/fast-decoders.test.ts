@@ -56,7 +56,7 @@ describe.each([
   createCase('Txn', TxnResponse, decodeTxnResponse, { header, succeeded: true, responses }),
   createCase('Watch', WatchResponse, decodeWatchResponse, watchResponse),
 ])('the fast decoder of $name', ({ message, response, decode, decodeGenerated }) => {
-  it('decodes typical pairs without the generated decoder', () => {
+  it('decodes typical key-value pairs without falling back to the generated decoder', () => {
     const generated = vi.spyOn(KeyValue, 'decode');
     expect(decode(message)).toEqual(response);
     expect(generated).not.toHaveBeenCalled();

@@ -46,7 +46,7 @@ test.each([
   ['announces 4 GiB', Uint8Array.of(0, 255, 255, 255, 255)],
   ['is cut short', Uint8Array.of(0, 0, 0, 0, 2, 7)],
   ['is missing', NO_BYTES],
-])('a response that %s fails with INTERNAL, so that the call does not look rejected', async (_, body) => {
+])('a response that %s fails with INTERNAL, not as a definite rejection', async (_, body) => {
   respondWith(body, { 'grpc-status': '0' });
   await expect(client.call('/a/b', NO_BYTES, CALL_OPTIONS)).rejects.toMatchObject({
     code: GrpcCode.internal,
@@ -59,7 +59,7 @@ test('a response whose trailers have no status is not a success', async () => {
   await expect(client.call('/a/b', NO_BYTES, CALL_OPTIONS)).rejects.toMatchObject({ code: GrpcCode.unknown });
 });
 
-test('malformed details and escapes do not hide the status', async () => {
+test('reports the status even if its details or percent-encoding are malformed', async () => {
   respondWith(NO_BYTES, { 'grpc-status': '5', 'grpc-message': '100%', 'grpc-status-details-bin': '/////w' });
   await expect(client.call('/a/b', NO_BYTES, CALL_OPTIONS)).rejects.toMatchObject({
     code: 5,
@@ -74,7 +74,7 @@ test('a stream reports a status that arrives in the headers', async () => {
   await expect(client.stream('/a/b', NO_BYTES).next()).rejects.toMatchObject({ code: 7, message: 'not yours' });
 });
 
-test('calls that are aborted beforehand are never sent', async () => {
+test('a call whose signal is already aborted is never sent', async () => {
   const signal = AbortSignal.abort();
   await expect(client.call('/a/b', NO_BYTES, { ...CALL_OPTIONS, signal })).rejects.toMatchObject({ neverSent: true });
   expect(await client.stream('/a/b', NO_BYTES, { signal }).next()).toMatchObject({ done: true });

@@ -61,7 +61,7 @@ test('a connection stays open while the peer responds, and is pinged only while 
   expect(client.destroyed).toBe(false);
   releaseSecond();
   const pingsBefore = pingCount;
-  // Waits for five ping intervals, in which the first KeepAlive must send no ping.
+  // Use a second, five times slower KeepAlive as a timer. The first KeepAlive must send no ping in the meantime.
   const other = new KeepAlive(client, { everyMs: 5 * TIMING.everyMs, withinMs: 10 });
   other.hold();
   await waitForPings(pingsBefore + 1);

@@ -10,7 +10,7 @@ const RESPONSE_BYTES = 8 * 1024 * 1024;
 /** The client reads 128 KiB at a time, and may do so twice in one event-loop iteration. */
 const MAX_BYTES_PER_TICK = 300 * 1024;
 
-test('a large response is read in parts, between which the event loop runs other tasks', async () => {
+test('reads a large response in chunks, yielding to the event loop between them', async () => {
   const server = createServer();
   server.on('stream', (stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true });

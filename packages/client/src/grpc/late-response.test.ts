@@ -12,7 +12,7 @@ test('a response that arrived in time does not time out, even if the event loop 
   server.on('stream', (stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
-    // The whole response is sent, but the client has not read it yet.
+    // Fire the timeout when the server has sent the whole response but the client has not yet read it.
     stream.on('close', () => vi.advanceTimersByTime(TIMEOUT_MS));
     stream.end(frameMessage(Buffer.from('done')));
   });

@@ -17,7 +17,7 @@ const pair: fc.Arbitrary<KeyValue> = fc.record({
   lease: fc.oneof(fc.constant(0n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)),
 });
 
-it('a response contains the pairs that were encoded', () => {
+it('key-value pairs round-trip through a range response', () => {
   fc.assert(
     fc.property(fc.array(pair), (kvs) => {
       const response: RangeResponse = { header: undefined, kvs, more: true, count: 9n };
@@ -26,7 +26,7 @@ it('a response contains the pairs that were encoded', () => {
   );
 });
 
-it('decodes well-formed pairs, and consumes no bytes of truncated or unusual ones', () => {
+it('decodePair decodes a well-formed pair, and consumes nothing if it is truncated or unusual', () => {
   const expected: KeyValue = {
     key: Uint8Array.of(7),
     createRevision: 2n ** 40n,

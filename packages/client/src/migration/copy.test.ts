@@ -115,7 +115,7 @@ test('an interrupted copy resumes where it stopped', async () => {
   expect(await contents(target)).toEqual(await contents(source));
 });
 
-test('follows writes, deletions and leases until the cutover, despite compactions and lost responses', async () => {
+test('mirrors all changes until the cutover, despite compactions and lost responses', async () => {
   const injectFaults = (client: ReturnType<VirtualServer['connect']>): void => {
     client.maxLatencyMs = 20;
     client.chooseFault = () => (['refused', 'lostAnswer', 'lateEffect'] as const)[randomInt(60)] ?? 'none';

@@ -29,13 +29,13 @@ async function claimTarget(): Promise<Target> {
   return copyTarget;
 }
 
-/** Reads synchronously, so that it can be called from `onProgress`. */
+/** Counts the target's keys in a range. It is synchronous, so `onProgress` can call it. */
 function countInTarget(from: string, to: string): number {
   const result = targetServer.query({ type: 'range', key: Buffer.from(from), rangeEnd: Buffer.from(to) });
   return result.type === 'ok' && result.response.type === 'range' ? result.response.count : -1;
 }
 
-test('a second copy fences off all writes of the first', async () => {
+test('a second copy to the same target fences off all writes from the first copy', async () => {
   const first = await claimTarget();
   await (await claimTarget()).fenceEarlierWrites();
   const { revision } = await target.get(FENCE_KEY);
@@ -46,7 +46,7 @@ test('a second copy fences off all writes of the first', async () => {
   expect(await target.get('a')).toEqual({ entry: null, revision });
 });
 
-test('a key that got a lease in the target is not deleted, and the rest of its batch is written', async () => {
+test('skips deleting a key that is now leased in the target, but writes the rest of the batch', async () => {
   const writer = new Writer(await claimTarget());
   await target.put('leased', '', { lease: await target.lease({ ttl: '60s' }) });
   await target.put('obsolete', '');
@@ -72,7 +72,7 @@ test('without raiseRevision the target keeps its own revisions', async () => {
   expect((await target.get('a')).entry?.text).toBe('49');
 });
 
-test('progress reports a revision only when the target has all of its changes', async () => {
+test('progress reports a revision only after all changes up to it have reached the target', async () => {
   const cutover = new AbortController();
   const following = Promise.withResolvers<void>();
   const reports: { revision: number; keys: number }[] = [];

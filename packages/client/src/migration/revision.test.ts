@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { raiseRevision } from './revision.ts';
 
-test('progress never goes back when writes complete out of order', async () => {
+test('reported progress is monotonic even if writes complete out of order', async () => {
   const revisions = [3, 2];
   const progress: number[] = [];
   await raiseRevision(

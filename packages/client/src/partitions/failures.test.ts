@@ -108,7 +108,7 @@ describe('a transaction', () => {
   });
 });
 
-test('a watch can start at a revision if its keys share a first segment', async () => {
+test('a watch can start at a revision if all watched keys share their first path segment', async () => {
   const { store } = await createTwoClusters();
   const { revision } = await store.put(`${B}/1`, '');
   const { value } = await store
@@ -124,7 +124,7 @@ test('closing the store closes the clients of all clusters', async () => {
   for (const each of [store, ...clients]) expect(await failureOf(each.get('a'))).toMatchObject({ code: 'Closed' });
 });
 
-test('clusters that belong to different placements cannot be opened together', async () => {
+test('clusters that belong to different partitioned stores cannot be opened together', async () => {
   const clients = [new VirtualServer(clock), new VirtualServer(clock)].map((server) => open(server.connect()));
   for (const client of clients) await partitioned([client]);
   expect((await failureOf(partitioned(clients))).message).toContain('different placements');
@@ -151,7 +151,7 @@ describe('merged streams', () => {
     expect(seen.sort((a, b) => a - b)).toEqual([1, 2, 3, 4]);
   });
 
-  test('fail with the error of a source, after its earlier values', async () => {
+  test('yield a failing source’s earlier values, then throw its error', async () => {
     const error = new ClientError('Compacted', 'notApplied', 'The revision was compacted.');
     const stream = mergeStreams([source([]), source([1], error)]);
     expect((await stream.next()).value).toEqual({ source: 1, value: 1 });

@@ -26,7 +26,10 @@ const openClients = (...indexes: readonly number[]): Store[] =>
   });
 
 const clusterIndex = (name: string, count = 2) => partitionOf(new TextEncoder().encode(name), count);
-/** First segments that hash to cluster 0 and to cluster 1, given two clusters. */
+/**
+ * Keys are partitioned by their first path segment. With two clusters, segment `A` hashes to cluster 0 and `B` to
+ * cluster 1.
+ */
 const [A, B] = [0, 1].map(
   (cluster) => ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => clusterIndex(name) === cluster) ?? '',
 );
@@ -59,7 +62,7 @@ describe('calls', () => {
     expect(await store.delete({ prefix: `${B}/` })).toMatchObject({ deleted: 1 });
   });
 
-  test('a range over several clusters is sorted, can be paged, and hides the partition key', async () => {
+  test('a cross-cluster range is sorted, can be paginated, and hides the internal metadata key', async () => {
     const store = await partitioned(openClients(0, 1, 2));
     const keys = Array.from({ length: 50 }, (_, index) => `${String.fromCharCode(97 + (index % 26))}${index}/x`).sort();
     for (const name of keys) await store.put(name, '');
@@ -74,7 +77,7 @@ describe('calls', () => {
     expect(pagedKeys).toEqual(keys);
   });
 
-  test('a cross-cluster call that needs a single revision is rejected with a reason and has no effect', async () => {
+  test('rejects a cross-cluster call that needs a single revision, says why, and changes nothing', async () => {
     const store = await partitioned(openClients(0, 1));
     await store.put(`${A}/1`, 'x');
     const calls = [
@@ -186,7 +189,7 @@ test('locks, elections, the registry and queues work on a partitioned store', as
 });
 
 describe('the list of clusters', () => {
-  test('may be in any order, even if programs initialize the placement concurrently', async () => {
+  test('may be in any order, even if several clients initialize the store concurrently', async () => {
     const stores = await Promise.all([partitioned(openClients(0, 1, 2)), partitioned(openClients(2, 1, 0))]);
     for (const name of ['a', 'b', 'c', 'd', 'e']) {
       await stores[0]?.put(name, name);
@@ -222,7 +225,7 @@ describe('an added cluster', () => {
     for (const name of names) expect((await newStore.get(name)).entry?.text).toBe(name);
     expect((await newStore.range({ prefix: '' })).entries.filter((entry) => entry.lease === 0n)).toHaveLength(300);
     expect((await openClients(2)[0]?.get('x'))?.revision).toBeGreaterThan(lock.token);
-    // A program that was left running detects the repartition.
+    // A client that was opened before the repartition must detect it.
     await expect(oldStore.get('x')).rejects.toMatchObject({ code: 'Reset' });
     expect(await failureOf(partitioned(openClients(0, 1)))).toMatchObject({
       message: expect.stringContaining('lacks a cluster'),

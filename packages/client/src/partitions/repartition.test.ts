@@ -1,4 +1,4 @@
-/** Writes that race with the move of a key are not lost. */
+/** Tests that repartitioning loses no write to a key that is being moved. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withRecipes } from '../recipes/index.ts';
 import type { Store } from '../store/types.ts';
@@ -30,7 +30,9 @@ async function storedValues(): Promise<(string | undefined)[]> {
   return Promise.all([source, target].map(async (store) => (await store.get(KEY)).entry?.text));
 }
 
-/** Repartitions, and calls `onCopied` once, when the key is on both clusters. */
+/**
+ * Repartitions. Calls `onCopied` once, after the key is copied to the target but before it is deleted from the source.
+ */
 async function repartitionWith(onCopied: (resendCopy: () => Promise<unknown>) => unknown): Promise<void> {
   let isCopied = false;
   const instrumentedTarget: Store = {
@@ -46,7 +48,7 @@ async function repartitionWith(onCopied: (resendCopy: () => Promise<unknown>) =>
   await repartition([source, instrumentedTarget], {}, clock);
 }
 
-test('a key that is written between its copy and its deletion is moved again', async () => {
+test('a key is moved again if it changes after being copied but before being deleted', async () => {
   await repartitionWith(() => source.put(KEY, 'new'));
   expect(await storedValues()).toEqual([undefined, 'new']);
 });

@@ -21,7 +21,7 @@ test.each([
   ['numbered', (index: number) => `tenant/${index}`],
   ['scattered', (index: number) => (Math.imul(index + 1, 0x9e3779b1) >>> 0).toString(16)],
 ])(
-  'reports thousands of %s queues with a bounded number of requests and counted keys per queue',
+  'reports thousands of %s queues at a bounded cost per queue (requests and keys counted)',
   async (_, makeName) => {
     const names = Array.from({ length: 2_500 }, (_, index) => makeName(index));
     const store = await createStore(names);
@@ -63,7 +63,7 @@ test('does not recount the keys of a very large queue for each queue that sorts 
   expect(largeRangeReads).toBeLessThan(10);
 });
 
-test('fails instead of omitting queues if there are too many keys under `queues/` to search', async () => {
+test('fails rather than omit queues if `queues/` has too many keys to scan', async () => {
   const store = await createStore(['mail']);
   await store.put('queues/other', '');
   const rangeResult = await store.range({ prefix: 'queues/other' });

@@ -1,4 +1,6 @@
-/** Runs the page's contract tests over the network, on Polder and on etcd. Needs etcd (Debian: etcd-server). */
+/**
+ * Runs the queue page's contract tests over the network, against Polder and etcd. Requires etcd (Debian: etcd-server).
+ */
 
 import { pageContract } from '@polder/test-support/contracts/page-contract';
 import { hasEtcd } from '@polder/test-support/etcd-process';

@@ -12,7 +12,7 @@ const serve = useServers();
 const test = createTestFunction(createMemberWorld);
 const allowAll = { allow: () => true };
 
-/** Adds jobs to the queue `mail`, and dead-letters them with a failure time of `agoMs` ago. */
+/** Adds jobs to the queue `mail` and dead-letters them. Their failure time is backdated by `agoMs`. */
 async function addFailedJobs(context: ContractContext, ids: readonly string[], agoMs = 0): Promise<Store> {
   const store = await openStoreWithClockBehind(context, agoMs);
   const queue = store.queue('mail');
@@ -81,7 +81,7 @@ test('finds a job by its id, and follows it through retry and cancellation', asy
   );
 });
 
-test('shows how long a job has run, in the list and by its id', async (context) => {
+test('shows how long a job has been running, both in the list and on the job’s own page', async (context) => {
   const store = await openStoreWithClockBehind(context, 3.5 * HOUR_MS);
   await store.queue('mail').add(1, { id: 'slow' });
   const send = await serve(queuePage(store, allowAll));

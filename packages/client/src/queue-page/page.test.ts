@@ -174,7 +174,7 @@ test('works in an ordinary Fastify route, although Fastify parses each form body
   }
 });
 
-test('reports why the store does not respond, and that a change may have been applied', async () => {
+test('shows the store’s error, and warns that the change may have been applied', async () => {
   const rejectWithTimeout = () => Promise.reject(new ClientError('Timeout', 'unknown', 'No member answered.'));
   const send = await serve(queuePage({ ...store, put: rejectWithTimeout }, { allow }));
   const page = await send('?queue=mail&do=pause', 'POST');

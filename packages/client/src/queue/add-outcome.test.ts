@@ -33,7 +33,7 @@ test.each([
 });
 
 test.each([false, true])(
-  'an add that gets no response rejects on its signal or timeout (replace: %s)',
+  'an unanswered add rejects when its signal aborts or it times out (replace: %s)',
   async (replace) => {
     const clock = new VirtualClock();
     onTestFinished(() => clock.stop());

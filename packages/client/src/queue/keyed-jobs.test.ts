@@ -61,7 +61,8 @@ test.each([0, 1])('keyed jobs run while worker %i is draining a long job', async
   await queue.add('long');
   void stores[stoppingIndex]?.queue('a').work(() => clock.sleep(600 * SECOND), { signal: stop.signal });
   await clock.sleep(SECOND);
-  // The worker with the lowest lease id admits grouped jobs. Repeat, so that the stopping worker sometimes has that id.
+  // The worker with the lowest lease ID is responsible for admitting grouped jobs. Run several rounds, so that this
+  // role sometimes falls to the stopping worker.
   for (let round = 0; round < 8; round++) {
     const stopOther = new AbortController();
     void stores[1 - stoppingIndex]
@@ -89,7 +90,7 @@ test('a key that sorts last is not starved by the backlogs of other keys', async
   expect(started.indexOf('zoe')).toBeLessThan(400);
 });
 
-test('the jobs of a key start in order although the first write is lost', async () => {
+test('jobs with the same key start in order, even if the first write is lost', async () => {
   let writes = 0;
   const producer = connect(async () => {
     if (++writes > 1) return;
@@ -118,7 +119,7 @@ test('addAll skips duplicate ids without needing a write per job', async () => {
   expect((await queue.status()).waiting).toBe(300);
 });
 
-test('addAll of large jobs keeps pace with a slow link', async () => {
+test('addAll succeeds with large jobs over a slow link', async () => {
   let linkFreeAtMs = 0;
   const queue = connect((bytes) => {
     linkFreeAtMs = Math.max(linkFreeAtMs, clock.monotonicMs()) + bytes / 1_000;
@@ -127,7 +128,7 @@ test('addAll of large jobs keeps pace with a slow link', async () => {
   expect(await queue.addAll(Array.from({ length: 120 }, () => ({ value: 'x'.repeat(100_000) })))).toBe(120);
 });
 
-test('oldestReadyAgeMs counts a keyed job that no worker has seen, unless a running job blocks it', async () => {
+test('oldestReadyAgeMs includes a keyed job not yet seen by a worker, unless its key is busy', async () => {
   const store = connect();
   const control = new QueueControl({ store, clock }, new QueueKeys('a'), new SortKeyGenerator(clock));
   await store.queue('a').addAll([1, 2].map((value) => ({ value, key: 'ann' })));
@@ -142,7 +143,7 @@ test('oldestReadyAgeMs counts a keyed job that no worker has seen, unless a runn
   expect((await control.counts()).oldestReadyAgeMs).toBeGreaterThanOrEqual(60 * SECOND);
 });
 
-test('a burst of replacements on a slow store leaves the last value, and only one call reports a new job', async () => {
+test('a burst of replacing adds on a slow store keeps the last value, and only one reports isNew', async () => {
   const queue = connect(randomLatency).queue<number>('a');
   const added = await Promise.all(
     Array.from({ length: 1_000 }, (_, index) => queue.add(index, { id: 'draft', replace: true })),
@@ -195,9 +196,9 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
 });
 
 test.each([
-  ['earlier keeps', 0, 'aabc'],
-  ['later forfeits', '2h', 'abca'],
-])('a job in backoff that is rescheduled to run %s its position in its group (Q5)', async (_, after, expected) => {
+  ['an earlier time keeps', 0, 'aabc'],
+  ['a later time forfeits', '2h', 'abca'],
+])('rescheduling a job in backoff to %s its position in its group (Q5)', async (_, after, expected) => {
   const queue = connect().queue<string>('a');
   await queue.addAll(['a', 'b', 'c'].map((id) => ({ id, value: id, key: 'ann' })));
   const started: string[] = [];

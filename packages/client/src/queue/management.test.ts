@@ -1,6 +1,6 @@
 /**
- * Management tests that need virtual time and so cannot be contract tests: rate limits, and random calls checked
- * against a model.
+ * Tests rate limits, and checks random queue management calls against a model. These tests need virtual time, so they
+ * cannot be part of the contract tests.
  */
 import { ContractContext } from '@polder/test-support/contracts/world';
 import fc from 'fast-check';
@@ -37,7 +37,7 @@ test.each([
       const queue = (await context.open()).queue('mail', { rateLimit: { limit, per: perMs } });
       await queue.work(handler, { concurrency, signal: stop.signal });
     });
-    // Idle time must not build up a burst.
+    // Leave the workers idle first: unused permits must not accumulate into a burst.
     await clock.sleep(2.9 * perMs);
     await producer.addAll(jobs);
     await clock.sleep(1.5 * WINDOWS * perMs);
@@ -123,7 +123,7 @@ class Model {
     }
   }
 
-  /** Runs two workers for five seconds. `outcomes` says how the job of each id ends. */
+  /** Runs two workers for five seconds. `outcomes[i]` determines how the job `IDS[i]` ends. */
   async work(outcomes: Step['outcomes']): Promise<void> {
     const wronglyStartedIds: string[] = [];
     const handler = async ({ id, value, postpone }: Job<number>): Promise<void> => {
@@ -187,7 +187,7 @@ test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no r
   await fc.assert(property, { numRuns: 40 });
 });
 
-test('after the period of a rate limit is shortened, permits of the old period no longer count', async () => {
+test('shortening a rate limit’s period discards the permits taken under the old period', async () => {
   const context = new ContractContext(await createVirtualWorld());
   onTestFinished(() => context.close());
   const store = await context.open();

@@ -25,8 +25,8 @@ function connect() {
 }
 
 /**
- * Partitions a worker after it has started these jobs. Then starts a second worker, whose jobs run for an hour unless
- * they are `short`.
+ * Lets a first worker start one job per value in `rescuedValues`, and partitions that worker. Then starts a second
+ * worker, which rescues the jobs. On the second worker, a job runs for an hour unless its value is `short`.
  */
 async function failOverToNewWorker(rescuedValues: readonly string[]) {
   const [doomedWorker, { queue }] = [connect(), connect()];
@@ -53,7 +53,7 @@ test('the last attempt of a rescued job neither waits for a long job nor holds u
   expect(started).toContain('rescued');
 });
 
-test('the last attempts of two rescued jobs do not share a worker', async () => {
+test('two rescued jobs never run their last attempts concurrently on one worker', async () => {
   const { started } = await failOverToNewWorker(['first', 'second']);
   await clock.sleep(HOUR - SECOND);
   expect(started).toEqual(['long', 'first']);

@@ -1,4 +1,7 @@
-/** Checks the bounds that docs/QUEUES.md gives for how far several workers reorder a backlog. */
+/**
+ * Checks the reordering bounds in docs/QUEUES.md: how far jobs may start out of order when several workers share a
+ * backlog.
+ */
 import { expect, onTestFinished, test } from 'vitest';
 import { withRecipes } from '../recipes/index.ts';
 import type { BasicStore } from '../store/types.ts';

@@ -1,4 +1,4 @@
-/** After `replace`, several jobs can share an id. */
+/** Tests jobs that share an id, which can happen after an add with `replace`. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withRecipes } from '../recipes/index.ts';
 import type { Queue } from '../store/types.ts';
@@ -41,7 +41,7 @@ async function leaveTwoWaiting(): Promise<readonly string[]> {
   return started;
 }
 
-test('a replacement supersedes all waiting jobs of its id', async () => {
+test('a replacement supersedes all waiting jobs with the same id', async () => {
   const started = await leaveTwoWaiting();
   expect(await queue.get('doc')).toMatchObject({ value: 'v2' });
   expect(await replace('v3')).toEqual({ id: 'doc', isNew: false });
@@ -49,14 +49,14 @@ test('a replacement supersedes all waiting jobs of its id', async () => {
   expect(started).toEqual(['v1', 'v3']);
 });
 
-test('cancel removes all waiting jobs of its id (Q1)', async () => {
+test('cancel removes all waiting jobs with the given id (Q1)', async () => {
   const started = await leaveTwoWaiting();
   expect([await queue.cancel('doc'), await queue.cancel('doc')]).toEqual([true, false]);
   await clock.sleep(60 * SECOND);
   expect(started).toEqual(['v1']);
 });
 
-test('cancel with `running` removes the running and the waiting jobs of its id', async () => {
+test('cancel with `running` removes both running and waiting jobs with the given id', async () => {
   const abortedValues: string[] = [];
   void queue.work(({ value, signal }) => clock.sleep(60 * SECOND, signal).then(() => abortedValues.push(value)), {
     concurrency: 2,
@@ -71,7 +71,7 @@ test.each([
   [1, 3],
   [3, 1],
 ])(
-  'keeps all jobs that share an id and fail together, with %i workers of %i slots (Q1)',
+  'keeps every failed job if jobs with one id fail together (%i workers, %i slots) (Q1)',
   async (workers, concurrency) => {
     const failure = Promise.withResolvers<void>();
     let isBroken = true;

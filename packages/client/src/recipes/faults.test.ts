@@ -20,7 +20,7 @@ interface Client {
   readonly process: VirtualProcess;
 }
 
-/** Opens clients, and injects faults until the caller stops them with the returned function. */
+/** Opens clients and starts injecting faults. Faults continue until `stopFaults` is called. */
 function startFaultyClients(seed: number, clientCount: number) {
   const clock = new VirtualClock(seed);
   const server = new VirtualServer(clock);

@@ -1,4 +1,4 @@
-/** Writes that are based on an outdated read, or come from a process that lost its claim, have no effect. */
+/** Tests fencing. A write must have no effect if it is based on a stale read, or if its process has lost its claim. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type Condition, put } from '../store/operations.ts';
 import type { Store } from '../store/types.ts';
@@ -93,7 +93,7 @@ describe('after another worker has rescued and completed a job', () => {
     expect(await deliverDelayedWrite()).toBe(false);
   });
 
-  test('the condition `held` of the first attempt no longer holds', async () => {
+  test('the first attempt’s `held` condition is false', async () => {
     expect(await healthyStore.txn(fences, [put('result', 'stale')])).toMatchObject({ succeeded: false });
   });
 });
@@ -133,7 +133,7 @@ test('a job that completes while a rescue is in flight is not requeued', async (
   expect([completion, index.count, await isDrained()]).toEqual([expect.objectContaining({ succeeded: true }), 0, true]);
 });
 
-test('a process that has lost a schedule cannot record a run', async () => {
+test('a process that is no longer the schedule’s leader cannot record a run', async () => {
   let runs = 0;
   const options = { every: '1h', signal: stop.signal } as const;
   backgroundTasks.push(staleStore.schedule('report', delayNextWrite, options));

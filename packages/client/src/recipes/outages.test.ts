@@ -1,4 +1,4 @@
-/** Long-running recipes survive every temporary failure, whichever error the server returns meanwhile. */
+/** Tests that long-running recipes survive every transient server error. */
 import { afterEach, expect, test } from 'vitest';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { VirtualConnection } from '../testing/hunt/connection.ts';
@@ -13,7 +13,7 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Errors of etcd 3.4 to 3.6 and of Polder that go away by themselves, or after an operator has freed space. */
+/** Transient errors from etcd 3.4 to 3.6 and from Polder. They clear by themselves, or once an operator frees space. */
 const TEMPORARY_ERRORS: readonly (readonly [code: number, text: string])[] = [
   [GrpcCode.unavailable, 'etcdserver: no leader'],
   [GrpcCode.unavailable, 'etcdserver: leader changed'],
@@ -86,13 +86,13 @@ test.each([
   [GrpcCode.permissionDenied, 'etcdserver: permission denied', 'PermissionDenied'],
   [GrpcCode.invalidArgument, 'etcdserver: authentication failed, invalid user ID or password', 'Unauthenticated'],
   [GrpcCode.invalidArgument, 'etcdserver: request is too large', 'TooLarge'],
-])('%i "%s" reaches the program, because retrying would hide a misconfiguration', async (code, text, expected) => {
+])('%i "%s" is thrown to the caller, because retrying would hide a misconfiguration', async (code, text, expected) => {
   const { connection, store } = openStore();
   connection.getRejection = (method) => (method === 'Txn' ? new GrpcError(code, text) : null);
   await expect(store.lead('cron', () => undefined)).rejects.toMatchObject({ code: expected });
 });
 
-test('a single call reports that the store is full, and does not wait', async () => {
+test('a one-off call fails immediately with NoSpace if the store is full', async () => {
   const { connection, store } = openStore();
   const noSpaceError = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: mvcc: database space exceeded');
   connection.getRejection = (method) => (method === 'Range' ? null : noSpaceError);

@@ -1,4 +1,4 @@
-/** How recipes handle errors that are not retryable, and calls that race with `close`. */
+/** Tests how recipes handle non-retryable errors, and calls that race with `close`. */
 
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -66,7 +66,7 @@ test('a candidate for `a/b` is not reported as the leader of `a`', async () => {
 });
 
 describe('a transaction', () => {
-  test('a transaction is retried if it caught the error of a read at a compacted revision', async () => {
+  test('a transaction is retried after a compacted read, even if the callback caught the error', async () => {
     await store.put('b', 'old');
     let attempts = 0;
     const observed = await store.transact(async (transaction) => {
@@ -169,7 +169,7 @@ describe('a value', () => {
     expect(value.isCurrent).toBe(false);
   });
 
-  test('a value yields its last change to a reader that starts after close, and then ends', async () => {
+  test('after close, a new reader of a value gets the latest update and then ends', async () => {
     const value = await store.value('a', options);
     await value.update(() => 7);
     await value.close();

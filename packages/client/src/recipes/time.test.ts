@@ -29,7 +29,7 @@ async function isEmpty(store: Store, prefix: string): Promise<boolean> {
   return (await store.range({ prefix })).entries.length === 0;
 }
 
-test('a lock survives an outage that is shorter than nine tenths of its lease', async () => {
+test('a lock survives an outage shorter than 90% of the lease TTL', async () => {
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const lock = await store.lock('index', { ttl: '30s' });
   process.partition();
@@ -74,8 +74,8 @@ test('`release()` times out after 2 s without a response, and can be retried; di
 
 test.each([
   ['a lock', (store: Store): Promise<AsyncDisposable> => store.lock('a', { ttl: '1h' })],
-  ['an id', (store: Store): Promise<AsyncDisposable> => store.register('api', 'a', '', { ttl: '1h' })],
-])('%s is soon free for the next waiter if its release went to an unresponsive member', async (_, acquire) => {
+  ['a service id', (store: Store): Promise<AsyncDisposable> => store.register('api', 'a', '', { ttl: '1h' })],
+])('%s is freed promptly even if the release first goes to an unresponsive member', async (_, acquire) => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
@@ -205,7 +205,7 @@ test('jobs delayed by a day cause no writes while they wait', async () => {
   let startCount = 0;
   void store.queue('mail').work(() => void startCount++, { concurrency: 64 });
   await Promise.all(Array.from({ length: 300 }, (_, index) => store.queue('mail').add(index, { after: '1d' })));
-  // Waits for the leases of the adds' dedup keys to expire.
+  // Each add also writes a leased dedup key. Wait until those leases have expired.
   await clock.sleep(HOUR);
   const { revision } = server;
   await clock.sleep(22 * HOUR);
@@ -277,7 +277,7 @@ test('a value reports when it may be stale', async () => {
   expect(limit.isCurrent).toBe(true);
 });
 
-test('a transaction that times out reports its total timeout, or Conflict if it had conflicted', async () => {
+test('a timed-out transaction reports its overall timeout, or Conflict if an attempt conflicted', async () => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
@@ -441,7 +441,7 @@ test('the rate limit `mail` does not count the permits of limits named `mail/N`'
   await expect(limit.take({ timeout: '1m' })).rejects.toMatchObject({ code: 'Timeout' });
 });
 
-test('the id of a discarded job is free again, unless a later job has it', async () => {
+test('discarding a job frees its id, unless a newer job already uses that id', async () => {
   const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const queue = store.queue<string>('orders');
   const stop = new AbortController();
@@ -543,7 +543,7 @@ test('services stay listed during an outage, and until they have had time to reg
   expect([observedLists.at(-1), isOld]).toEqual(['01', false]);
 });
 
-test('a value stays current after another value of the same key is closed', async () => {
+test('a value stays current after another handle for the same key is closed', async () => {
   const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const openValue = () => store.value('limit', { parse: Number, initial: 1 });
   const [first, second] = [await openValue(), await openValue()];

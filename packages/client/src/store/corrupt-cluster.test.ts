@@ -5,7 +5,7 @@ import { inProcess } from '../transport/in-process/in-process.ts';
 
 afterEach(closeMembers);
 
-test('the CORRUPT alarm rejects remote and in-process writes as not applied, until it is disarmed', async () => {
+test('while the CORRUPT alarm is active, remote and in-process writes fail as notApplied', async () => {
   const { leader } = await startCluster({ transport: 'mixed' });
   const sendAlarmAction = (action: string) =>
     fetch(`${leader.clientUrl}/v3/maintenance/alarm`, {

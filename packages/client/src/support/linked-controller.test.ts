@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events';
 import { expect, it } from 'vitest';
 import { LinkedController } from './linked-controller.ts';
 
-it('linked controllers share one listener per signal, which is removed when all are released', () => {
+it('linked controllers share one listener per signal, and the last release removes it', () => {
   const { signal } = new AbortController();
   const controllers = Array.from({ length: 3 }, () => new LinkedController(signal));
   expect(getEventListeners(signal, 'abort')).toHaveLength(1);

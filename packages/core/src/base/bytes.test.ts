@@ -7,7 +7,7 @@ const bytes = fc.uint8Array({ maxLength: 300 });
 // Well-formed strings without a leading byte order mark, which a decoder may strip.
 const wellFormedString = fc.string({ unit: 'binary', maxLength: 100 }).filter((value) => !value.startsWith('\ufeff'));
 
-/** A value of any type, with the name of the method that writes and reads it. */
+/** Generates a field of any type. `type` is the name of the method that writes or reads it. */
 const field = fc.oneof(
   fc.record({ type: fc.constant('u8' as const), value: fc.nat(0xff) }),
   fc.record({ type: fc.constant('bool' as const), value: fc.boolean() }),
@@ -19,7 +19,7 @@ const field = fc.oneof(
 type Field = typeof field extends fc.Arbitrary<infer T> ? T : never;
 
 function write(fields: readonly Field[]): Uint8Array {
-  // A capacity of 1 makes the writer grow at every size.
+  // Start with a capacity of 1, to exercise buffer growth.
   const writer = new ByteWriter(1);
   for (const { type, value } of fields) {
     if (type === 'bool') writer.bool(value);
@@ -38,7 +38,7 @@ function readAll(reader: ByteReader, fields: readonly Field[]): unknown[] {
   return values;
 }
 
-test('bytes returned by take() do not change while the next message is written after them', () => {
+test('bytes returned by take() are not affected by later writes', () => {
   fc.assert(
     fc.property(fc.nat(200), fc.array(bytes, { maxLength: 20 }), (capacity, messages) => {
       const writer = new ByteWriter(capacity);
@@ -76,7 +76,7 @@ test('everything that is written can be read, in order', () => {
   );
 });
 
-test('a message that is incomplete, or a byte too long, is rejected', () => {
+test('rejects a message that is truncated or has a trailing byte', () => {
   fc.assert(
     fc.property(fc.array(field, { minLength: 1, maxLength: 5 }), fc.nat(), (fields, cutOffset) => {
       const encoded = write(fields);
@@ -107,7 +107,7 @@ test('a varint above 2^53 is rejected, whether it has eight bytes or more', () =
   expect(isRejected(() => new ByteReader(new Uint8Array(20).fill(0xff)).varint())).toBe(true);
 });
 
-test('a boolean other than 0 and 1, and text that is not UTF-8, are rejected', () => {
+test('rejects a boolean byte other than 0 or 1, and a string that is not valid UTF-8', () => {
   expect(isRejected(() => new ByteReader(Uint8Array.of(2)).bool())).toBe(true);
   expect(isRejected(() => new ByteReader(Uint8Array.of(1, 0xff)).string())).toBe(true);
 });

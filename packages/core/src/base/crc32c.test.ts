@@ -28,7 +28,8 @@ describe('crc32c', () => {
 
   it('gives the same checksum for a large array whole or in chunks, at any offset, length and initial value', () => {
     const bytes = Uint8Array.from({ length: 70_000 }, (_, i) => Math.imul(i * i, 0x9e3779b1) >>> 24).subarray(3);
-    // Tests lengths near the threshold for folding and near block boundaries.
+    // Large inputs use a separate, block-wise folding algorithm. Test lengths near its size threshold and near its
+    // block boundaries.
     for (const boundary of [8_192, 16_384 + 1_672, 2 * 16_384 + 1_672, 65_536]) {
       for (let length = boundary - 9; length <= boundary + 17; length++) {
         const [start, previous] = [length % 11, length % 2 === 0 ? 0 : Math.imul(length, 0x85ebca6b) >>> 0];

@@ -4,7 +4,7 @@ import { randomAt, scaleRandom } from './random.ts';
 
 const u32 = fc.nat(0xffffffff);
 
-test('draw() depends only on its arguments, not on earlier calls (D1)', () => {
+test('randomAt() depends only on its arguments, not on earlier calls (D1)', () => {
   fc.assert(
     fc.property(u32, u32, u32, fc.maxSafeNat(), fc.array(u32, { maxLength: 10 }), (seed, concern, key, n, others) => {
       const before = randomAt(seed, concern, key, n);
@@ -62,7 +62,7 @@ test('the values of one stream are uniformly distributed', () => {
   for (const size of buckets) expect(Math.abs(size - 1000)).toBeLessThan(150);
 });
 
-test('scaled() returns an integer below the bound, and reaches both ends of the range', () => {
+test('scaleRandom() returns an integer below the bound, and reaches both ends of the range', () => {
   fc.assert(
     fc.property(u32, fc.integer({ min: 1, max: 2 ** 21 }), (value, bound) => {
       const result = scaleRandom(value, bound);

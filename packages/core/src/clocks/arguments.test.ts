@@ -73,7 +73,7 @@ describe('an invalid argument is rejected with a usage example', () => {
   });
 });
 
-it('a vector clock is empty without arguments, and shows its counts in the console', () => {
+it('a new vector clock is empty, and util.inspect shows a clock’s counts', () => {
   expect(new VectorClock().compare(VectorClock.empty)).toBe('equal');
   const clock = new VectorClock().tick('a');
   const inspect = Reflect.get(clock, Symbol.for('nodejs.util.inspect.custom')) as () => string;

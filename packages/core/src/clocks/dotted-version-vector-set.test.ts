@@ -18,7 +18,7 @@ class CausalHistoryModel {
     return copy;
   }
 
-  /** `context` is a copy of what a client read earlier. */
+  /** `context` holds the dots that the client saw in its last read. */
   write(context: ReadonlySet<string>, id: string, value: number): void {
     for (const dot of context) {
       this.seenDots.add(dot);
@@ -64,7 +64,7 @@ function run(steps: readonly { type: string; processIndex: number; senderIndex: 
       models[processIndex] as CausalHistoryModel,
       contexts[client],
     ];
-    if (context === undefined) throw new Error('a client has a context');
+    if (context === undefined) throw new Error('expected every client to have a context');
     if (type === 'write') {
       value++;
       sets[processIndex] = set.update(context.clock, IDS[processIndex] as string, value);

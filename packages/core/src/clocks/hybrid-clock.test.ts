@@ -105,7 +105,7 @@ describe('the clock', () => {
     expect(unwrapTime(clock.send(9_500))).toEqual({ physicalMs: 10_000, logical: 1 });
   });
 
-  test('a full counter carries into the milliseconds, which counts as drift (HC3)', () => {
+  test('a counter overflow carries into physicalMs, and counts towards the drift limit (HC3)', () => {
     const full = { physicalMs: 1_000, logical: MAX_LOGICAL };
     expect(unwrapTime(new HybridClock({ maxDriftMs: 1 }).receive(full, 1_000))).toEqual({
       physicalMs: 1_001,

@@ -29,7 +29,10 @@ const similarModel = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 3, ma
 const model = fc.oneof(anyModel, similarModel).map((pairs) => new Map(pairs));
 type Model = Map<string, number>;
 
-/** Builds half of the clocks by ticks, so that pairs with and without a shared membership occur. */
+/**
+ * Generates a model and its clock. Half of the clocks are built with `tick`, so that some pairs share their internal
+ * member list and others do not.
+ */
 const clock = fc
   .tuple(model, fc.boolean())
   .map(([counts, useTicks]) => [counts, useTicks ? buildByTicks(counts) : VectorClock.from(counts)] as const);
@@ -69,8 +72,8 @@ describe('compare', () => {
       fc.property(clock, clock, ([a, x], [b, y]) => {
         const expected = modelCompare(a, b);
         expect(x.compare(y)).toBe(expected);
-        // Compare again: the first comparison may have made the clocks share their membership, which enables the fast
-        // path.
+        // Compare again to cover the fast path. After the first comparison, the clocks may share their internal member
+        // list.
         expect(x.compare(y)).toBe(expected);
       }),
       { numRuns: 2000 },
@@ -121,7 +124,7 @@ describe('merge and tick', () => {
     );
   });
 
-  test('a tick gives a later clock with one more event of one member (VC4)', () => {
+  test('tick() returns a later clock, and increments only the given member’s count (VC4)', () => {
     fc.assert(
       fc.property(clock, id, ([counts, original], key) => {
         const ticked = original.tick(key);

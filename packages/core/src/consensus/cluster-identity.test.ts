@@ -20,7 +20,7 @@ type Effects = readonly Effect<RaftMessage | PaxosMessage>[];
 interface StartOptions {
   /** Index of the last entry in the member's state. */
   readonly snapshotIndex?: number;
-  /** Directory bindings. The binding for member 0 holds the cluster id. */
+  /** The data directory ID recorded for each member. The entry for member 0 holds the cluster id. */
   readonly directories: ReadonlyMap<number, number>;
   readonly entries?: readonly Entry[];
   readonly registered?: boolean;
@@ -30,7 +30,7 @@ interface StartOptions {
 interface Subject {
   readonly bench: { advanceClock(us: number): unknown; confirmPersisted(): unknown; status(): ReplicaStatus };
   readonly effects: Effects;
-  /** Delivers a leader's message with entries from the start of the log. */
+  /** Delivers an append (Raft) or accept (Multi-Paxos) message whose entries start at index 1. */
   receiveFromLeader(from: number, term: number, entries: readonly Entry[], cluster?: number): Effects;
   receive(from: number, message: SharedMessage, cluster?: number): Effects;
 }
@@ -68,8 +68,9 @@ function bootstrapEntry(members: readonly number[], term: number): Entry {
 
 const BINDINGS = [1, 2, 3].map((id): [number, number] => [id, directoryOf(id)]);
 const bindingsWith = (cluster: number): ReadonlyMap<number, number> => new Map([...BINDINGS, [0, cluster]]);
+/** A `stranger` reply: member 1 is not in the sender's cluster, and may join it with member ID 4. */
 const notAMember = { type: 'stranger', directory: directoryOf(1), number: 4 } as const;
-/** Returns two tentative ids of clusters that were bootstrapped with this member list. */
+/** Returns two competing tentative cluster ids. Both are for clusters bootstrapped with `members`. */
 const tentativeIds = (members: readonly number[]): { readonly ownId: number; readonly rivalId: number } => {
   const leader = new RaftBench({ members: members.length }).becomeLeader();
   const ownId = leader.status().cluster ?? 0;
@@ -121,7 +122,7 @@ describe.each([
     expect([singleMember.bench.status().leader, multiMember.bench.status().leader]).toEqual([0, 2]);
   });
 
-  it('adopts the id of a cluster bootstrapped with the same list, and persists it first (RI36, PI22)', () => {
+  it('adopts and first persists the id of a cluster with the same initial members (RI36, PI22)', () => {
     const { ownId, rivalId } = tentativeIds([1, 2, 3]);
     const subject = startRegistered();
     subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], ownId);
@@ -143,7 +144,7 @@ describe.each([
     expect(subject.bench.status()).toMatchObject({ term: 1, leader: 2 });
   });
 
-  it('waits to be added if a listed peer already has a cluster, even after a restart (RI37, PI23)', () => {
+  it('waits to be added, even across a restart, if a peer is already in a cluster (RI37, PI23)', () => {
     const subject = startBlank();
     const effects = subject.receive(2, notAMember, 7);
     expect(effectsOfType(effects, 'waits')).toEqual([{ type: 'waits', told: 2, number: 4 }]);
@@ -165,7 +166,7 @@ describe.each([
     }
   });
 
-  it('does not wait for another cluster if it has data, or if the reply was for an earlier directory (RI37, PI23)', () => {
+  it('does not wait to be added if it has data, or if the reply names an old directory (RI37, PI23)', () => {
     const blankMember = startBlank();
     expect(blankMember.receive(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
     const subject = startMember(8);

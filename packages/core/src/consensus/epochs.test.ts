@@ -24,7 +24,7 @@ function advance(current: Membership | null, configuration: Configuration, caugh
   );
 }
 
-describe('a store that follows the cluster’s members', () => {
+describe('the membership epochs of a store that tracks the cluster configuration', () => {
   it('adopts the configuration’s members, including learners but not reserved IDs (K23)', () => {
     const configuration = makeConfiguration([2, 3], {
       4: { votes: false },

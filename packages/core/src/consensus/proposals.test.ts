@@ -29,7 +29,7 @@ it('entries from earlier boots resolve no proposal', () => {
   expect(setUpProposals('a')(1, 'from an earlier boot', 1)).toEqual([]);
 });
 
-it('a member stops with ReusedBoot on an entry that has its boot number but that it never proposed', () => {
+it('a member stops with ReusedBoot if an entry it never proposed carries its boot number', () => {
   expect(setUpProposals('a')(1, 'from an earlier boot')).toEqual(['ReusedBoot']);
   expect(setUpProposals('a')(9, 'from an earlier boot')).toEqual(['ReusedBoot']);
 });
@@ -48,7 +48,7 @@ it('expiry rejects an unsent proposal with NoLeader, and a sent one with Unknown
   ]);
 });
 
-it('pending commands have a total size limit, which a single command may exceed', () => {
+it('limits the total size of pending commands, but admits a single oversized command', () => {
   const rejectedIds: number[] = [];
   const put = (effect: Effect<SharedMessage>): void => void (effect.type === 'rejected' && rejectedIds.push(effect.id));
   const proposals = new Proposals(new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, { put }));
@@ -57,7 +57,7 @@ it('pending commands have a total size limit, which a single command may exceed'
   expect(rejectedIds).toEqual([2]);
 });
 
-it('a follower forwards more as earlier commands commit, and never exceeds its in-flight limit', () => {
+it('a follower limits forwarded proposals in flight, and forwards more as they commit', () => {
   const forwarded: number[] = [];
   const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, {
     put: (effect) => {

@@ -22,6 +22,7 @@ function leaderStatus(configuration: Configuration, overrides: Partial<Replaceme
   return { role: 'leader', configuration, configurationIndex: 5, commitIndex: 9, cluster: CLUSTER, ...overrides };
 }
 
+/** A process with a new data directory that asks to replace the member `formerId`. */
 function applicant(formerId: number) {
   return { former: formerId, directory: 1_000 + formerId, context: CONTEXT, isSameVersion: true };
 }
@@ -37,13 +38,13 @@ const AFTER_ADMISSION = applyFully(FIVE_MEMBERS, new Replacements().admit(0, lea
 const AFTER_PROMOTION = applyFully(AFTER_ADMISSION, [{ type: 'promote', id: 6 }]);
 
 describe('the leader', () => {
-  it('admits a learner with an unused ID in the change that removes the former member (RI38)', () => {
+  it('adds the applicant as a learner and removes the former member in a single change (RI38)', () => {
     expect(voterIds(AFTER_ADMISSION)).toEqual([1, 2, 4, 5]);
     expect(wasRemoved(AFTER_ADMISSION, 3)).toBe(true);
     expect(findConfiguredMember(AFTER_ADMISSION, 6)).toMatchObject({ directory: 1_003, votes: false });
   });
 
-  it('makes no replacement decision once it is a follower, or while the configuration may be undone (RI39)', () => {
+  it('decides nothing once it is a follower, or while a membership change is in progress (RI39)', () => {
     const joint = applyChanges(FIVE_MEMBERS, [{ type: 'remove', id: 5 }]);
     const undecidableStatuses = [
       leaderStatus(AFTER_ADMISSION, { role: 'follower' }),
@@ -99,7 +100,7 @@ describe('the leader', () => {
     expect([replaced, demoted].flatMap((config) => replacements.nextChanges(0, leaderStatus(config)))).toEqual([]);
   });
 
-  it('measures the hourly replacement limit from when it first saw the newcomer, even as a follower (RI41)', () => {
+  it('starts the one-hour cooldown when it first sees the newcomer, even as a follower (RI41)', () => {
     const [follower, restarted] = [new Replacements(), new Replacements()];
     follower.observe(10, leaderStatus(AFTER_ADMISSION, { role: 'follower' }));
     follower.observe(HOUR_US, leaderStatus(AFTER_PROMOTION));
@@ -126,7 +127,7 @@ describe('a replacement notice (RI42)', () => {
   if (staleNotice === null || currentNotice === null) throw new Error('expected a notice from the leader');
   const receiver = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
 
-  it('assigns its member ID only to the directory that it names', () => {
+  it('grants the new member ID only to the data directory named in the notice', () => {
     expect(interpretNotice(currentNotice, { ...receiver, member: null })).toBe('admitted');
     expect(interpretNotice(currentNotice, { ...receiver, member: null, directory: 5 })).toBeNull();
     expect(interpretNotice(staleNotice, { ...receiver, member: null })).toBeNull();
@@ -137,13 +138,13 @@ describe('a replacement notice (RI42)', () => {
     expect(interpretNotice(staleNotice, { ...receiver, member: 3, directory: 5, isFounding: true })).toBeNull();
   });
 
-  it('supersedes other directories of the same cluster only', () => {
+  it('supersedes another data directory only if that directory is not from a different cluster', () => {
     expect(interpretNotice(currentNotice, { ...receiver, member: 3, directory: 5 })).toBe('superseded');
     expect(interpretNotice(currentNotice, { ...receiver, directory: 5, cluster: 0 })).toBe('superseded');
     expect(interpretNotice(currentNotice, { ...receiver, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
   });
 
-  it('supersedes an empty initial member whose listed peers have new IDs', () => {
+  it('supersedes an empty bootstrapping member if its peers no longer have their original IDs', () => {
     const notice = { ...staleNotice, isOriginal: false };
     expect(interpretNotice(notice, { member: 3, directory: 5, cluster: 0, isFounding: true })).toBe('superseded');
   });
@@ -157,7 +158,7 @@ it('a context that begins with a length-prefixed name is never mistaken for a re
   }
 });
 
-it('an empty member that may replace itself waits for unreachable peers before registering (RI43)', () => {
+it('with auto-replace, an empty member waits even for unreachable peers before registering (RI43)', () => {
   const isConnectedTo = (): boolean => REPLACEMENT_RULES.awaits(false);
   const emptyMember = new RaftBench({ members: 5, registered: false, directories: new Map(), isConnectedTo });
   for (const peer of [2, 3, 4]) emptyMember.receive(peer, { type: 'registered', directory: directoryOf(1) });

@@ -6,7 +6,7 @@ import { RaftBench } from './raft/raft-bench.test-support.ts';
 const LARGE_COMMAND = 'x'.repeat(200_000);
 const HEARTBEATS_PER_ELECTION = ELECTION_US / HEARTBEAT_US;
 
-/** Runs `heartbeat` for two election timeouts, and returns the sum of its results. */
+/** Calls `heartbeat` once per heartbeat interval for two election timeouts, and returns the sum of the results. */
 function sumOverHeartbeats(heartbeat: () => number): number {
   return Array.from({ length: 2 * HEARTBEATS_PER_ELECTION }, heartbeat).reduce((sum, count) => sum + count);
 }

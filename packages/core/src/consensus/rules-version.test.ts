@@ -4,7 +4,7 @@ import type { ReplicaStatus } from './replica.ts';
 import { RulesUpgrade } from './rules-upgrade.ts';
 import { encodeVersionUpgrade, RulesVersion, readFormat, writeFormat } from './rules-version.ts';
 
-describe('the rules version', () => {
+describe('the rules version (the cluster-wide version of the state machine’s behaviour)', () => {
   it('is raised by a log entry, and never decreases', () => {
     const rules = new RulesVersion(3);
     expect(rules.agreed).toBe(0);

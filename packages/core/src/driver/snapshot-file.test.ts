@@ -35,7 +35,7 @@ function decodeSnapshot(bytes: Uint8Array, maxBytes = bytes.length): RecordingSi
 }
 
 describe('a snapshot file', () => {
-  it('is encoded and decoded identically with any piece size (DS5)', () => {
+  it('is encoded and decoded identically with any chunk size (DS5)', () => {
     const bytes = encodeSnapshot(1_000);
     for (let size = 1; size <= bytes.length + 1; size++) {
       expect(encodeSnapshot(size)).toEqual(bytes);
@@ -54,7 +54,7 @@ describe('a snapshot file', () => {
     expect(() => decodeSnapshot(new Uint8Array([...bytes, 0]))).toThrow(malformedError);
   });
 
-  it('has an encoder that can be saved and restored between two pieces', () => {
+  it('has an encoder that can be saved and restored between two chunks', () => {
     const bytes = encodeSnapshot(1_000);
     for (let offset = 1; offset < bytes.length; offset += 7) {
       const encoder = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));

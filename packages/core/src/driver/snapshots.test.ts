@@ -66,8 +66,8 @@ class Member {
   }
 
   /**
-   * Completes pending disk operations, and any that they trigger. `prefix` limits this to matching file names, and
-   * `until` stops after an operation of that type.
+   * Completes the pending disk operations, and any further operations that they trigger. `prefix` selects operations by
+   * file name. If `until` is set, stops after the first operation of that type.
    */
   runDisk(prefix = '', until: DiskOperation['type'] | null = null): void {
     const isNext = ({ operation }: PendingOperation) =>
@@ -100,8 +100,8 @@ const persistEffect = (entry: Entry) =>
 const applyEffect = (entry: Entry) => ({ type: 'apply', entry, after: entry.index }) as const;
 
 /**
- * The log records snapshots in write order. If the older snapshot were recorded last, the entries between the two would
- * be missing at the next start.
+ * The log records snapshots in the order in which they are written. If the older, local snapshot were recorded last,
+ * the next startup would use it, and the entries between the two snapshots would be missing.
  */
 it("starts no local snapshot until the log has recorded the leader's newer one (R17)", () => {
   const leader = new Member();
@@ -119,7 +119,7 @@ it("starts no local snapshot until the log has recorded the leader's newer one (
   member.runDisk('snapshot');
   expect(member.lastEvent('snapshotStored').whole).toBe(true);
   member.runDisk('log', 'sync');
-  // Applying the entries makes a local snapshot due while the log is still recording the leader's.
+  // Applying the entries makes a local snapshot due. The log has not yet finished recording the leader's snapshot.
   member.runDisk('snapshot');
   member.runDisk();
   expect(member.lastEvent('snapshotInstalled').index).toBe(5);
@@ -132,7 +132,8 @@ it('starts no second snapshot until the log has recorded the first (R17)', () =>
   member.runDisk('log', 'sync');
   const laterEntries = createEntries(9).slice(3);
   member.emit(...laterEntries.map(persistEffect), ...laterEntries.map(applyEffect));
-  // The first snapshot is written while the log writes the later entries, which then trigger the second snapshot.
+  // Finish the first snapshot while the log is still writing the later entries. Those entries then trigger the second
+  // snapshot.
   member.runDisk('snapshot');
   member.runDisk('log', 'sync');
   member.runDisk('snapshot');

@@ -45,7 +45,7 @@ describe.each([
     expect(cluster.outcome(id).type).toBe('applied');
   });
 
-  it('pauses lease expiry in a single-member cluster, which keeps leading', () => {
+  it('pauses lease expiry in a single-member cluster, whose member remains the leader', () => {
     const { cluster } = start(1, 1);
     cluster.propose(1, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
     cluster.run(100_000);

@@ -46,7 +46,7 @@ function expectConverged(cluster: Cluster, members = cluster.ids): void {
 describe.each([
   ['Raft', SimulatedCluster],
   ['Multi-Paxos', PaxosCluster],
-])('with %s, a damaged state', (_, Cluster) => {
+])('with %s, a damaged store', (_, Cluster) => {
   function start(
     seed: number,
     overrides: { durable?: boolean; members?: number; initial?: number; mayStop?: boolean } = {},
@@ -135,8 +135,8 @@ describe.each([
 
   it('is repaired at startup even if only the lost store contained the membership', () => {
     const { cluster, leader, follower } = start(6, { members: 4, initial: 3 });
-    // Multi-Paxos rejects the first change while its leader moves to a ballot whose owner does not depend on the
-    // membership.
+    // Send `add 4` twice, because Multi-Paxos rejects the first membership change: its leader must first switch to a
+    // ballot whose owner is independent of the membership.
     for (const change of ['add 4', 'add 4', 'promote 4']) {
       cluster.changeMembership(leader, change);
       cluster.run(500_000);

@@ -15,7 +15,10 @@ import { KvStateMachine } from './state-machine.ts';
 const FIRST_STORE = 'store-0-0';
 const LEASE = 2n ** 62n;
 
-/** With `'raise'`, the entry upgrades to the rules version that stores large values separately. */
+/**
+ * Builds a log entry. The request `'raise'` raises the rules version to 3, which stores large values in a separate
+ * tree.
+ */
 function entry(index: number, request: KvRequest | 'raise'): Entry {
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
   return { term: 3, index, origin, command: request === 'raise' ? encodeVersionUpgrade(3) : encodeKvRequest(request) };
@@ -43,7 +46,7 @@ function settle(machine: DurableKvStateMachine, storage: MemoryStorage, outcome:
   machine.settle(outcome);
 }
 
-/** Receives a snapshot of four entries piece by piece, and writes each piece to the store. */
+/** Streams the peer's snapshot (index 4, term 3) into a staging store, and flushes after each chunk. */
 function stage(machine: DurableKvStateMachine, storage: MemoryStorage, peer: KvStateMachine): void {
   const source = peer.openSnapshot();
   machine.stage(3, 'store-4-3');
@@ -187,7 +190,7 @@ describe('a durable state machine', () => {
     expect(machine.overlayBytes).toBe(0);
   });
 
-  it('keeps applying entries while it writes a checkpoint that alone exceeds the overlay limit (T6)', () => {
+  it('keeps applying entries while writing a checkpoint larger than the overlay limit (T6)', () => {
     const storage = new MemoryStorage();
     const machine = new DurableKvStateMachine({ storage });
     machine.open(1, FIRST_STORE);
@@ -222,7 +225,7 @@ describe('large values', () => {
       for (const request of list) this.machine.apply(entry(this.machine.appliedIndex() + 1, request));
     }
 
-    /** Returns the number of large values that the checkpoint has written, in any tree. */
+    /** Writes a checkpoint, and returns how many large values it wrote across all trees. */
     checkpoint(outcome: 'done' | 'error' = 'done'): number {
       this.machine.checkpoint(2, 3);
       settle(this.machine, this.storage, outcome);
@@ -273,7 +276,7 @@ describe('large values', () => {
     expect(openSnapshot.rest()).toEqual(expectedBytes);
   });
 
-  it('stay inline, so that older releases can read them, until the rules version is raised (T9)', () => {
+  it('stay inline until the rules version is raised, so that older releases can read them (T9)', () => {
     const store = new Store();
     store.apply(putLarge('first'), putLarge('second'));
     store.checkpoint();

@@ -1,6 +1,6 @@
 /**
- * Every member executes every request in the log, and does so again when it replays the log. So no request may exhaust
- * a member's resources.
+ * Tests per-request resource limits. No request may exhaust a member's resources, because every member executes each
+ * logged request, and executes it again on log replay.
  */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
@@ -64,7 +64,7 @@ describe('limits for one request', () => {
     expect(apply(txn([...repeat(3, reads[0] as RequestOp), put]))).toBe('ok');
   });
 
-  test('one read returns no more than fits into a member’s memory (K17)', () => {
+  test('rejects a read whose result would not fit in memory (K17)', () => {
     const stores = { ...createMemoryVersionStores(), ...leaseStoresInMemory() };
     machine = new KvStateMachine(() => stores);
     apply(put);
@@ -80,7 +80,7 @@ describe('limits for one request', () => {
     }
   });
 
-  test('one request deletes no more than fits into a member’s memory (K17)', () => {
+  test('rejects a request whose deletions would not fit in memory (K17)', () => {
     for (let i = 0; i < 5_000; i++) apply({ type: 'put', key: utf8(`${i}`) });
     expect(apply(txn(repeat(101, { type: 'deleteRange', ...allKeys })))).toBe('requestTooLarge');
     expect(machine.keyCount()).toBe(5_000);
@@ -96,7 +96,7 @@ describe('limits for one request', () => {
     expect(apply(txn([largePut, ...manyReads]))).toBe('requestTooLarge');
   });
 
-  test('a transaction above etcd’s default limits is executed only from rules version 1 on', () => {
+  test('a transaction may exceed etcd’s default limits only at rules version 1 or later', () => {
     const manyPuts = txn(Array.from({ length: 1_000 }, (_, i) => ({ type: 'put', key: utf8(`${i}`) })));
     const largePut: RequestOp = { type: 'put', key: utf8('large'), value: new Uint8Array(2 * MIB) };
     expect([apply(manyPuts), apply(largePut)]).toEqual(['tooManyOps', 'requestTooLarge']);
@@ -133,7 +133,7 @@ describe('limits for one request', () => {
     const acceptedTxn = txn(repeat(42, txn(repeat(42, txn(repeat(11, largestRangeOp))))));
     expect(checkKvRequest(acceptedTxn)).toBeNull();
     expect(encodeKvRequest(acceptedTxn).length).toBeLessThan(MAX_REQUEST_BYTES);
-    // The same message between members can contain 1 MiB of other requests.
+    // A peer message may carry up to 1 MiB of other requests alongside this request.
     expect(MIB + MAX_REQUEST_BYTES).toBeLessThan(MAX_FRAME_BYTES);
   });
 });

@@ -15,6 +15,9 @@ const bytesCodec: ValueCodec<Uint8Array> = {
 
 interface Subject {
   readonly store: OrderedStore<Uint8Array>;
+  /**
+   * Starts a commit, or finishes the commit in progress. That commit fails if `outcome` is 0, and otherwise succeeds.
+   */
   readonly advanceCommit: (choice: number) => void;
 }
 
@@ -24,7 +27,9 @@ function check({ store, advanceCommit }: Subject, numbers: readonly number[]): v
 
 const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>(), advanceCommit: () => undefined });
 
-/** Creates an overlay whose commits (freeze, then settle or thaw) are driven by the test. */
+/**
+ * Creates an overlay whose commits the test drives: first `freeze`, then `onCommitted` on success or `thaw` on failure.
+ */
 function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> } {
   const engine = new MemoryEngine(() => undefined);
   const store = new OverlayStore(engine.tree('t'), bytesCodec);
@@ -67,7 +72,7 @@ describe('an OrderedStore', () => {
 });
 
 describe('an overlay', () => {
-  it('returns frozen changes that say whether their key existed (T2)', () => {
+  it('freeze() returns each change with a flag for whether the key existed before (T2)', () => {
     const { store, advanceCommit } = createOverlay();
     store.put(utf8('kept'), utf8('1'));
     store.put(utf8('gone'), utf8('1'));
@@ -85,7 +90,7 @@ describe('an overlay', () => {
     ]);
   });
 
-  it('takes memory only for changes that the tree does not have yet (T2)', () => {
+  it('uses memory only for changes that are not yet committed to the tree (T2)', () => {
     const { store, advanceCommit } = createOverlay();
     store.put(utf8('key'), new Uint8Array(1_000));
     expect(store.overlayBytes).toBeGreaterThan(1_000);

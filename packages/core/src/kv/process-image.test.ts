@@ -1,4 +1,7 @@
-/** The simulator saves and loads a member at any moment, including the changes that its store has not written yet. */
+/**
+ * The simulator can save and restore a member's process at any point. The saved image must include changes that the
+ * store has not written yet.
+ */
 import { expect, test } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { DurableKvStateMachine, encodeKvRequest, type KvRequest } from './index.ts';

@@ -1,4 +1,7 @@
-/** Queries have a separate, incremental implementation. The same request in a log entry is the oracle. */
+/**
+ * Read-only queries have their own incremental implementation. These tests check it against an oracle: the same
+ * request, applied as a log entry.
+ */
 import { beforeAll, expect, test } from 'vitest';
 import { assert, defined } from '../base/assert.ts';
 import { utf8 } from '../base/bytes.ts';
@@ -56,7 +59,7 @@ test.each<[string, KvRequest, string]>([
 
 test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice, despite later writes', (steps) => {
   const range = machine.read(READ_ALL);
-  assert(range.type === 'long', 'the range is too long for one step');
+  assert(range.type === 'long', 'expected the range to need several steps');
   const head = Array.from({ length: steps }, () => range.next()).flat();
   const secondStream = defined(range.again() ?? undefined, 'an unsorted range can be read again');
   const rest = drain(range);
@@ -68,12 +71,12 @@ test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice
 
 test('a sorted long range cannot be read twice', () => {
   const range = machine.read({ ...READ_ALL, sortTarget: 'mod', sortOrder: 'descend' });
-  assert(range.type === 'long', 'the range is too long for one step');
+  assert(range.type === 'long', 'expected the range to need several steps');
   expect([range.isSorted, range.again()]).toEqual([true, null]);
   range.close();
 });
 
-test('the count cache evicts the least recently added count, and holds no long keys', () => {
+test('the count cache evicts its oldest entry, and does not cache ranges with long keys', () => {
   const counts = new CountCache();
   const range = { from: utf8('a'), to: null };
   for (let revision = 1; revision <= 1_000; revision++) counts.add(revision, range, revision);

@@ -21,8 +21,8 @@ interface RangeResult {
 }
 
 /**
- * Reads a range in steps. After each step that has found pairs, it also reads the remaining pairs through a second
- * stream and checks that both agree.
+ * Reads a range in steps. Once some pairs have been read, it forks the reader after each step, and checks that every
+ * fork returns the same remaining pairs.
  */
 function readInSteps(
   machine: KvStateMachine,
@@ -114,7 +114,7 @@ describe('a range that is read in steps', () => {
     );
   });
 
-  test('scans little more than one page of keys per page, even at an old revision', () => {
+  test('a paginated read scans about one page of keys per request, even at an old revision', () => {
     const keyCount = 3_000;
     const machine = createMachineAt(1);
     const makeKey = (index: number): Uint8Array => utf8(`k${String(index).padStart(4, '0')}`);

@@ -65,7 +65,7 @@ describe('revisions', () => {
     expect(range('a', 'z').kvs?.map((kv) => kv.modRevision)).toEqual([2, 2, 2]);
   });
 
-  test('a delete that matches nothing, a read-only transaction and a rejected request keep the revision (K2)', () => {
+  test('no-op deletes, read-only transactions and rejected requests leave the revision unchanged (K2)', () => {
     apply(deleteOp('a'));
     txn([{ type: 'range', key: key('a') }]);
     put('a', '', { ignoreValue: true });
@@ -117,7 +117,7 @@ describe('ranges', () => {
     expect(range('a', 'z', { maxCreateRevision: 3 }).keys).toEqual(['a', 'b']);
   });
 
-  test('sorts by every target in both directions; a target other than key with order none sorts ascending', () => {
+  test('sorts by each target in both directions; non-key targets default to ascending order', () => {
     put('a', 'z!');
     put('a', 'z!');
     expect(range('a', 'z', { sortOrder: 'descend' }).keys).toEqual(['c', 'b', 'a']);
@@ -183,7 +183,7 @@ describe('compaction', () => {
 });
 
 describe('put and delete', () => {
-  test('prevKv returns the pair before the change, and none at creation', () => {
+  test('prevKv returns the previous key-value pair, or null for a new key', () => {
     expect(put('a', '1', { prevKv: true })).toMatchObject({ response: { prevKv: null } });
     expect(put('a', '2', { prevKv: true })).toMatchObject({
       response: { prevKv: { value: utf8('1'), modRevision: 2 } },
@@ -237,7 +237,7 @@ describe('compares', () => {
     }
   });
 
-  test('VERSION, CREATE, MOD and LEASE treat a missing key as 0, and an empty range as one such key', () => {
+  test('VERSION, CREATE, MOD and LEASE compare as 0 for a missing key or an empty range', () => {
     for (const keyRange of [keyA, { ...keyA, rangeEnd: UNBOUNDED_END }]) {
       expect(succeeds({ ...keyRange, target: 'version', result: 'equal', version: 0 })).toBe(true);
       expect(succeeds({ ...keyRange, target: 'create', result: 'equal', createRevision: 0 })).toBe(true);
@@ -324,7 +324,7 @@ describe('transactions', () => {
     expect(machine.keyCount()).toBe(0);
   });
 
-  test('an operation that would fail has no effect in the branch that does not run', () => {
+  test('an operation that would fail is ignored if its branch is not taken', () => {
     expect(txn([putOp('a')], [], [putOp('b', 'x', { lease: 1n })])).toMatchObject({ type: 'ok' });
   });
 
@@ -363,7 +363,7 @@ describe('transactions', () => {
     expect(machine.sizeBytes()).toBe('bnewer'.length);
   });
 
-  test('a put that needs a key deleted by its own transaction is rejected without a crash (K17)', () => {
+  test('ignoreValue and ignoreLease fail cleanly if the same transaction deleted the key (K17)', () => {
     put('a');
     const putsNeedingKey = [putOp('a', '', { ignoreValue: true }), putOp('a', 'v', { ignoreLease: true })];
     for (const putNeedingKey of putsNeedingKey) {
@@ -391,7 +391,7 @@ describe('transactions', () => {
     });
   });
 
-  test('sorting by value with order none and a limit sorts the first limit + 1 keys only', () => {
+  test('with a limit and sortOrder "none", sorting by value considers only the first limit + 1 keys', () => {
     for (const [name, value] of [
       ['a', 'z'],
       ['b', 'y'],
@@ -401,7 +401,7 @@ describe('transactions', () => {
     expect(range('a', 'z', { sortTarget: 'value', limit: 1 })).toMatchObject({ keys: ['b'], more: true, count: 3 });
   });
 
-  test('more than 128 operations: "too many operations in txn request", counted through nesting', () => {
+  test('fails with tooManyOps above 128 operations, including nested operations', () => {
     const puts = (n: number): RequestOp[] => Array.from({ length: n }, (_, i) => putOp(`k${i}`));
     expect(txn(puts(128))).toMatchObject({ type: 'ok' });
     expect(txn(puts(129))).toEqual(error('tooManyOps'));

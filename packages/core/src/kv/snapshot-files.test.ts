@@ -67,7 +67,7 @@ describe('inspecting a snapshot', () => {
 
 // `KvSnapshotRestorer` rewrites a snapshot so that a new cluster can be bootstrapped from it.
 describe('a snapshot for a new cluster', () => {
-  it('can skip ahead in revisions, forcing the old cluster’s clients to read again (K16)', () => {
+  it('can bump the revision, so that the old cluster’s clients must re-read their data (K16)', () => {
     const machine = createPopulatedMachine();
     apply(machine, { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
     apply(machine, { type: 'put', key: utf8('leased'), value: utf8('x'), lease: 7n });

@@ -73,7 +73,7 @@ describe('exactly-once execution', () => {
 });
 
 describe('the applied index', () => {
-  test('a no-op raises only the applied index; an entry out of order is a bug', () => {
+  test('a no-op advances only the applied index, and an out-of-order entry throws', () => {
     const machine = new KvStateMachine();
     expect(machine.apply({ term: 1, index: 1, origin: null, command: new Uint8Array(0) })).toBeNull();
     expect([machine.appliedIndex(), machine.revision()]).toEqual([1, 1]);
@@ -169,7 +169,7 @@ test('a request round-trips through the codec, with defaults filled in and 64-bi
 });
 
 describe('the ordered store', () => {
-  test('keeps byte order after any puts and deletions, in both directions, and counts without listing (K14)', () => {
+  test('scans in byte order in both directions, and counts ranges, after any puts and deletes (K14)', () => {
     const operation = fc.tuple(fc.boolean(), fc.nat(2000));
     fc.assert(
       fc.property(

@@ -1,4 +1,4 @@
-/** Tests versions that pass their checksums, but that a correct member would never write. */
+/** Tests the validation of key versions that have valid checksums but impossible contents. */
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { NO_LEASE } from './lease/lease.ts';
@@ -22,7 +22,7 @@ const malformedError = (text: string) =>
 
 describe('a snapshot at revision 10 is rejected if it has', () => {
   test.each<[string, Partial<Version>, 'current' | 'past', string]>([
-    ['a key twice', { key: utf8('a') }, 'current', 'out of order'],
+    ['a duplicate key', { key: utf8('a') }, 'current', 'out of order'],
     ['keys in descending order', { key: utf8('A') }, 'current', 'out of order'],
     ['a current tombstone', { value: null }, 'current', 'tombstone'],
     ['a version of revision 11', { modRevision: 11 }, 'current', 'newer than its revision'],

@@ -22,7 +22,7 @@ test('the wall clock jumps, and the monotonic clocks never go back', () => {
   expect(performance.now()).toBeGreaterThanOrEqual(beforeMs);
 });
 
-test('a clock with positive drift gains on the real one', () => {
+test('a clock with positive drift runs faster than the real clock', () => {
   const clock = new ShiftedClock();
   clock.install();
   clock.conditions = { driftPpm: 100_000, aheadMs: 0 };

@@ -54,7 +54,8 @@ test('a power loss drops unsynced bytes, and a kill drops none', async () => {
   expect(readContent('log')).toBe(`synced,${unsyncedText}`);
   cutPower();
   expect(readContent('log')).toMatch(/^synced,x*$/);
-  // A random prefix survives. The probability that all of it does is 1 in 10,000 each time.
+  // A random prefix of the unsynced text survives. At each power loss, the whole text survives with a probability of 1
+  // in 10,000.
   const survivingText = readContent('log');
   await append('log', unsyncedText, false);
   cutPower();
@@ -72,7 +73,7 @@ test('data that survived a power loss survives the next one', async () => {
   expect(readContent('log')).toBe(survivingText);
 });
 
-test('a power loss undoes creates, renames and unlinks since the last directory sync', async () => {
+test('a power loss reverts every create, rename and unlink since the last directory sync', async () => {
   for (const name of ['renamed', 'removed', 'replaced']) await append(name, name, true);
   await syncDirectory();
   await append('new', 'new', true);

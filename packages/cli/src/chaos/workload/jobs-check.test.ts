@@ -16,7 +16,10 @@ const holdEvent = (process: string, fromMs: number, toMs: number, resource = 'th
 const writeEvent = (token: number, revision: number, type: UntimedEvent['type'] = 'ok'): UntimedEvent => {
   return { process: 'p1.1', type, f: 'write', value: { token, revision } };
 };
-/** Returns the store's state after these jobs completed in this order. A name that is listed twice completed twice. */
+/**
+ * Returns the final state of the store, given the job names in completion order. Repeat a name for a job that completed
+ * twice.
+ */
 const completedState = (...names: string[]): Partial<FinalState> => ({
   doneKeys: new Map(
     names.map((name) => {
@@ -24,7 +27,7 @@ const completedState = (...names: string[]): Partial<FinalState> => ({
     }),
   ),
 });
-/** Returns the events of one successful `addAll` to a group with this limit. */
+/** Returns the events of one successful `addAll` to a group whose concurrency limit is `limit`. */
 const bulkAddEvents = (limit: number, ...names: string[]): UntimedEvent[] =>
   names
     .flatMap((name) => addEvents('ok', name, { kind: 'bulk', batch: 'batch', key: 'key 1', limit }))
@@ -79,23 +82,23 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
   ['an unacknowledged add that took effect after the last worker exited', addEvents('info', 'a'), { queued: onlyJobA }],
   ['a rejected job that does not exist', addEvents('fail', 'a'), {}],
   [
-    'jobs of two processes in the order of their clocks',
+    'jobs from two processes, ordered by wall-clock time',
     [...keyedAddEvents('a', 9), ...keyedAddEvents('b', 2, 'p2.1')],
     completedState('b', 'a'),
   ],
   [
-    'jobs in the order of a clock that was set back by minutes',
+    'jobs ordered by wall-clock time after the clock was set back by minutes',
     [...keyedAddEvents('a', 200_000), ...keyedAddEvents('b', 2)],
     completedState('b', 'a'),
   ],
   [
-    'a job that is ordered by the highest earlier reading of a clock that was set back',
+    'a job ordered by the clock’s high-water mark after the clock was set back',
     [...addEvents('fail', 'x', { wallMs: 9 }), ...keyedAddEvents('a', 1), ...keyedAddEvents('b', 2, 'p2.1')],
     completedState('b', 'a'),
   ],
   ['consecutive holds that were recorded out of order', [holdEvent('p2.1', 10, 20), holdEvent('p1.1', 0, 10)], {}],
   [
-    'jobs that overtake within the limit of their group',
+    'jobs reordered within their group’s concurrency limit',
     bulkAddEvents(2, 'a', 'b', 'c'),
     completedState('b', 'c', 'a'),
   ],

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { CONCURRENCY, checkLiveness, PROBE_EVERY_MS } from './jobs-liveness.ts';
 import type { Interval, WorkloadEvent } from './workload.ts';
 
-/** The helpers take times in seconds. */
+/** The length of the run. All helpers in this file take times in seconds. */
 const END_SECOND = 60;
 const WALL_MS = 1e12;
 
@@ -29,7 +29,10 @@ const jobEvents = (name: string, addedAt: number, from: number, to = from + 0.1,
   ...attemptEvents(name, from, to),
 ];
 
-/** Returns the probe events of a worker. `lateMs` returns the delay of the probe that follows the given second. */
+/**
+ * Returns the probe events of a worker. `lateMs(t)` is the extra delay between the probe at second `t` and the next
+ * probe.
+ */
 function probeEvents(worker: string, lateMs: (second: number) => number = () => 0, aheadMs = 0): WorkloadEvent[] {
   const events: WorkloadEvent[] = [];
   for (let second = 0; second < END_SECOND; second += (PROBE_EVERY_MS + lateMs(second)) / 1_000) {
@@ -68,7 +71,7 @@ test.each<[string, WorkloadEvent[]]>([
     [...addEvents('a', 10), ...attemptEvents('a', 10, 11, 'fail'), ...attemptEvents('a', 15, 16)],
   ],
   [
-    'a job whose group is empty again',
+    'a job that keeps waiting after its group has emptied',
     [...jobEvents('b', 10, 10, 20, groupWithLimitOne), ...jobEvents('a', 10, 23, 24, groupWithLimitOne)],
   ],
   [

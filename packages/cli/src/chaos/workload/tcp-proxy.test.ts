@@ -16,7 +16,10 @@ async function startProxies() {
   onTestFinished(() => [proxy, controlProxy, member].forEach((each) => void each.close()));
   const dial = ({ endpoint }: TcpProxy): Socket =>
     connect(Number(endpoint.split(':')[1]), '127.0.0.1').on('error', () => undefined);
-  /** Completes a few round trips, after which earlier bytes have arrived unless they are held back. */
+  /**
+   * Completes a few round trips through the other proxy. By then, any bytes sent earlier have arrived, unless the proxy
+   * under test is holding them back.
+   */
   const completeRoundTrips = async (): Promise<void> => {
     const socket = dial(controlProxy).resume();
     for (let i = 0; i < 3; i++) await Promise.all([once(socket, 'data'), socket.write('.')]);

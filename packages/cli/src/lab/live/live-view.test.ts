@@ -1,4 +1,4 @@
-/** The live view with real members in this process. */
+/** Tests the live view against real in-process members. */
 import { request as httpRequest } from 'node:http';
 import { EtcdClient } from '@polder/client/etcd';
 import type { LiveHistory, LiveKeys, LiveLeases, LiveState } from '@polder/lab/live-api.d.ts';
@@ -166,7 +166,7 @@ test('cannot stop members that were not started by "polder up"', async () => {
   expect(await response.json()).toEqual({ error: 'Only "polder up" can stop and start its members.' });
 });
 
-/** The last test, because authentication stays on. */
+/** This test must run last, because it leaves authentication enabled. */
 test('with authentication on, shows each visitor only what that user may read', async () => {
   const call = async (path: string, body: object): Promise<void> => {
     const response = await fetch(`${member.clientUrl}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) });

@@ -61,8 +61,8 @@ describe('grow-only sets and broadcast', () => {
     expect(check(add(1), read([1, 1], { final: true })).result).toBe('invalid');
   });
 
-  test('stable latency is the time from when an element is first known to the last read that misses it', () => {
-    // The element is known at 10 ms, and reads at 20, 40 and 60 ms miss it. It is stale, which is allowed.
+  test('stable latency runs from an element’s acknowledgement to the last read that misses it', () => {
+    // The add is acknowledged at 10 ms. Reads at 20, 40 and 60 ms miss the element, but stale reads are allowed.
     const findings = check(add(1), read([]), read([]), read([]), read([1], { final: true }));
     expect(findings).toMatchObject({
       result: 'valid',
@@ -72,7 +72,7 @@ describe('grow-only sets and broadcast', () => {
     expect(immediate).toMatchObject({ figures: { stale: 0, stableLatencyMs: { max: 0 } } });
   });
 
-  test('ignores reads that began before the element was known', () => {
+  test('ignores reads that began before the add was acknowledged', () => {
     const earlyRead = read([], { invokedMs: 5, completedMs: 15 });
     expect(check(add(1), earlyRead, read([1], { final: true }))).toMatchObject({ figures: { stale: 0 } });
   });
@@ -115,7 +115,7 @@ describe('lin-kv', () => {
   const write = (value: number) => ({ f: 'write', value: { key: 1, value } });
   const read = (result: unknown) => ({ f: 'read', value: { key: 1, value: null }, result });
 
-  test('a read of an old value is linearizable only during the write', () => {
+  test('a read may return the old value only if it is concurrent with the write', () => {
     const [first, second, lateRead] = [write(1), { ...write(2), process: 1 }, { ...read(1), process: 2 }];
     expect(checkLinearizableKeyValue(history(first, second, lateRead)).result).toBe('invalid');
     const concurrentRead = { ...lateRead, invokedAt: 2.5, completedAt: 2.7 };

@@ -16,7 +16,7 @@ function workload(name: WorkloadName, seed = 1): Workload {
   });
 }
 
-/** Records the requests of a session, and answers them with the test's responses in order. */
+/** Creates a session that records its requests and receives `replies` in order. */
 function scriptedSession(name: WorkloadName, ...replies: Body[]) {
   const requests: Body[] = [];
   const session = workload(name).createSession((request) => {
@@ -107,7 +107,7 @@ describe('transactions', () => {
 });
 
 describe('kafka', () => {
-  test('a client polls from its position, commits it, and continues from the committed offset after an assignment', async () => {
+  test('a client polls, commits its offset, and resumes from that offset after an assignment', async () => {
     const { requests, perform } = scriptedSession(
       'kafka',
       {

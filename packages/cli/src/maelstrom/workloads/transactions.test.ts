@@ -70,10 +70,10 @@ describe('registers', () => {
 describe('lists', () => {
   const appends = [committed(['append', 1, 1]), committed(['append', 1, 2], ['append', 1, 3])];
 
-  test('allows reads that are prefixes of later ones', () => {
+  test('allows a read that is a prefix of a later read', () => {
     const reads = [null, [1], [1, 2, 3]].map((list) => committed(['r', 1, list]));
     expect(listAnomalies(...appends, ...reads)).toEqual([]);
-    // Reads after the transaction's own append do not show the order that other transactions see.
+    // A read that follows the transaction's own append says nothing about the global order of the list.
     expect(
       listAnomalies(...appends, committed(['append', 1, 9], ['r', 1, [9]]), committed(['r', 1, [1, 2, 3, 9]])),
     ).toEqual([]);

@@ -17,7 +17,7 @@ function createReport(
   return { evidence, violations } as Partial<CampaignReport> as CampaignReport;
 }
 
-test('lists what was checked, and nothing for a report from an earlier version', () => {
+test('lists what was checked, but prints nothing for a report from an older version', () => {
   expect(formatEvidence(createReport({}))).toEqual(['  checked     Unique']);
   expect(formatEvidence(createReport({ judged: [] }))).toEqual(['  checked     nothing']);
   const { evidence: _, ...oldReport } = createReport({});

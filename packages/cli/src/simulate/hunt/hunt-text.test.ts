@@ -32,7 +32,7 @@ function createResult(reportOverrides: Partial<CampaignReport>, resultOverrides:
   return { report, realSeconds: 10, threads: 2, interrupted: false, findings: [], ...resultOverrides };
 }
 
-test('the JSON has seeds, violations, speed, times and expected events', () => {
+test('the JSON has seeds, violations, throughput, durations and coverage points', () => {
   expect(JSON.parse(formatHuntJson(createResult({})))).toMatchObject({
     seeds: 200,
     violations: [],
@@ -58,7 +58,7 @@ test('the summary has the result, the speed and the counts', () => {
   expect(formatHuntSummary(createResult({ undecided: 2 }))).toContain('2 histories could not be checked');
 });
 
-test('a missing expected event fails a campaign of 100 seeds, but only warns in a smaller one (D5)', () => {
+test('an unreached coverage point fails a campaign of 100 seeds, but only warns below that (D5)', () => {
   const withMissingEvent = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
   expect(findMissedExpectations({ ...REPORT, ...withMissingEvent })).toEqual(['the leader changes']);
   expect(formatHuntSummary(createResult(withMissingEvent))).toContain(
@@ -82,7 +82,7 @@ test('picks the lowest seed per violated invariant, and names the file after inv
   );
 });
 
-test('describes a violation with its rule, history, faults and the command that replays it', () => {
+test('describes a violation with its invariant, history, faults and replay command', () => {
   const foundViolation = violation('Linearizability', 6);
   const fault = { type: 'crash', member: 2, power: true } as const;
   const event = { index: 0, process: 4, f: 'read', key: 'k', value: null } as const;
@@ -132,7 +132,7 @@ test('describes a violation with its rule, history, faults and the command that 
   expect(text).toContain('\n  polder lab out/linearizability-6.trace.json\n');
 });
 
-test('the progress line shows the seeds, the speed and the expected events', () => {
+test('the progress line shows the seed count, the throughput and the coverage points reached', () => {
   const session = { seeds: 50, events: 1_000_000, simulatedUs: 200_000_000 };
   const progress = { report: REPORT, session, sessionMs: 2_000, completedFraction: 0.5 };
   expect(formatProgress(progress, false)).toBe(

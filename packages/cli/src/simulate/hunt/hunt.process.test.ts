@@ -84,14 +84,14 @@ test.each([
   expect([code, readSavedTrace().seed]).toEqual([1, 1]);
 });
 
-test('explains the run on a new thread if a smaller trace kills the first thread', async () => {
+test('builds the failure report on a new thread if shrinking kills the first thread', async () => {
   const { code, out, progress } = await hunt('exitsWhenShort');
   expect(progress).toContain('Shrinking stopped early');
   expect(out).toContain('This violates the invariant "Never".');
   expect([code, readSavedTrace().seed]).toEqual([1, 1]);
 });
 
-test('prints the violation even if a check hangs during both shrinking and explaining', async () => {
+test('prints the violation even if a check hangs both while shrinking and while reporting', async () => {
   const { code, out, progress } = await hunt('spinsWhenShort');
   expect(progress).toMatch(/Shrinking stopped early: Seed 1 hangs.*Cannot explain the run: .* at own\.mjs/s);
   expect(out).toContain('Seed 1 violates the invariant "Never":');

@@ -13,7 +13,7 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-test('the parts of a campaign cover each of its seeds exactly once', () => {
+test('the parts (shards) of a campaign cover each of its seeds exactly once', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 50 }), fc.integer({ min: 1, max: 40 }), fc.nat(200), (from, count, extra) => {
       const seeds = count + extra;
@@ -25,7 +25,7 @@ test('the parts of a campaign cover each of its seeds exactly once', () => {
   );
 });
 
-test('rejects parts that do not exist, and campaigns without a number of seeds', () => {
+test('rejects an invalid --part, and --part without enough --seeds', () => {
   expect(parsePartFlag('3/16')).toEqual({ index: 3, count: 16 });
   for (const text of ['0/4', '5/4', '3', '3/', '1/4/2', '-1/4', '1/99999']) {
     expect(() => parsePartFlag(text), text).toThrow('such as 3/16');
@@ -48,7 +48,7 @@ interface PartOptions {
   readonly violations?: readonly FoundViolation[];
 }
 
-/** Writes the result of one of four parts, and returns its path. */
+/** Writes the result file of one part of a four-part campaign, and returns its path. */
 function writePart({
   index,
   name = String(index),
@@ -87,7 +87,7 @@ test('merges the results of all parts, even if the scenario’s path differs', (
   expect([code, stderr]).toEqual([0, '']);
 });
 
-test('lists missing and unfinished parts and parts of other campaigns, and exits with 2', () => {
+test('reports parts that are missing, unfinished or from another campaign, and exits with 2', () => {
   expect(merge(writePart({ index: 1 }), writePart({ index: 3 }))).toMatchObject({
     code: 2,
     stderr: 'Missing: part 2, 4 of 4.',
@@ -112,7 +112,7 @@ test('lists missing and unfinished parts and parts of other campaigns, and exits
   }
 });
 
-test('counts a part that ran twice only once', () => {
+test('deduplicates a part that ran twice', () => {
   const duplicate = writePart({ index: 2, name: '2-again', seeds: 4 });
   const { code, report, stderr } = merge(duplicate, ...[1, 2, 3, 4].map((index) => writePart({ index })));
   expect(report).toMatchObject({ seeds: 40, repeated: [duplicate] });
@@ -140,7 +140,7 @@ test('shell-quotes the scenario flags in the command that reproduces a seed', ()
   expect(stderr).toContain("polder hunt --scenario 'my dir/$(id).ts' --export two --seeds 1 --from 3");
 });
 
-test('rejects files that are not the result of a part', () => {
+test('rejects files that were not written by a --part run', () => {
   expect(() => merge(join(directory, 'nowhere.json'))).toThrow('it does not exist');
   const unshardedFile = join(directory, 'whole.json');
   writeResumeFile(

@@ -24,7 +24,7 @@ test('reads back what it wrote, and leaves no other file', () => {
   expect(readdirSync(directory)).toEqual(['campaign.json']);
 });
 
-test('rejects the progress of another scenario or of changed code', () => {
+test('refuses to resume if the scenario or its code has changed', () => {
   writeResumeFile(path, identity, progress);
   const saved = readResumeFile(path);
   if (saved === null) throw new Error('expected the resume file to exist');

@@ -35,7 +35,7 @@ test('hands out each pending seed once, in order, in chunks of any size', () => 
   );
 });
 
-test('unfinished seeds are not done, so a killed campaign runs them again', () => {
+test('a resumed campaign reruns seeds that were claimed but not finished', () => {
   const ledger = new SeedLedger(1, Number.POSITIVE_INFINITY);
   expect(ledger.claim(5)).toEqual({ from: 1, seeds: 5 });
   expect(ledger.claim(5)).toEqual({ from: 6, seeds: 5 });

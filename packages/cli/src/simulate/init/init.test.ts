@@ -36,7 +36,7 @@ async function findSuccessfulRoutes(folder: string, file = 'polder.scenario.mjs'
   return [...new Set(successes.map(({ f, key }) => `${f} ${String(key).replace(/\d+/g, 'N')}`))].sort();
 }
 
-test('learns the port of a plain server, and keeps only the paths that it serves', async () => {
+test('discovers the port of a node:http server, and keeps only the paths that it serves', async () => {
   const folder = createService({
     'settings.json': { http: 9173, database: { port: 5432 } },
     'server.js': `const { http } = JSON.parse(require('fs').readFileSync('settings.json', 'utf8'));
@@ -118,7 +118,7 @@ test('migrates SQLite, reads Fastify schemas, and sets missing environment varia
   expect(existsSync(join(folder, 'shop.db'))).toBe(false);
 });
 
-test('runs an existing setup module, logs in by cookie, and shows the printed cause of a server error', async () => {
+test('runs an existing setup module, logs in by cookie, and shows the error logged for a 500', async () => {
   const folder = createService({
     'package.json': { dependencies: { express: '*' } },
     'polder.setup.mjs': 'globalThis.greeting = "hello";',

@@ -19,7 +19,7 @@ test.each([
   ['node .', { file: 'hook.js', origin: 'the script "start"' }],
   ['A=1 npm run other', { file: 'src/main.ts', env: { A: '1' } }],
   ['npm start', { file: 'hook.js', origin: '"main" of package.json' }],
-])('finds the program of the script "%s"', (start, expected) => {
+])('finds the entry point of the start script "%s"', (start, expected) => {
   const manifest = { main: 'hook.js', scripts: { start, other: 'nodemon src/main.ts' } };
   const project = createProject({ 'package.json': manifest, 'server.js': '', 'hook.js': '', 'src/main.ts': '' });
   expect(findStartCommands(project)[0]).toMatchObject(expected);
@@ -68,7 +68,7 @@ test('points addresses at the simulated servers, and copies no value from .env',
   });
 });
 
-test('references .env if it fills in values that the example leaves empty, and redacts those values', () => {
+test('loads .env if it supplies values missing from .env.example, and redacts those values', () => {
   const project = createProject({ '.env.example': 'KEY=\nMODE=development', '.env': 'KEY=hunter2\nMODE=development' });
   expect(findEnvironment(project, BOTH_DATABASES, {})).toMatchObject({
     files: ['.env.example', '.env'],
@@ -77,7 +77,7 @@ test('references .env if it fills in values that the example leaves empty, and r
   expect(redact(project, 'Bad key hunter2 in development')).toBe('Bad key *** in development');
 });
 
-test('fills in only those unset variables whose meaning is clear', () => {
+test('guesses a value for an unset variable only if its name is unambiguous', () => {
   const names = ['DATABASE_URL', 'PGUSER', 'REDIS_URL', 'DEBUG', 'AWS_SECRET_ACCESS_KEY', 'MONGO_DB_URL', 'PORT'];
   expect(Object.keys(guessVariables(names, BOTH_DATABASES))).toEqual(['DATABASE_URL', 'REDIS_URL', 'PORT']);
 });

@@ -12,7 +12,7 @@ function runNarration(seed: number, members = 5, faultPhaseUs = 6_000_000): { ev
 
 const { events, report } = runNarration(3);
 
-test('reports every fault at its time, with elections and the status of the members', () => {
+test('reports every fault and election in chronological order', () => {
   expect(events.filter((event) => event.type === 'fault')).toEqual(
     report.faultTimes.map(({ atUs, fault }) => ({ type: 'fault', atUs, fault, words: describeFault(fault) })),
   );
@@ -36,7 +36,8 @@ test('starts with the seed, and ends with the counts and the verdict', () => {
   const summary = formatEvent(events.at(-1) as SimEvent);
   expect(summary).toContain('exercised, in ');
   expect(summary).toContain('no violation');
-  // The summary gives no reason, because members can stop for different reasons. Each stop event has its own `why`.
+  // The summary does not say why the members halted, because the reasons can differ. Each `stopped` event has its own
+  // `why` field.
   const summaryWithTwoStops = formatEvent({ type: 'end', atUs: 0, report: { ...report, stopped: 2 } });
   expect(summaryWithTwoStops).toContain('  stopped     2 members halted before the end\n');
   expect(events.filter((event) => event.type === 'healed').map(({ atUs }) => atUs)).toEqual([6_000_000]);

@@ -23,7 +23,7 @@ test('reports the median number of seeds, and the violation from the trial with 
   expect(tally.violation?.sentence).toBe('two leaders after 2');
 });
 
-test('a trial that missed the bug counts as infinite, and an infinite median is null', () => {
+test('a trial that missed the bug counts as infinitely many seeds; an infinite median is null', () => {
   expect(tallyTrials(createBug('a'), [successfulTrial(30), missedTrial, successfulTrial(7)], 3).seedsToDetection).toBe(
     30,
   );
@@ -60,13 +60,13 @@ test('the JSON has the result of each bug', () => {
   expect(bugs[1]).toMatchObject({ id: 'b', rule: null, caught: false, seedsToDetection: null, violation: null });
 });
 
-test('a bug that any trial missed does not count as caught', () => {
+test('a bug counts as caught only if every trial caught it', () => {
   const tally = tallyTrials(createBug('a'), [successfulTrial(1), missedTrial], 2);
   expect(JSON.parse(formatZooJson([tally])).bugs[0].caught).toBe(false);
   expect(formatZooTable([tally])).toContain('1 of 2');
 });
 
-test('the score leaves out the general campaign if no bug is in production code', () => {
+test('omits the score of the random-fault campaign if no injected bug is in production code', () => {
   const bug = { ...createBug('tutorial'), caughtBy: { type: 'seed', seeds: () => null } } as const;
   expect(formatZooTable([tallyTrials(bug, [successfulTrial(1)], 1)])).toMatch(/1 of 1 caught \(100 %\)$/m);
 });

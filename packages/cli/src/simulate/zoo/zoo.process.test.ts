@@ -28,7 +28,7 @@ test('the report for r1-commits-by-counting has the phases of Figure 8 of the Ra
 });
 
 test.each([
-  ['a search', 'r7-acknowledges-one-too-many', /\d+ faults?, .*Member \d receives append/],
+  ['a randomized search', 'r7-acknowledges-one-too-many', /\d+ faults?, .*Member \d receives append/],
   ['a register schedule', 'g6-votes-after-a-lost-disk', /Member 2 loses its disk.*answers client p2: absent/],
   ['a PBFT schedule', 'b8-joins-nobody', /Member 2 changes view from 0 to 1/],
   [
@@ -36,7 +36,7 @@ test.each([
     'r4-late-vote-counts',
     /Member 2 receives voteReply [^.]*, sent [\d.]+ ms earlier/,
   ],
-])('explains a bug that %s catches', async (_, bug, pattern) => {
+])('prints a failure report for a bug caught by %s', async (_, bug, pattern) => {
   const out = await runZoo(bug, '--shrink-for', '1s');
   expect(out).toMatch(/Seed \d+ violates the invariant ".+":.*What happened.*This violates/);
   expect(out).toMatch(pattern);

@@ -13,7 +13,10 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Returns a server with a queue in the first layout, and the lease of the legacy worker that runs one of its jobs. */
+/**
+ * Returns a server that holds a queue in the first (legacy) key layout. A legacy worker is running one of the jobs, and
+ * `claimLease` is that worker's lease.
+ */
 function startLegacyServer(): { readonly server: VirtualServer; readonly claimLease: bigint } {
   clock = new VirtualClock();
   const server = new VirtualServer(clock);

@@ -16,7 +16,7 @@ test.each(
     { layout, workers: 4, jobMs: 50, priority: 'normal', maxEarly: 60 } as const,
   ]),
 )(
-  'a backlog of the $layout layout starts before newer jobs: $workers workers, $jobMs ms, $priority',
+  'legacy jobs ($layout layout) precede newer jobs: $workers workers, $jobMs ms, $priority',
   async (testCase) => {
     const { layout, workers, jobMs, priority, maxEarly } = testCase;
     const clock = new VirtualClock();
@@ -31,7 +31,7 @@ test.each(
     };
     const store = connect();
     const values = Array.from({ length: JOBS }, (_, value) => value);
-    // While a legacy worker is registered, producers write the second layout.
+    // Register a legacy worker, so that producers write jobs in the second (legacy) key layout.
     await store.put('queues/a/workers/5ea0', '');
     for (const value of values.slice(0, LEGACY_JOBS)) {
       await (layout === 'first' ? store.put(`queues/a/jobs/${value}/value`, `${value}`) : store.queue('a').add(value));

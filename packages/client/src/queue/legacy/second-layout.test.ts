@@ -124,7 +124,7 @@ test('producers write the second layout only while a legacy worker is registered
   await store.delete('queues/mail/workers/5ea0');
   await queue.pause();
   await addAll();
-  // The job with a key stays behind the legacy backlog of its group.
+  // The keyed job still uses the legacy layout, so that it queues behind its group's legacy backlog.
   expect([(await keysBelow('.v3/data/')).length, (await keysBelow('lines/dee/')).length]).toEqual([2, 2]);
 });
 
@@ -137,7 +137,7 @@ test("a completed job's group slot is freed if the worker died before releasing 
   expect(started.filter((value) => /ann|running|bob/.test(value))).toEqual(['ann 2', 'ann 3']);
 });
 
-test('a job added while a legacy worker restarted is not overtaken by later jobs of its group (Q5)', async () => {
+test('a job added during a legacy worker’s restart keeps its position in its group (Q5)', async () => {
   await queue.cancel('cy 2');
   await queue.add('cy 3', { key: 'cy' });
   await store.put('queues/mail/workers/5ea0', '');
@@ -161,7 +161,7 @@ test('a legacy job whose backoff is cut short stays first in its group (Q5)', as
 test.each([
   ['cancel', () => queue.cancel('cy 2'), []],
   ['replace', () => queue.add('cy 4', { id: 'cy 2', key: 'cy', replace: true }), ['cy 4']],
-])('%s removes the waiting jobs of an id from both layouts (Q11)', async (_, change, remainingValues) => {
+])('%s removes all waiting jobs with the given id from both layouts (Q11)', async (_, change, remainingValues) => {
   await store.delete('queues/mail/ids/cy%202');
   await queue.add('cy 3', { id: 'cy 2' });
   await change();

@@ -100,7 +100,7 @@ test('the due times of random patterns in random zones match a minute-by-minute 
   fc.assert(property, { numRuns: 30, endOnFailure: true });
 });
 
-test('the next day of a random pattern is found across the ends of months and years', () => {
+test('finds the next due day of a random pattern across month and year boundaries', () => {
   const fields = fc.tuple(arbitraryField(1, 31, 2), arbitraryField(1, 12, 2), arbitraryField(0, 6, 6));
   const property = fc.property(fields, fc.noBias(fc.nat(3_000)), ([day, month, weekday], startDay) => {
     const startMs = Date.UTC(2027, 0, 1 + startDay);

@@ -10,7 +10,10 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Returns a function that starts a process with this schedule, and the recorded times of all runs. */
+/**
+ * Sets the virtual clock to `now`. `start` launches a process with the schedule `times`. `runs` and `dueTimes` record
+ * each run's actual time and due time.
+ */
 function scheduleAt(now: string, times: ScheduleTimes) {
   clock = new VirtualClock();
   clock.jumpWall(Date.parse(now) - clock.wallMs());
@@ -67,7 +70,7 @@ test.each<ScheduleTimes>([
   { cron: '0 8 * * *', timeZone: 'Pacific/Honolulu' },
   { every: '1d' },
 ])(
-  'a schedule changed from %j to a new pattern does not run on deployment, but catches up on later runs',
+  'changing a schedule from %j triggers no run, but later missed runs are made up',
   async (oldTimes) => {
     const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
     const oldProcess = start(0, oldTimes);
@@ -84,7 +87,7 @@ test.each<ScheduleTimes>([
   },
 );
 
-test('a schedule that an older version has stored catches up on its missed run', async () => {
+test('a schedule stored by an older version catches up on its missed run', async () => {
   const { start, runs } = scheduleAt('2030-01-01T09:00Z', { cron: '0 8 * * *' });
   const { store, completion } = start(0, {} as ScheduleTimes);
   await completion.catch(() => store.put('schedules/report', String(Date.parse('2029-12-31T08:00Z'))));

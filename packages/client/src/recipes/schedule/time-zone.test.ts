@@ -26,7 +26,7 @@ test.each([
   ['Pacific/Apia', '2011-12-29'],
   ['Asia/Kathmandu', '2030-01-01'],
 ])(
-  'in %s from %s on, a pattern is due when the local clock first reaches or passes one of its times',
+  '%s from %s: a run is due once the local clock first reaches or passes a matching time',
   (timeZone, day) => {
     const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
     const startMs = Date.parse(day);

@@ -41,7 +41,7 @@ test.each([
   ['a job', 'close', startWorker],
   ['a scheduled run', 'close', startSchedule],
   ['a scheduled run', 'its signal', startSchedule],
-])('%s that returns early because of %s runs again, unless it never accessed its signal', async (_, cause, start) => {
+])('%s interrupted by %s is rerun, but only if it accessed its signal', async (_, cause, start) => {
   for (const accessesSignal of [true, false]) {
     server = new VirtualServer(clock);
     const [first, second, stop] = [connect(), connect(), new AbortController()];
@@ -63,7 +63,7 @@ test.each([
 
 test.each([
   ['retry', 'throws', throwError],
-  ['retry', 'returns no duration', () => Number.NaN],
+  ['retry', 'returns an invalid duration', () => Number.NaN],
   ['retry', 'rejects', async () => throwError()],
   ['onEnd', 'throws', throwError],
   ['onEnd', 'rejects', async () => throwError()],

@@ -8,7 +8,7 @@ import { recipesScenario } from './run.ts';
 const SEEDS = Array.from({ length: 20 }, (_, index) => index + 1);
 const scenario = recipesScenario();
 
-test.each(SEEDS)('the recipes keep their invariants under general faults: seed %i', async (seed) => {
+test.each(SEEDS)('the recipes uphold their invariants under random faults: seed %i', async (seed) => {
   expect((await play(scenario, seed)).violation, `npm run hunt:client -- --seeds 1 --from ${seed}`).toBeNull();
 });
 

@@ -1,6 +1,6 @@
 /**
- * Generates the README of the zoo from the rules and the injected bugs. Run it with `npm run commands`. Seeds and violations are
- * copied from the current README, unless a new run of the zoo is given (then also change MEASURED_ON):
+ * Generates the README of the zoo, the catalogue of injected bugs (`npm run commands`). Seeds and violations are
+ * copied from the current README. To use new results instead, update MEASURED_ON and run:
  *
  *   npx polder zoo --json > zoo.json
  *   POLDER_ZOO=zoo.json npm run commands
@@ -31,7 +31,8 @@ interface Result {
 }
 
 /**
- * Returns the seed count and the broken guarantee of each bug, from the given zoo run or else from the current README.
+ * Maps each bug to the number of seeds needed to detect it, and the invariant that it violates. Results in the
+ * POLDER_ZOO file override those in the current README.
  */
 function loadResults(): Map<string, string[]> {
   const file = process.env['POLDER_ZOO'];

@@ -27,14 +27,14 @@ describe('a batch stays within what a server accepts by default', () => {
   test.each([
     [128, [128]],
     [129, [128, 1]],
-  ])('%i puts are sent as %j', async (count, sizes) => {
+  ])('%i puts are sent in batches of size %j', async (count, sizes) => {
     expect(await measureBatchSizes(Array.from({ length: count }, (_, index) => [`${index}`, 1]))).toEqual(sizes);
   });
 
   test.each([
     [499_999, [2]],
     [500_000, [1, 1]],
-  ])('two puts of %i bytes are sent as %j', async (bytes, sizes) => {
+  ])('two puts of %i bytes are sent in batches of size %j', async (bytes, sizes) => {
     expect(await measureBatchSizes(['a', 'b'].map((key) => [key, bytes]))).toEqual(sizes);
   });
 

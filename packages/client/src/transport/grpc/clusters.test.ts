@@ -1,4 +1,4 @@
-/** Member faults in clusters of three processes. */
+/** Tests the client against member faults in three-process clusters. */
 import { clusterContract } from '@polder/test-support/contracts/cluster-contract';
 import { hasEtcd, startBreakableEtcd } from '@polder/test-support/etcd-process';
 import { startBreakablePolder } from '@polder/test-support/polder-process';

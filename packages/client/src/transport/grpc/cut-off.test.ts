@@ -1,4 +1,4 @@
-/** Clients fail over from a member that is partitioned from the majority or is stopping. */
+/** Tests that clients fail over when their member is partitioned from the majority or shuts down. */
 
 import { closeMembers, startCluster } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import { PutRequest } from '../../generated/etcdserverpb/rpc.ts';
 import { GrpcClient } from '../../grpc/client.ts';
 import { connect } from './connect.ts';
 
-/** Longer than a test may take: no request times out. */
+/** Longer than the test timeout, so that no request times out. */
 const LONG_TIMEOUT = '1h';
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 30_000, proposalTimeoutUs: 3_600_000_000 };
 

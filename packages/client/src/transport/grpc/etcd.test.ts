@@ -1,6 +1,6 @@
 /**
- * Runs the same contracts against etcd as against Polder, so that programs can switch between them. Needs etcd (Debian:
- * etcd-server).
+ * Runs Polder's contract tests against etcd too, to check that applications can switch between the two. Requires etcd
+ * (Debian: etcd-server).
  */
 
 import { batchContract } from '@polder/test-support/contracts/batch-contract';

@@ -1,4 +1,6 @@
-/** Failures that end a connection attempt or a watch, because failing over would not help. */
+/**
+ * Tests permanent failures. They end a connection attempt or a watch immediately, because failing over would not help.
+ */
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { ScriptedServer } from '../../testing/scripted-server.ts';
@@ -13,7 +15,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-test('connect reports the reason of its signal', async () => {
+test('an aborted connect reports the signal’s reason as its cause', async () => {
   const stop = new AbortController();
   const pendingConnect = connect([server.address], { ...LONG_TIMEOUT, signal: stop.signal });
   stop.abort('shutting down');
@@ -35,7 +37,7 @@ test('connect fails without dialling if the tls callback throws', async () => {
   expect(server.connectionCount).toBe(0);
 });
 
-test('a watch that the server finds invalid fails instead of reconnecting', async () => {
+test('a watch fails instead of reconnecting if the server rejects it as invalid', async () => {
   const store = await connect([server.address], LONG_TIMEOUT);
   onTestFinished(() => store.close());
   const change = store.watch('a', { from: 11 })[Symbol.asyncIterator]().next();

@@ -1,4 +1,4 @@
-/** The retry decisions of calls and batches, on a connection whose responses the test chooses. */
+/** Tests when calls and batches are retried, using a fake connection with scripted responses. */
 
 import { failureOf } from '@polder/test-support/failure';
 import { describe, expect, test } from 'vitest';
@@ -59,7 +59,7 @@ describe('a write', () => {
   });
 });
 
-describe('batches', () => {
+describe('the batcher', () => {
   const put = (key: string) =>
     ({ $case: 'requestPut', value: { ...PutRequest.decode(EMPTY_BYTES), key: Buffer.from(key) } }) as const;
   const deleteRange = (key: string, end: string) => {
@@ -88,14 +88,14 @@ describe('batches', () => {
     ['b', '\0', 'z', [1, 1]],
     ['b', 'd', 'd', [2]],
     ['b', '\0', 'a', [2]],
-  ])('send a deletion from %j to %j and a put of %j as %j', async (from, to, key, expected) => {
+  ])('sends a deletion from %j to %j and a put of %j in batches of size %j', async (from, to, key, expected) => {
     const { batcher, sizes, release } = createHeldBatcher();
     release();
     await Promise.all([batcher.add(deleteRange(from, to), LONG_TIMEOUT), batcher.add(put(key), LONG_TIMEOUT)]);
     expect(sizes).toEqual(expected);
   });
 
-  test('never send a write that is aborted while queued, and report an in-flight write as unknown', async () => {
+  test('never sends a write aborted while queued, and reports one aborted in flight as unknown', async () => {
     const { batcher, sizes, firstSent, release } = createHeldBatcher();
     const [earlyAbort, lateAbort] = [new AbortController(), new AbortController()];
     const add = ({ signal }: AbortController) => failureOf(batcher.add(put('a'), { ...LONG_TIMEOUT, signal }));

@@ -120,7 +120,7 @@ it('discovers the addresses of new members while connected', async () => {
   await successor.close();
 });
 
-it('sends no password to an advertised address at which another cluster responds', async () => {
+it('sends no password to an advertised address that belongs to another cluster', async () => {
   const [first, foreign, successor] = [server, await ScriptedServer.start(), await ScriptedServer.start()];
   foreign.clusterId = 2n;
   first.addresses = [`http://${foreign.address}`, `http://${successor.address}`];
@@ -158,7 +158,8 @@ it('connects as soon as an election is over, without waiting for the unresponsiv
   });
   await once(silentServer.listen(0, '127.0.0.1'), 'listening');
   server.leaderlessResponses = 3;
-  // The attempt to connect to the silent member never times out. Only the client's clock runs.
+  // Freeze `setTimeout`, so that dialling the silent member never times out. The clock injected into the client still
+  // runs.
   vi.useFakeTimers({ toFake: ['setTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const clock: Clock = { ...systemClock, sleep: (ms) => sleep(ms > 1_000 ? 60_000 : 1, undefined, { ref: false }) };
@@ -173,10 +174,10 @@ it('connects as soon as an election is over, without waiting for the unresponsiv
   silentServer.close();
 });
 
-it('reads the revision once for watches that begin together', async () => {
+it('watches started in the same tick share one read of the current revision', async () => {
   const watch = (key: string): void =>
     void nextRevision(store.watch(key)[Symbol.asyncIterator]()).catch(() => undefined);
-  // Opens the connection for watches, which reads a key too.
+  // The first watch opens the watch connection, and opening it sends an extra read. Do that before spying.
   watch('a');
   await waitForWatch(1);
   const calls = vi.spyOn(GrpcClient.prototype, 'call');

@@ -58,7 +58,7 @@ describe('the store of a member in this process', () => {
     expect((await store.get('b')).entry?.text).toBe('must stay');
   });
 
-  test('a watch begins when it is called, and marks the last change of a revision', async () => {
+  test('a watch starts at call time, and sets isLast on the last change of each revision', async () => {
     const store = inProcess(await startTrackedMember());
     const pendingChanges = collectChanges(store, 3);
     await store.txn([], [put('a', '1'), put('b', '1')]);

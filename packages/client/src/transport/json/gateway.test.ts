@@ -48,7 +48,7 @@ test('a write whose login fails is never sent, and the next write logs in again'
   ]);
 });
 
-test('a client with a user works while authentication is disabled', async () => {
+test('a client with credentials still works while authentication is disabled', async () => {
   const authDisabledBody = JSON.stringify({ code: 9, message: 'etcdserver: authentication is not enabled' });
   const gateway = await startGateway(({ url, headers }, response) => {
     if (url === LOGIN) response.writeHead(412).end(authDisabledBody);

@@ -23,7 +23,7 @@ const id = fc.oneof(
 );
 const clock = fc.dictionary(id, fc.nat(300), { maxKeys: 5, noNullPrototype: false });
 
-test('gives the same result as JSON.parse, whatever clock it read before, with or without spaces (SC1)', () => {
+test('matches JSON.parse, regardless of whitespace and of previously scanned clocks (SC1)', () => {
   fc.assert(
     fc.property(fc.array(clock, { minLength: 1, maxLength: 4 }), fc.boolean(), (clocks, hasSpaces) => {
       const texts = clocks.map((each) =>
@@ -68,7 +68,7 @@ test('if an id occurs twice, the last count is used, as with JSON.parse (SC3)', 
   expect(scan('{"a":1,"a":0}')?.['a']).toBeUndefined();
 });
 
-test('leaves a count above 32 bits to the general parser, which reports the error (SC4)', () => {
+test('falls back to the full parser for a count that exceeds 32 bits (SC4)', () => {
   expect(scan('{"a":4294967295}')?.['a']).toBe(4294967295);
   expect(scan('{"a":4294967296}')).toBeNull();
   expect(scan('{"a":99999999999}')).toBeNull();

@@ -86,7 +86,7 @@ describe('queries, compared with a brute-force causal order', () => {
     );
   });
 
-  test('findRaces lists each pair of concurrent events with one key once, and countRaces agrees (EL5)', () => {
+  test('findRaces lists each concurrent pair on the same key once, and countRaces agrees (EL5)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
         const expected: string[] = [];

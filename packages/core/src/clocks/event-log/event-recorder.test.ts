@@ -45,7 +45,7 @@ test('an event is not recorded if its sink fails (ER3)', () => {
   expect(recorder.local('one').clock.toString()).toBe('{"a":1}');
 });
 
-test('a name that a log cannot contain is rejected by the constructor (ER4)', () => {
+test('the constructor rejects a process name that cannot be written to a log (ER4)', () => {
   for (const process of ['', 'a b', 'a\n', 'x'.repeat(256), '\ud800']) {
     expect(() => createRecorder(process)).toThrow(expect.objectContaining({ code: 'InvalidProcessName' }));
   }

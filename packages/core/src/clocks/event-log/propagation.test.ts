@@ -60,7 +60,7 @@ test('other baggage entries are preserved, and an older clock is replaced (PR3)'
   expect(extractClock(headers)?.toString()).toBe('{"a":2}');
 });
 
-test('a relay may decode and encode the baggage, and add properties (PR4)', () => {
+test('the clock survives a relay that re-encodes the baggage and adds properties (PR4)', () => {
   fc.assert(
     fc.property(clock, (sent) => {
       const headers: Record<string, string> = {};

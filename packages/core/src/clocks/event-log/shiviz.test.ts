@@ -77,7 +77,7 @@ describe('Polder’s output', () => {
     );
   });
 
-  test('the default format preserves processes and clocks, and flattens each text to one line (SV2)', () => {
+  test('the default format keeps processes and clocks, and flattens event text to one line (SV2)', () => {
     fc.assert(
       fc.property(randomRun, ({ events }) => {
         const written = events.map((event, i) => ({ ...event, text: i % 3 === 0 ? 'two\nlines' : event.text }));
@@ -131,15 +131,15 @@ describe('logs of other tools', () => {
     ['an empty line above', `\n${HOST_FIRST_BODY}`],
     ['two empty lines above', `\n\n${HOST_FIRST_BODY}`],
     ['a title and an empty line above', `Run 7\n\n${HOST_FIRST_BODY}`],
-    ['a trailing line, when texts are above their clocks', `\n\n${DEFAULT_BODY}end\n`],
-    ['blanks after the clocks', HOST_FIRST_BODY.replaceAll('}\n', '} \t\n')],
+    ['a trailing line in the default format', `\n\n${DEFAULT_BODY}end\n`],
+    ['whitespace after the clocks', HOST_FIRST_BODY.replaceAll('}\n', '} \t\n')],
     ['a clock as TLA+ prints it', DEFAULT_BODY.replace('{"a":1}', '{\\"a\\":1}')],
     ['a byte-order mark, in bytes', utf8(`\ufeff${HOST_FIRST_BODY}`)],
     [
       'the time before the process, as GoVector can write it',
       HOST_FIRST_BODY.replace(/^(?=[ab] )/gm, '1700000000000 '),
     ],
-  ])('events keep their texts with %s (SV14)', (_, source) => {
+  ])('pairs each event with its text, given %s (SV14)', (_, source) => {
     const [trace] = readShiViz(source);
     const log = trace?.result.type === 'valid' ? trace.result.log : null;
     expect(log && listEvents(log).map(({ process, text }) => `${process} ${text}`)).toEqual(['a asks', 'b hears']);
@@ -173,7 +173,7 @@ describe('logs of other tools', () => {
     }
   });
 
-  test('traces are separated by the delimiter and named by its group, and each has its own clocks (SV6)', () => {
+  test('the delimiter splits a log into independent traces, and its capture group names them (SV6)', () => {
     const delimiter = '^## (?<trace>\\w+)$';
     const text = `${DEFAULT_PARSER}\n${delimiter}\n## one\n${DEFAULT_BODY}## two\n${DEFAULT_BODY}\n## three\n`;
     expect(readLogs(text).map(({ label, log }) => [label, log.size])).toEqual([
@@ -212,7 +212,7 @@ describe('malformed logs', () => {
     throw new Error('nothing is wrong');
   };
 
-  test('an error names the clock’s line, in every pattern and also in a later trace (SV7, C4)', () => {
+  test('an error gives the bad clock’s line number, for any pattern and any trace (SV7, C4)', () => {
     const malformedBody = DEFAULT_BODY.replace('"b":1, ', '');
     const expected = '{"a":1,"b":1}';
     const reason = 'its clock does not count the event itself: "b" is missing or 0';

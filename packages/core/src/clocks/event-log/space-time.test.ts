@@ -51,13 +51,13 @@ test('the text diagram has a column for each process and a line for each event (
   expect(spaceTimeText(createExampleLog(), 1).split('\n').at(-1)).toBe('… and 2 more events');
 });
 
-test('text from an event cannot send commands to the terminal or break its line (ST3)', () => {
+test('event text cannot inject terminal escape sequences or line breaks (ST3)', () => {
   const text = spaceTimeText(createExampleLog('\u001b[2J\nx\r\u0007'), 10);
   expect(text.split('\n').length).toBe(4);
   expect(/[\p{Cc}]/u.test(text.replaceAll('\n', ''))).toBe(false);
 });
 
-test('SVG has a mark for each event and a line for each message, and no text becomes markup (ST4)', () => {
+test('the SVG has a circle per event and an arrow per message, and escapes event text (ST4)', () => {
   const svg = spaceTimeSvg(createExampleLog('<script>alert("1")</script>&\u0000\ud800'), 10);
   expect(svg.match(/<circle /g)?.length).toBe(3);
   expect(svg.match(/class="arrow"/g)?.length).toBe(1);

@@ -31,7 +31,7 @@ describe('a promise', () => {
     expect(persistEffects(mutant.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toHaveLength(1);
   });
 
-  it('reports everything accepted from the requested index on, chosen or not, with its ballots (M1, PI3)', () => {
+  it('reports all accepted entries from the requested index on, with their ballots (M1, PI3)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 2);
     member.accept(2, 2, [entry(4, 2, 'd')], 2);
@@ -121,7 +121,7 @@ describe('an acceptor', () => {
     expect(leader.commitIndex).toBe(1);
   });
 
-  it('applies chosen entries after a restart only up to a gap left by a lost snapshot (PI9)', () => {
+  it('on restart, stops applying chosen entries at a gap left by a lost snapshot (PI9)', () => {
     const log = [1, 2, 4].map((index) => acceptedEntry(index, 2, `${index}`));
     const restarted = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 4 } });
     expect(restarted.commitIndex).toBe(2);
@@ -130,10 +130,10 @@ describe('an acceptor', () => {
     expect(restarted.commitIndex).toBe(4);
   });
 
-  it('treats an entry as chosen only if it was accepted in the announcing leader’s ballot (PI8)', () => {
+  it('treats an entry as chosen only if it was accepted in the current leader’s ballot (PI8)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'mine')]);
-    // Another entry was chosen at index 1, but the message with it was lost.
+    // A different entry was chosen at index 1, but this member never received it.
     const effects = member.accept(3, 3, [entry(2, 3, 'b')], 2);
     expect(appliedCommands(effects)).toEqual([]);
     expect(appliedCommands(member.accept(3, 3, [entry(1, 3, 'chosen')], 2))).toEqual([
@@ -165,7 +165,7 @@ describe('a member', () => {
     expect(unregistered.role).toBe('follower');
   });
 
-  it('is rejected if its member ID is bound to another directory, and then stops (M6, R26, PI13)', () => {
+  it('is rejected, and stops, if its member ID is bound to another data directory (M6, R26, PI13)', () => {
     const member = new PaxosBench();
     const message = { type: 'prepare', ballot: 5, fromIndex: 1, handover: 0 } as const;
     for (const each of [message, { type: 'register' } as const]) {
@@ -179,7 +179,7 @@ describe('a member', () => {
 });
 
 describe('membership', () => {
-  it('the members come from the initial configuration, whatever list a member is restarted with (PI15)', () => {
+  it('the stored configuration overrides the member list given at restart (PI15)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 3, 4, 5]));
     const initialEntry = { ballot: 2, entry: { index: 1, term: 2, origin: null, command: configuration } };
     for (const restarted of [

@@ -18,7 +18,7 @@ describe('duelling candidates', () => {
     expect(sendEffects(mutant.advanceClock(0), 'prepare')).toHaveLength(2);
   });
 
-  it('the candidate with the higher ballot rejects the other even before promising its own ballot (M7, PI12)', () => {
+  it('the higher candidate pre-empts its rival even before promising its own ballot (M7, PI12)', () => {
     const candidate = new PaxosBench({ member: 2 });
     candidate.advanceClock(ELECTION_US);
     expect(sendEffects(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
@@ -66,7 +66,7 @@ describe('a leader that is pre-empted', () => {
     expect(leader.role).toBe('leader');
   });
 
-  it('leads until the member that it asked to take over prepares a higher ballot (R22)', () => {
+  it('keeps leading until its transfer target prepares a higher ballot (R22)', () => {
     const leader = new PaxosBench().leadAndCommit();
     const effects = leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(sendEffects(effects, 'takeOver', 2)).toHaveLength(1);

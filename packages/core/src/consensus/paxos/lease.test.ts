@@ -11,7 +11,7 @@ function leaderWithLease(): PaxosBench {
 }
 
 describe('lease reads', () => {
-  it('are off by default, so each read needs a round', () => {
+  it('are off by default, so each read needs a heartbeat round', () => {
     const leader = new PaxosBench().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.receiveAck(2);
@@ -25,7 +25,7 @@ describe('lease reads', () => {
     expect(sendEffects(effects, 'accept')).toEqual([]);
   });
 
-  it('a lease expires 0.9 election timeouts after its round was sent, however late the replies are (R10, PI17)', () => {
+  it('a lease lasts 0.9 election timeouts from sending the heartbeat, not from its ack (R10, PI17)', () => {
     const leader = new PaxosBench({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;

@@ -21,7 +21,10 @@ const REPLACE_VOTERS: readonly MembershipChange[] = [
   { type: 'remove', id: 3 },
 ];
 
-/** Returns a leader in a fixed-owner ballot, which allows membership changes. Member 4 is a learner. */
+/**
+ * Returns a leader that can change the membership. This requires a fixed-owner ballot: a ballot whose owner does not
+ * depend on the member list. Member 4 is a learner.
+ */
 function fixedOwnerLeader(options: PaxosBenchOptions = {}): PaxosBench {
   const leader = new PaxosBench({
     recovered: { term: FIRST_FIXED_OWNER_BALLOT },
@@ -135,7 +138,7 @@ describe('a membership change', () => {
 });
 
 describe('the initial members', () => {
-  it('accept messages from later members, even when restarted with a list that includes them (PI15)', () => {
+  it('accept messages from a member added later, even if the restart list includes it (PI15)', () => {
     const directories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new PaxosBench({
       members: 4,
@@ -190,7 +193,7 @@ describe('a member that joins without a log', () => {
 });
 
 describe('members during additions and removals', () => {
-  it('a member follows a leader even if it missed the leader’s claim of a reserved ID (PI21)', () => {
+  it('a member follows a leader whose ID is still marked as reserved in its configuration (PI21)', () => {
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [{ ...ADD_4, directory: RESERVED_FOR_VOTER }]);
     const bench = new PaxosBench({ configuration: encodeConfiguration(reserved) });
     bench.accept(4, FIRST_FIXED_OWNER_BALLOT, []);

@@ -2,7 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { effectsOfType, entry } from '../bench.test-support.ts';
 import { acceptedEntry, PaxosBench } from './paxos-bench.test-support.ts';
 
-/** Ballot 5 begins at index 1. Index 2 holds an entry from ballot 1, which only one member had accepted. */
+/**
+ * Index 1 was first proposed in ballot 5. Index 2 is a late entry: it was first proposed in ballot 1, when only one
+ * member accepted it.
+ */
 const LOG_WITH_LATE_ENTRY = [
   acceptedEntry(1, 5, '', 5),
   acceptedEntry(2, 6, 'late', 1),
@@ -34,7 +37,7 @@ describe('a late entry (an older leader’s entry that follows a newer leader’
     });
   });
 
-  it('does not settle its proposal, so the proposing member retransmits it (PI10)', () => {
+  it('does not resolve its proposal, so the proposer retransmits the command (PI10)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, []);
     member.propose(1, 'x');

@@ -110,7 +110,7 @@ describe('the leader in phase 2', () => {
     expect(leader.commitIndex).toBe(previousCommitIndex + 1);
   });
 
-  it('counts a member that lost accepted entries only once it has accepted them again (PI16)', () => {
+  it('after a peer loses accepted entries, counts it only once it has re-accepted them (PI16)', () => {
     const leader = new PaxosBench({ members: 5 }).leadAndCommit();
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
@@ -163,7 +163,7 @@ describe('the leader in phase 2', () => {
     expect(leader.commitIndex).toBe(0);
   });
 
-  it('sends unchosen entries immediately, and earlier entries to a peer that lacks them (PI4)', () => {
+  it('sends unchosen entries immediately, and chosen entries only to peers that lack them (PI4)', () => {
     const leader = new PaxosBench({ recovered: { accepted: [acceptedEntry(1, 1, 'a')], chosenIndex: 1 } });
     leader.becomeLeader();
     expect(leader.sentMessages('accept', 2)[0]?.entries.map(({ index }) => index)).toEqual([2]);
@@ -206,7 +206,7 @@ describe('a read', () => {
       return effectsOfType(leader.effects, 'readReady').length;
     };
     expect(countReadyReads(new PaxosBench())).toBe(0);
-    // Otherwise the read could miss entries that were chosen before.
+    // The mutant serves the read too early, so the read could miss entries chosen under an earlier leader.
     expect(countReadyReads(mutant)).toBe(1);
   });
 

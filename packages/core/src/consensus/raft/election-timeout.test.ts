@@ -3,7 +3,10 @@ import { directoryOf, ELECTION_US, HEARTBEAT_US, sendEffects } from '../bench.te
 import { Raft, type RaftTiming } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
-/** Whether an isolated follower campaigns exactly at `atUs`, if the random source returns `fraction` of its maximum. */
+/**
+ * Returns whether an isolated follower starts campaigning exactly at `atUs`. The random source is fixed at `fraction`
+ * of its range.
+ */
 function campaignsAt(atUs: number, timing: Partial<RaftTiming>, fraction: number): boolean {
   const random = { below: (_: number, bound: number) => Math.floor(bound * fraction) };
   const options = { member: 1, directory: directoryOf(1), members: [1, 2, 3], random, timing };
@@ -22,7 +25,7 @@ function campaignsAt(atUs: number, timing: Partial<RaftTiming>, fraction: number
 }
 
 describe('an election timeout', () => {
-  it('is random between one and two times the configured minimum by default', () => {
+  it('is by default a random value between 1× and 2× electionTimeoutUs', () => {
     expect(campaignsAt(1_000, { electionTimeoutUs: 1_000 }, 0)).toBe(true);
     expect(campaignsAt(1_999, { electionTimeoutUs: 1_000 }, 0.999)).toBe(true);
   });

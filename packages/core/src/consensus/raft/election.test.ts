@@ -19,7 +19,7 @@ describe('a vote', () => {
     expect(reply?.after).toBe(vote?.mark);
   });
 
-  it('for oneself must be durable before the candidate counts it or requests votes (R2, RI1)', () => {
+  it('a candidate persists its own vote before counting it or requesting other votes (R2, RI1)', () => {
     const member = new RaftBench();
     const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastWriteSeq, member.lastWriteSeq]);

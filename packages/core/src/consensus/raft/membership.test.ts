@@ -195,7 +195,7 @@ describe('a membership change', () => {
     expect(formatMembers(member.status().configuration)).toBe('1v 2v 3v');
   });
 
-  it('is undone when a snapshot replaces its entry, even a snapshot from before any change (R17, RI26)', () => {
+  it('is undone when a snapshot replaces its entry, even if the snapshot has no config (R17, RI26)', () => {
     const member = new RaftBench({ members: 5, term: 1 });
     const joint = applyChanges(initialConfiguration([1, 2, 3, 4, 5]), [
       { type: 'remove', id: 4 },
@@ -224,7 +224,7 @@ describe('the initial members of a cluster', () => {
     const [initialEntry] = persistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
     );
-    if (initialEntry === undefined || initialEntry === false) throw new Error('a leader opens its term with an entry');
+    if (initialEntry === undefined || initialEntry === false) throw new Error('expected the new leader to append an entry');
     const misconfiguredMember = new RaftBench({ member: 2, members: 5 });
     misconfiguredMember.append(1, { term: initialEntry.term, entries: [initialEntry] });
     expect(formatMembers(misconfiguredMember.status().configuration)).toBe('1v 2v 3v');
@@ -235,7 +235,7 @@ describe('the initial members of a cluster', () => {
     expect(misconfiguredMember.status()).toMatchObject({ role: 'leader', lastIndex: 2, configurationIndex: 1 });
   });
 
-  it('are not reported as removed by a member with an edited list (R14, RI33)', () => {
+  it('are not reported as removed by a peer whose member list omits them (R14, RI33)', () => {
     const effects: Effect<RaftMessage>[] = [];
     const random = { below: () => 0 };
     const misconfiguredMember = new Raft(
@@ -317,7 +317,7 @@ describe('a member that was removed', () => {
     expect(effects.map((effect) => effect.type === 'send' && effect.message.type)).toEqual(['removed']);
   });
 
-  it('still has its messages accepted while the removal may be undone (RI28)', () => {
+  it('is still heard by its peers while its removal is uncommitted (RI28)', () => {
     const bench = new RaftBench();
     bench.append(2, { entries: [configurationEntry(1, bench.term, withoutMember3)] });
     const effects = bench.receive(3, {
@@ -340,7 +340,7 @@ describe('a member that was removed', () => {
     expect(effects).toEqual([]);
   });
 
-  it('asks its peers whether it was removed if it is a leaderless learner, and keeps its term (RI28)', () => {
+  it('a learner without a leader asks its peers whether it was removed, and keeps its term (RI28)', () => {
     const bench = new RaftBench();
     const demotedConfiguration = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
     bench.append(2, { entries: [configurationEntry(1, bench.term, demotedConfiguration)], commitIndex: 1 });
@@ -350,7 +350,7 @@ describe('a member that was removed', () => {
     expect(new Set(sendEffects(effects, 'register').map(({ to }) => to))).toEqual(new Set([2, 3]));
   });
 
-  it('a reserved member ID has no vote, and belongs to the first directory that claims it (R26, RI29)', () => {
+  it('a reserved ID has no vote, and goes to the first data directory that claims it (R26, RI29)', () => {
     const leader = new RaftBench().leadAndCommit();
     requestChange(leader, 1, reserveId(4));
     persistAndAck(leader, 2);
@@ -371,7 +371,7 @@ describe('a member that was removed', () => {
     expect(changeOutcome(leader, 6)).toBe('under way');
   });
 
-  it('a member follows a leader even if it missed that leader’s claim of a reserved ID (RI29)', () => {
+  it('a member follows a leader whose ID is still marked as reserved in its configuration (RI29)', () => {
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
     const bench = new RaftBench();
     bench.append(2, { term: 1, entries: [configurationEntry(1, 1, reserved)], commitIndex: 1 });
@@ -382,7 +382,7 @@ describe('a member that was removed', () => {
     expect(bench.status()).toMatchObject({ leader: 4, term: 2, lastIndex: 2 });
   });
 
-  it('only one directory may use the ID of an added member (R26, RI29)', () => {
+  it('an added member’s ID is bound to a single data directory (R26, RI29)', () => {
     const leader = leaderWithLearners(4);
     const effects = leader.step({
       type: 'receive',
@@ -446,7 +446,7 @@ describe('a member that joins a running cluster', () => {
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
-  it('stops when its directory is rejected (R26, RI29)', () => {
+  it('stops when a peer rejects its data directory (R26, RI29)', () => {
     const bench = createJoiningMember();
     const effects = bench.receive(1, { type: 'refused', directory: directoryOf(4) });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');

@@ -65,7 +65,7 @@ describe('a linearizable read', () => {
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1, 2]);
   });
 
-  it('waits on a follower for the read index that matches its boot number and batch (R8, RI11)', () => {
+  it('on a follower, accepts only a read index with matching boot and batch numbers (R8, RI11)', () => {
     const follower = new RaftBench({ term: 1 });
     follower.append(2);
     const [request] = sendEffects(follower.read(7), 'readIndex', 2);

@@ -10,10 +10,11 @@ import {
 } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
+/** A binding maps a member ID to the ID of that member's data directory. Peers record it during registration. */
 const NO_BINDINGS = new Map<number, number>();
 
 describe('a member with a new data directory', () => {
-  it('sends only registration requests until enough peers have durably bound the directory (R26, RI20)', () => {
+  it('only sends registration requests until enough peers have persisted its binding (R26, RI20)', () => {
     const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
     for (let i = 0; i < 50; i++) newMember.advanceClock(HEARTBEAT_US);
     expect(new Set(effectsOfType(newMember.effects, 'send').map((send) => send.message.type))).toEqual(
@@ -69,13 +70,13 @@ describe('a member with a new data directory', () => {
     ).toHaveLength(1);
   });
 
-  it('registers immediately with a member that has just started, but only once', () => {
+  it('immediately sends one registration request to a peer that has just started', () => {
     const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
     expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
     expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
-  it('has its directory bound durably by a peer, which then rejects any other directory (R26, RI20)', () => {
+  it('makes a peer persist its binding and reject other directories for its ID (R26, RI20)', () => {
     const member = new RaftBench({ registered: false, directories: NO_BINDINGS });
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
@@ -155,8 +156,8 @@ describe('a member with a new data directory', () => {
         newMember.advanceClock(HEARTBEAT_US);
       }
       expect(ackCount).toBeLessThanOrEqual(members - 1);
-      // Each peer binds only one of the two directories, unless it was wiped in between. At most a minority of the
-      // members, including this one, may be wiped.
+      // Suppose that two directories compete for this ID. A peer acknowledges both only if the peer was wiped in
+      // between. At most a minority of the members may be wiped, and this member counts as one of them.
       const maxWipedPeers = Math.max(0, Math.floor((members - 1) / 2) - 1);
       if (members > 1) expect(2 * ackCount).toBeGreaterThan(members - 1 + maxWipedPeers);
     },

@@ -60,7 +60,7 @@ describe('a new commit index', () => {
   const sentCommitIndexes = (effects: readonly RaftEffect[], to: number): number[] =>
     sendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
-  it('is sent immediately to a peer with a waiting client, and to others with the next entry or after a delay', () => {
+  it('is sent immediately to a peer with a waiting client, and piggybacked or delayed otherwise', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
@@ -275,7 +275,7 @@ describe('a leader', () => {
 });
 
 describe('the log in memory', () => {
-  it('ignores the fsync of a truncated entry when tracking its replacement’s durability (R19, RI16)', () => {
+  it('the fsync of a truncated entry does not make its replacement durable (R19, RI16)', () => {
     const log = new RaftLog(new ReplicaContext(1, DEFAULT_TIMING, { put: () => {} }), () => {});
     log.append(entry(1, 1));
     log.append(entry(2, 1));

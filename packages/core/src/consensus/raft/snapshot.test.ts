@@ -106,7 +106,7 @@ describe('a snapshot received from the leader', () => {
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
   });
 
-  it('fails the local proposals that it covers as Unknown, since their results are lost (R23, RI13)', () => {
+  it('makes the local proposals in it end as Unknown, because their results are lost (R23, RI13)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     follower.append(2);
     follower.propose(1);
@@ -170,7 +170,7 @@ describe('a leader that sends a snapshot', () => {
     });
   });
 
-  it("resends from the peer's offset once after a gap, and again when the transfer stalls (R18, RI31)", () => {
+  it('rewinds to the peer’s offset on the first duplicate ack, and again on a stall (R18, RI31)', () => {
     const { leader, reply } = startSending();
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     expect(requestedChunks(reply(2))).toEqual([
@@ -201,7 +201,7 @@ describe('a leader that sends a snapshot', () => {
   it('rewinds to a restarted peer’s offset when the transfer stalls (seed 77952) (R18, RI31)', () => {
     const { leader, reply } = startSending();
     reply(6);
-    // The peer lost everything, then received a late first chunk and continues after it.
+    // The peer lost everything and then received a delayed copy of the first chunk, so it now expects offset 2.
     expect(requestedChunks(reply(2))).toEqual([]);
     expect(requestedChunks(leader.advanceClock(STALL_TIMEOUT_US + HEARTBEAT_US))).toEqual([
       [4, 2],

@@ -4,7 +4,7 @@ import { inferMembers } from './host.ts';
 
 const SIGNATURE = new Uint8Array();
 
-/** Builds the record of a batch that prepared with the votes of the given members. */
+/** Builds a `prepared` log record whose certificate holds the votes of `voters`. */
 function preparedRecord(...voters: readonly number[]): PbftRecord {
   const [first = 1, ...others] = voters;
   const vote = (member: number) => ({ view: 0, sequence: 1, digest: '', member, signature: SIGNATURE }) as const;
@@ -12,7 +12,7 @@ function preparedRecord(...voters: readonly number[]): PbftRecord {
   return { type: 'prepared', certificate: { prePrepare: { type: 'prePrepare', ...vote(first) }, prepares } };
 }
 
-it('infers from its proofs whether a legacy log belongs to the listed members or a single member', () => {
+it('infers a legacy log’s members from its certificates: either the listed members or just one', () => {
   const options = { member: 2, members: [1, 2, 3, 4] };
   expect(inferMembers([], options)).toEqual([1, 2, 3, 4]);
   expect(inferMembers([preparedRecord(1, 2, 3)], options)).toEqual([1, 2, 3, 4]);

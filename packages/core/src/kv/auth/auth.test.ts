@@ -14,7 +14,10 @@ const error = (code: string) => ({ type: 'error', code });
 const DENIED = error('permissionDenied');
 const LEASE = 2n ** 62n + 1n;
 
-/** A state machine with the users `root`, who may do everything, and `ann`, whose permissions each test grants. */
+/**
+ * Wraps a state machine. `beforeEach` adds two users: `root` may do everything, and `ann` has only the permissions that
+ * a test grants.
+ */
 class TestMachine {
   machine = new KvStateMachine();
   #sequence = 0;
@@ -94,7 +97,7 @@ const txn = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
   failure,
 });
 
-test('a permission for an empty key grants nothing from rules version 1 on (AU13)', () => {
+test('since rules version 1, a permission with an empty key grants nothing (AU13)', () => {
   subject.grant('readWrite', '', '\0');
   const read = { type: 'range', key: utf8('secret') } as const;
   expect(subject.executeAsAnn(read)).toMatchObject(OK);
@@ -155,7 +158,7 @@ describe('authentication', () => {
     expect(subject.auth(login)).toEqual(error('authFailed'));
   });
 
-  test('a permission is valid from its grant entry until its revoke entry (etcd issue 13300) (AU4)', () => {
+  test('granting and revoking a permission take effect immediately (etcd issue 13300) (AU4)', () => {
     const caller = subject.caller('ann');
     expect(subject.executeAs(caller, put('a'))).toEqual(DENIED);
     subject.grant('write', 'a');

@@ -1,4 +1,4 @@
-/** Compares the permission checks with a model that looks at one key at a time, for every assignment of permissions. */
+/** Compares the permission checks with a simple per-key model, for every combination of permissions. */
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../base/bytes.ts';
 import { encodeKvRequest } from '../codec.ts';
@@ -16,7 +16,7 @@ const LEASED_KEYS = [1, 2];
 
 type Access = (typeof ACCESS)[number];
 
-/** A request, with the keys that it reveals and those that it changes. */
+/** A request, with the indexes of the keys that it reads and writes. */
 interface AccessCase<Request = InternalRequest> {
   readonly request: Request;
   readonly readKeys: readonly number[];
@@ -107,7 +107,7 @@ const cases: AccessCase[] = [
   { request: { type: 'leaseList' }, readKeys: LEASED_KEYS, writtenKeys: [] },
 ];
 
-test('a request is allowed iff the user may read each key that it reveals and write each key that it changes', () => {
+test('a request is allowed iff the user has permission for every key that it reads or writes', () => {
   for (const accessByKey of ACCESS.flatMap((a) => ACCESS.flatMap((b) => ACCESS.map((c) => [a, b, c])))) {
     const machine = machineWith(accessByKey);
     const hasAccess = (access: Access) => (index: number) => [access, 'readWrite'].includes(accessByKey[index] ?? null);

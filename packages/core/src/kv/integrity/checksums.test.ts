@@ -124,7 +124,7 @@ describe('a store with checksums', () => {
     );
   });
 
-  it('detects damage to any written or indexed key, even though the index answers misses (I2)', () => {
+  it('detects a damaged key even when an in-memory index serves lookups of absent keys (I2)', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (arrayIndex, bit, scrubSteps) => {
         const store = open(copyEngine(intactStore));
@@ -142,7 +142,7 @@ describe('a store with checksums', () => {
     );
   });
 
-  it('fails to detect a damaged key unless it verifies the entries on both sides of a gap (I2)', () => {
+  it('would miss a damaged key if a failed lookup did not verify both neighbouring entries (I2)', () => {
     const engine = copyEngine(intactStore);
     flipBit(storedArrays(engine)[20] as Uint8Array, 16);
     expect(findWrongResults(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual(
@@ -150,7 +150,7 @@ describe('a store with checksums', () => {
     );
   });
 
-  it('does not open after any bit of its record flips (I3)', () => {
+  it('refuses to open if any bit of its metadata record is flipped (I3)', () => {
     const engine = copyEngine(intactStore);
     const record = engine.record as Uint8Array;
     for (let bit = 0; bit < record.length * 8; bit++) {
@@ -194,7 +194,7 @@ describe('a store with checksums', () => {
     expect(() => new VersionsHash(openLossy().machine.versions.view(), 1).read(1e9)).toThrow(corruptError);
   });
 
-  it('is rejected by a program with an older rules version (I4)', () => {
+  it('is rejected by a release that supports only an older rules version (I4)', () => {
     expect(() => open(copyEngine(intactStore), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
   });
 
@@ -260,7 +260,7 @@ describe('a store without checksums', () => {
   });
 });
 
-it('CRC-32 is the same as zlib’s, which an engine may use instead', () => {
+it('crc32 matches zlib’s CRC-32, so a storage engine may use either', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 700, size: 'max' }), fc.nat(), (bytes, previous) => {
       fc.pre(bytes.length > 0);

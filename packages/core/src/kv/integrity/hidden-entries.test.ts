@@ -1,6 +1,6 @@
 /**
- * Tests damaged pages that hide intact entries or bring back older ones. In both cases the entries' own checksums are
- * valid.
+ * Tests page corruption that hides an entry or brings back an older version of it. Per-entry checksums cannot detect
+ * either case, because every visible entry is intact.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -22,7 +22,10 @@ const put = (n: number, value = 'old'): KvRequest => ({ type: 'put', key: makeKe
 const KEY = makeKey(7);
 const READ_ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
 
-/** Returns a store in which `KEY` is hidden, or shown as it was before its last change. */
+/**
+ * Returns a store whose engine misreports `KEY`. The entry is missing (`hidden`), has its previous value (`outdated`),
+ * or reappears after its deletion (`resurrected`).
+ */
 function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): {
   store: OpenStore;
   engine: MisleadingEngine;
@@ -56,7 +59,7 @@ describe.each(['hidden', 'outdated'] as const)('an entry that is %s', (damage) =
     ['a put', put(7)],
     ['a deletion', { type: 'deleteRange', key: KEY }],
     ['a comparison', { type: 'txn', compare: [keyIsAbsent], success: [], failure: [] }],
-  ])('makes %s of its key fail (I9)', (_, request) => {
+  ])('causes %s on its key to fail (I9)', (_, request) => {
     const { store } = createDamagedStore(damage);
     expect(() => apply(store.machine, request)).toThrow(corruptError);
     expect(store.damage).toEqual(corruptError);
@@ -115,7 +118,7 @@ it('overwriting an outdated entry before the index is complete does not hide the
   expect(() => scrubAll(open(healedEngine))).toThrow(corruptError);
 });
 
-it('a snapshot with an outdated entry fails, whatever its block boundaries and in-memory changes (I8)', () => {
+it('a snapshot detects an outdated entry, regardless of block boundaries and unflushed writes (I8)', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(30), fc.constantFrom(-1, 1, 40_000))), (changes) => {
       const { machine } = open(createDamagedStore('outdated').engine);
@@ -142,7 +145,7 @@ it('a short range read touches one bucket, no matter how the tree has grown', ()
   const store = open(engine);
   checkpoint(store, encodeVersionUpgrade(4));
   for (let n = 0; n < 400; n += 4) checkpoint(store, put(n), put(n + 1), put(n + 2), put(n + 3));
-  // Hides two distant entries. Reading their buckets would fail.
+  // Hide two entries far from the range, so that the read fails if it touches their index buckets.
   engine.overrides.set(
     'current',
     engine.realEntries('current').filter((_, n) => Math.abs(n - 200) !== 50),

@@ -1,6 +1,6 @@
 /**
- * Runs every kind of request on a store whose pages hide, repeat or revert entries, and compares the results with an
- * in-memory store.
+ * Runs every kind of request on a corrupt store, and compares the results with those of an in-memory store. The
+ * corruption hides entries, duplicates them, or reverts them to older versions.
  */
 import { describe, expect, it } from 'vitest';
 import { ByteReader, compareBytes, EMPTY_BYTES, encodeToBytes, utf8 } from '../../base/bytes.ts';
@@ -131,7 +131,7 @@ const REQUEST_KINDS: Record<string, RequestKind> = {
   },
 };
 
-/** Returns the answer together with the state's totals, which a wrongly applied entry would change. */
+/** Returns the response together with the revision, key count and size. These totals reveal a wrongly applied write. */
 function runRequest(requestKind: RequestKind, machine: KvStateMachine, target: Target): string {
   const outcome = [requestKind(machine, target), machine.revision(), machine.keyCount(), machine.sizeBytes()];
   return JSON.stringify(outcome, (_, value: unknown) =>
@@ -139,7 +139,9 @@ function runRequest(requestKind: RequestKind, machine: KvStateMachine, target: T
   );
 }
 
-/** Damages about a page of entries from `position` on. `olderEntries` is an earlier version of the tree. */
+/**
+ * Damages `count` entries (about one page), starting at `position`. `olderEntries` is an earlier version of the tree.
+ */
 function damage(
   kind: (typeof DAMAGE_KINDS)[number],
   entries: StoredEntry[],
@@ -223,7 +225,7 @@ describe.each(SEEDS)('seed %i', (seed) => {
     expect(failures).toBeGreaterThan(0);
   });
 
-  it('a view that is read after later checkpoints gives the right pairs and counts, and notices a hidden entry (I9)', () => {
+  it('a view stays correct after later checkpoints, and still detects a hidden entry (I9)', () => {
     const randomBelow = seededRandom(seed);
     const { engine, store, model } = createFilledStore(seed, randomBelow);
     const entries = engine.realEntries('current');

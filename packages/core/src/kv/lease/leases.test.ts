@@ -6,7 +6,7 @@ import { KV_ERRORS } from '../errors.ts';
 import type { KvRequest, KvResult, PutRequest, RequestOp } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 
-/** An ID above 2^53, which a `number` could not distinguish from the next ID. */
+/** Two lease IDs above 2^53. They would be equal if converted to `number`. */
 const A = 2n ** 62n + 1n;
 const B = A + 1n;
 const error = (code: string) => ({ type: 'error', code });
@@ -143,7 +143,7 @@ describe('a lease', () => {
     put('a', { lease: A });
     const expire = (grantedAt: number, term: number, entryTerm: number) =>
       subject.apply({ type: 'leaseRevoke', id: A, expired: { grantedAt, term } }, entryTerm);
-    // The next leader has reset the lease's TTL.
+    // The expiry was proposed in term 3 but logged in term 4, whose leader has reset the lease's TTL.
     expect(expire(1, 3, 4)).toEqual(error('leaseNotFound'));
     // The same id now belongs to a different grant.
     expect(expire(99, 4, 4)).toEqual(error('leaseNotFound'));

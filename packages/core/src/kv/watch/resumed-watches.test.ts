@@ -57,7 +57,7 @@ describe('the change history', () => {
     expect(reads).toBeLessThan(20);
   });
 
-  it('is bypassed in favour of a store scan when it does not reach back far enough (W11)', () => {
+  it('is skipped in favour of a store scan if it lacks the requested revisions (W11)', () => {
     const { events, reads } = resumeWatch((watches) => watches.keepHistory({ changes: 100, keysBytes: 10_000 }));
     expect(events).toEqual(Array.from({ length: 200 }, (_, i) => `${1_102 + i} k${100 + i}=${1_100 + i}`));
     expect(reads).toBeGreaterThan(50);

@@ -11,7 +11,10 @@ const ALL_KEYS = { from: utf8('k'), to: null };
 const revisions = (from: number, through: number): number[] =>
   Array.from({ length: through - from + 1 }, (_, index) => from + index);
 
-/** Returns a store in which each revision creates one key, with a history of `capacity` changes. */
+/**
+ * Returns a store and its change history, which holds up to `capacity` changes. Each `write` creates one key at the
+ * given revision.
+ */
 function storeWithHistory(capacity: number) {
   const stores = { current: new MemoryStore<Version>(), past: new MemoryStore<Version>() };
   const history = new ChangeHistory({ changes: capacity, keysBytes: 1_024 });
@@ -33,7 +36,7 @@ function storeWithHistory(capacity: number) {
   return { stores, history, write, begin, finish };
 }
 
-describe('a search through the history', () => {
+describe('a lagging watch’s catch-up scan (Search) of the change history', () => {
   test('continues over several steps, and stops at its last revision', () => {
     const { write, begin, finish } = storeWithHistory(100);
     for (const revision of revisions(1, 80)) write(revision);
@@ -60,7 +63,7 @@ describe('a search through the history', () => {
   });
 });
 
-test('the history does not cover a revision whose key was too long for its buffer', () => {
+test('the history does not cover a revision if the changed key was too long to record', () => {
   const { history, write, begin, finish } = storeWithHistory(10);
   write(1);
   write(2, utf8('k'.repeat(2_000)));

@@ -12,7 +12,10 @@ import { KvStateMachine } from '../state-machine.ts';
 import { type WatchEvent, Watches, type WatchLimits, type WatchOptions } from './index.ts';
 import { Watch } from './watch.ts';
 
-/** Limits so small that every test exceeds them. */
+/**
+ * Tiny limits, so that tests easily exceed them. `recent` bounds the recent-changes buffer, `piece` bounds one read,
+ * and `places` bounds the changes held by catch-up scans.
+ */
 const SMALL_LIMITS: WatchLimits = {
   recent: { changes: 4, sizeBytes: 100 },
   piece: { events: 2, sizeBytes: 20, searched: 3 },
@@ -112,7 +115,7 @@ describe('a watch that is up to date', () => {
     ]);
   });
 
-  it('omits the requested event types (W1)', () => {
+  it('omits the event types listed in `without` (W1)', () => {
     const watches = new Watches(machine);
     const open = (without: readonly WatchEvent['type'][]) => watches.open({ keys: ALL, without }, () => {});
     const [puts, deletions, none] = [open(['delete']), open(['put']), open(['put', 'delete'])];
@@ -143,7 +146,7 @@ describe('a watch that is up to date', () => {
 });
 
 describe('a watch that is behind', () => {
-  it('gets the same events from a past revision as a watch that was open at the time (W2)', () => {
+  it('replays past revisions with the same events that a live watch would have seen (W2)', () => {
     apply(put('a', '1'), put('b', '1'), put('a', '2'), del('a'), put('a', '3'), put('c', '1'));
     const watches = new Watches(machine, SMALL_LIMITS);
     const readFrom = (fromRevision: number, keyRange = ALL) =>
@@ -155,7 +158,7 @@ describe('a watch that is behind', () => {
     expect(readFrom(2, keys('b', 'd'))).toEqual(['3 b=1', '7 c=1']);
   });
 
-  it('finds all events across a generation boundary, even if keys change during the search (W2)', () => {
+  it('finds all events across a generation boundary, even if keys change during catch-up (W2)', () => {
     const first = END_OF_GENERATION + 1;
     machine = createMachineAt(END_OF_GENERATION);
     const expected: string[] = [];
@@ -249,7 +252,7 @@ describe('many watches', () => {
     shouldDeliver.mockRestore();
   });
 
-  it('are notified only of their own keys, even if one batch overflows the recent changes (W9)', () => {
+  it('are notified only of their own keys, even if a batch overflows the recent-changes buffer (W9)', () => {
     const watches = new Watches(machine, SMALL_LIMITS);
     const calls: string[] = [];
     for (const key of ['a', 'b', 'c']) readAll(watches.open({ keys: keys(key) }, () => calls.push(key)));
@@ -258,7 +261,7 @@ describe('many watches', () => {
     expect(calls).toEqual(['b']);
   });
 
-  it('share one search for old changes if they watch the same keys (W10)', () => {
+  it('share one catch-up scan if they watch the same keys (W10)', () => {
     for (let i = 0; i < 200; i++) apply(put(`k${i % 50}`, `${i}`));
     const countVisits = (count: number): number => {
       const { stores } = machine.versions;
@@ -295,8 +298,8 @@ describe('many watches', () => {
   });
 });
 
-describe('a search for old changes', () => {
-  it('absorbs changes that are evicted meanwhile, so that its watch catches up with constant writes (W10)', () => {
+describe('a lagging watch’s catch-up scan', () => {
+  it('absorbs changes evicted from the buffer, so the watch catches up under steady writes (W10)', () => {
     for (let i = 0; i < 1_000; i++) apply(put(`k${i}`, ''));
     const limits = {
       recent: { changes: 60, sizeBytes: 10_000 },
@@ -311,14 +314,14 @@ describe('a search for old changes', () => {
       if (batch.type !== 'events') throw new Error('unexpected compaction');
       for (const { revision } of batch.events) expect(revision).toBe(expected++);
       if (!batch.more) break;
-      // By the time the search has read all keys, these writes overflow the recent changes.
+      // These writes overflow the recent-changes buffer before the scan has read all keys.
       for (let i = 0; i < 3; i++) apply(put(`k${reads * 3 + i}`, 'new'));
       watches.observe();
     }
     expect(expected).toBe(machine.revision() + 1);
   });
 
-  it('holds a limited number of changes, and is rarely repeated while many small searches are open (W10)', () => {
+  it('holds a bounded number of changes, yet rarely restarts while many small scans are open (W10)', () => {
     for (let i = 0; i < 4_000; i++) apply(put(`${i % 2 === 0 ? 'a' : 'b'}/${i % 100}`, `${i}`));
     const recent = { changes: 4, sizeBytes: 100 };
     const places = { all: 1_000, each: 20 };
@@ -334,7 +337,7 @@ describe('a search for old changes', () => {
       more = batch.more;
     }
     expect(events).toBe(2_000);
-    // One search of these keys takes at least 20 reads, and delivering 2,000 events takes another 20.
+    // One scan of these keys takes at least 20 reads, and delivering 2,000 events takes another 20.
     expect(reads).toBeLessThan(150);
   });
 });

@@ -8,14 +8,14 @@ import type { Invariant } from './simulation.ts';
 /** Seeds that `npm test` runs. `npm run hunt:client -- --export queue` runs more. */
 const SEEDS = Array.from({ length: 60 }, (_, index) => index + 1);
 /**
- * Any change to the queue changes what a seed does, so each test tries this many seeds, starting at the seed listed in
- * the README of the zoo (the catalogue of injected bugs).
+ * Maximum number of seeds to try per injected bug. Each test starts at the seed listed in the README of the zoo (the
+ * catalogue of injected bugs). That seed alone is not enough, because any change to the queue changes what a seed does.
  */
 const MAX_SEEDS = 1_000;
 const TIMEOUT_MS = 300_000;
 const scenario = queueScenario();
 
-test.each(SEEDS)('the queue keeps its invariants under general faults: seed %i', async (seed) => {
+test.each(SEEDS)('the queue upholds its invariants under random faults: seed %i', async (seed) => {
   expect(
     (await play(scenario, seed)).violation,
     `npm run hunt:client -- --export queue --seeds 1 --from ${seed}`,
@@ -32,7 +32,7 @@ test('runs are deterministic: equal seeds give equal hashes, and different seeds
   expect(otherSeedRun.hash).not.toBe(firstRun.hash);
 });
 
-describe('the search catches each injected bug', { timeout: TIMEOUT_MS }, () => {
+describe('randomized simulation catches each injected bug', { timeout: TIMEOUT_MS }, () => {
   const zooReadme = readFileSync(
     new URL('../../../../../core/src/verification/protocols/zoo/README.md', import.meta.url),
     'utf8',
@@ -55,7 +55,7 @@ describe('the search catches each injected bug', { timeout: TIMEOUT_MS }, () => 
 
   describe('a job is lost or duplicated (Q1)', () => testBugsViolating('Q1'));
   describe('a job is completed twice (Q2)', () => testBugsViolating('Q2'));
-  describe('an attempt is wrongly charged (Q3)', () => testBugsViolating('Q3'));
+  describe('a job is wrongly charged an attempt (Q3)', () => testBugsViolating('Q3'));
   describe('an interrupted attempt counts as a success (Q4)', () => testBugsViolating('Q4'));
   describe('a group’s jobs are reordered (Q5)', () => testBugsViolating('Q5'));
   describe('a group’s concurrency limit is exceeded (Q6)', () => testBugsViolating('Q6'));
