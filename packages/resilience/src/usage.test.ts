@@ -15,8 +15,8 @@ const ENTRY_POINTS: Record<string, unknown> = {
   prometheusText,
 };
 /**
- * Exports that do not validate their arguments, because they take none or accept any value. `copyFetchArguments`
- * converts its arguments as `fetch` does.
+ * Exports that do not validate their arguments. Most take no arguments or accept any value. `copyFetchArguments`
+ * coerces its arguments as `fetch` does.
  */
 const UNVALIDATED_EXPORTS = new Set([
   'registry',
@@ -83,7 +83,7 @@ test.each<[string, () => unknown]>([
   await expect((async () => await misuse())()).rejects.toMatchObject(MISCONFIGURED);
 });
 
-test('a breaker counts any truthy result of its predicate, as retry does', async () => {
+test('a breaker treats any truthy result of `on` as a failure, as retry does', async () => {
   const circuit = main.breaker({ consecutiveFailures: 1, on: invalid((outcome: { error?: Error }) => outcome.error) });
   await circuit.tryRun(() => Promise.reject(new Error('down')));
   await expect(circuit.run(work)).rejects.toMatchObject({ code: 'CIRCUIT_OPEN' });

@@ -185,7 +185,7 @@ describe('a log', () => {
 });
 
 describe('a torn tail (R20)', () => {
-  it('is truncated wherever the last batch ends, and nothing before it is lost (R20, L3)', () => {
+  it('is truncated at any tear offset, and no earlier batch is lost (R20, L3)', () => {
     const machine = new LogHarness(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1), entry(2));
@@ -407,7 +407,7 @@ describe('an I/O error (R24)', () => {
 });
 
 describe('compaction', () => {
-  it('removes whole old segments and keeps votes, directories, the boot count and later entries (L9)', () => {
+  it('removes old segments but keeps votes, directory ids, the boot count and later entries (L9)', () => {
     const machine = new LogHarness(new SimulatedDisk(), 250);
     machine.open();
     machine.write(1, { type: 'vote', term: 4, votedFor: 3 }, { type: 'directory', member: 5, directory: 55 });

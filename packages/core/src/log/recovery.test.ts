@@ -15,7 +15,7 @@ class SegmentBuilder {
   ordinal: number;
   readonly #number: number;
 
-  /** `previous` is the segment whose end the first batch declares durable. */
+  /** The new segment's first batch records that `previous` is durable up to its end. */
   constructor(previous?: SegmentBuilder, state = new HardState()) {
     this.#number = previous === undefined ? 1 : previous.#number + 1;
     this.ordinal = previous?.ordinal ?? 0;
@@ -100,7 +100,7 @@ describe('recovery rejects', () => {
 });
 
 describe('the first command of a segment', () => {
-  test('is found after votes, entries without an origin and rules version upgrades', () => {
+  test('skips votes, entries without an origin, and version upgrades', () => {
     const { bytes } = new SegmentBuilder()
       .add({ type: 'vote', term: 1, votedFor: 1 }, { type: 'entry', entry: { ...entryAt(1), origin: null } })
       .add({ type: 'entry', entry: entryAt(2, encodeVersionUpgrade(2)) }, entry(3), entry(4));

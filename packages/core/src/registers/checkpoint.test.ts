@@ -79,7 +79,7 @@ class Model {
         return;
       }
       case 'vector': {
-        // A peer's vector covers all writes of an origin, so any that are missing here have been overwritten.
+        // A peer's version vector has no gaps. If it covers a write that this store lacks, that write was overwritten.
         const seen = this.store.vector.tick(ORIGINS[choice % 3] as string);
         return this.#applyAndLog({ type: 'install', versions: [], vector: seen });
       }
@@ -205,7 +205,7 @@ describe('a checkpoint of the registers', () => {
     );
   });
 
-  it('is read in pieces of limited size, even if the feed is renumbered meanwhile', () => {
+  it('is read in bounded pieces, even if the change feed is renumbered meanwhile', () => {
     const model = new Model([]);
     const makeTag = (i: number) => ({ time: { physicalMs: i + 1, logical: 0 }, member: 1, incarnation: 10, boot: 1 });
     const write = (i: number, key: string): void => {

@@ -39,7 +39,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     expect(aheadMs(cluster, write, 2)).toBeLessThanOrEqual(0);
   });
 
-  it('can still make strong writes, with tags derived from those of a majority (REG10, G14)', () => {
+  it('can still make strong writes, deriving their tags from a majority’s tags (REG10, G14)', () => {
     const cluster = new RegistersCluster(3);
     const firstWrite = cluster.write(2, 'x', 'a', 'strong');
     cluster.runAndGetOutcome(firstWrite);

@@ -39,7 +39,7 @@ describe('after a deletion', () => {
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'absent', 'absent']);
   });
 
-  it('a wiped and restarted member rejects the retry of a deleted, collected write (REG6, REG8, G5, G13)', () => {
+  it('a wiped, restarted member rejects a retry once the tombstone is collected (REG6, REG8, G5, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query';
     const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
@@ -86,8 +86,8 @@ describe('after a deletion', () => {
     expect(recordCounts(cluster)).toEqual([0, 1, 0]);
     expect(cluster.replica(2).status().hintBacklog).toBe(1);
     cluster.wipe(3);
-    // Member 3 first gets the hint, then the data of member 1, which has collected the tombstone, and only then the
-    // data of member 2.
+    // Member 3 receives the hint first, then member 1's data, and member 2's data last. Member 1 has already collected
+    // the tombstone.
     cluster.shouldDrop = (from, to, { type }) => from === 2 && to === 3 && type === 'delta';
     cluster.shouldHold = (from, to, { type }) => from === 1 && to === 3 && type === 'delta';
     cluster.start(3);
@@ -123,8 +123,8 @@ describe('after a deletion', () => {
 
   it('the tombstone of a retried deletion is removed, even if its two copies arrive in reverse order (REG9)', () => {
     const cluster = new RegistersCluster(3);
-    // Member 3 gets both copies of the delete before the earlier write to y, so the retry enters its version vector
-    // before the original.
+    // Member 3 receives both copies of the delete before the earlier write to y. As a result, member 3's version vector
+    // covers the retry before it covers the original.
     cluster.shouldDrop = (_, __, { type }) => type === 'delta';
     cluster.shouldHold = (_, to, { type }) => to === 3 && type === 'push';
     cluster.runAndGetOutcome(cluster.write(1, 'y', 'b', 'eventual'), MS);

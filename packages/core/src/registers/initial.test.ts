@@ -84,7 +84,7 @@ describe('initial values', () => {
     expect(cluster.replica(3).digest()).toEqual(cluster.replica(1).digest());
   });
 
-  it('are read once per directory, and ignored at later starts (REG17)', () => {
+  it('are loaded only into a new data directory, and ignored on restart (REG17)', () => {
     const cluster = createCluster();
     const { log, boot, directory } = cluster.member(1);
     for (const initial of [new Map([['c', utf8('three')]]), new Map<string, Uint8Array>()]) {

@@ -1,4 +1,4 @@
-/** Every message must fit into a frame; a larger one would stop the sender's registers. */
+/** Every message must fit into a frame. An oversized message would halt the sender's register store. */
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../base/bytes.ts';
 import { MAX_FRAME_BYTES } from '../driver/frame.ts';
@@ -8,7 +8,7 @@ import { MAX_VALUE_BYTES, PAGE_BYTES } from './version.ts';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e'];
 const VALUE_BYTES = 270_000;
-/** Maximum size of a page, including the version that filled it. */
+/** A page may exceed `PAGE_BYTES` by the size of its last version. */
 const MAX_MESSAGE_BYTES = PAGE_BYTES + VALUE_BYTES;
 
 /**
@@ -37,7 +37,7 @@ describe('large values', () => {
     expect(PAGE_BYTES + 2 * MAX_VALUE_BYTES).toBeLessThan(MAX_FRAME_BYTES);
   });
 
-  it('versions that an audit finds also come in pages that fit into a frame (REG20)', () => {
+  it('repairs after an anti-entropy audit are also paged to fit into a frame (REG20)', () => {
     expect(largestMessageBytes('weak', ['audit', 'repair'])).toBeLessThan(MAX_MESSAGE_BYTES);
   });
 });

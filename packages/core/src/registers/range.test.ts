@@ -155,7 +155,7 @@ describe('strong ranges', () => {
     expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'carts/locks/'))).toBe('carts/locks/a=held');
   });
 
-  it('continue after their coordinator was saved and loaded at any moment (REG19)', () => {
+  it('survive saving and reloading their coordinator at any step (REG19)', () => {
     const cluster = createFilledCluster({ limits: { pageKeys: 1 } });
     cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored';
     cluster.runAndGetOutcome(cluster.write(1, 'a/3', 'new', 'strong'));

@@ -18,7 +18,8 @@ function sessionToken(outcome: RegisterOutcome | undefined): Uint8Array {
 }
 
 /**
- * Makes a strong write on member 1 time out without a majority, lets it reach all members later, and returns its tag.
+ * Performs a strong write on member 1 that times out with an unknown outcome. Then heals the network, so that the write
+ * reaches every member. Returns the write's tag.
  */
 function makeUnknownWrite(cluster: RegistersCluster, key: string, value: string): Tag | null {
   cluster.shouldDrop = (from, _, message) => from === 1 && carriesVersion(message.type);
@@ -79,7 +80,7 @@ describe('levels', () => {
     expect(cluster.runAndGetOutcome(waiting, 2 * SECOND)).toBe('a');
   });
 
-  it('a causal read returns the newest version whose causes have arrived; an eventual read returns the newest (REG3, G11)', () => {
+  it('a causal read hides a version until its causes arrive; an eventual read does not (REG3, G11)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (_, to, message) =>
       to === 3 && carriesVersion(message.type) && JSON.stringify(message).includes('"key":"cause"');
@@ -179,7 +180,7 @@ describe('levels', () => {
     expect(cluster.describeOutcome(read)).toBe('b');
   });
 
-  it('a degraded request, or one awaiting a disk sync before degrading, does not busy-loop (REG12)', () => {
+  it('does not busy-loop after degrading, or while a disk sync delays degrading (REG12)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
     const write = cluster.write(2, 'x', 'a', 'causal', { token: new Uint8Array(0) });
@@ -237,7 +238,7 @@ describe('outcomes', () => {
     expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('b');
   });
 
-  it('if a member that cannot vote yet rejects a retried write, the write stays unknown (REG6, REG8)', () => {
+  it('a write’s outcome stays unknown if its retry is rejected with NotJoined (REG6, REG8)', () => {
     const cluster = new RegistersCluster(3);
     const tag = makeUnknownWrite(cluster, 'x', 'a');
     cluster.wipe(2);
@@ -317,7 +318,7 @@ describe('outcomes', () => {
   });
 });
 
-describe('disks and directories', () => {
+describe('disks and data directories', () => {
   it('no write is answered or sent before it is durable, even when it is retransmitted (REG7, G7)', () => {
     const cluster = new RegistersCluster(3);
     cluster.stalledDisks.add(1);
@@ -361,7 +362,7 @@ describe('disks and directories', () => {
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
-  it('a reply from a replaced directory does not count (REG8, G6)', () => {
+  it('a reply does not count once its sender has been wiped (REG8, G6)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldHold = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
     cluster.shouldDrop = (from, to, message) =>
@@ -381,7 +382,7 @@ describe('disks and directories', () => {
     expect(cluster.describeOutcome(write)).toBeNull();
   });
 
-  it('a fetch from a member that had not caught up does not count, even if it has since joined (REG8, G6)', () => {
+  it('a fetch from a lagging peer does not count, even if the peer catches up later (REG8, G6)', () => {
     const cluster5 = new RegistersCluster(5);
     const isHiddenFromMinority = (to: number, { type }: RegisterMessage) => to >= 4 && carriesVersion(type);
     cluster5.shouldDrop = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);
@@ -391,7 +392,7 @@ describe('disks and directories', () => {
       from === 1 || to === 1 || (from < 4 && isHiddenFromMinority(to, message));
     for (const id of [2, 3]) cluster5.start(id);
     cluster5.run(2 * SECOND);
-    // Member 2 fetches from member 1 and reports this to member 3, which then receives no versions from either.
+    // Member 2 catches up from member 1 and tells member 3 so. Member 3 receives no versions from either of them.
     cluster5.shouldDrop = (from, to, message) =>
       (from < 3 && to === 3 && carriesVersion(message.type)) || (from < 4 && isHiddenFromMinority(to, message));
     cluster5.run(2 * SECOND);
@@ -400,7 +401,7 @@ describe('disks and directories', () => {
     expect(cluster5.runAndGetOutcome(cluster5.read(5, 'x', 'strong'))).toBe('NotApplied: NoMajority');
   });
 
-  it('a delayed message from an unknown earlier directory does not replace the current one (REG8)', () => {
+  it('a delayed message with an unknown, older directory id does not replace the current id (REG8)', () => {
     const cluster = new RegistersCluster(3);
     cluster.wipe(3);
     cluster.shouldHold = (from, to) => from === 3 && to === 1;
@@ -428,8 +429,8 @@ describe('disks and directories', () => {
   });
 
   /**
-   * Member 1 loses its write of `old` from its log and restarts. It receives no version vector before its next write,
-   * so that write reuses the same dot.
+   * Member 1 writes the key `old`, loses that log record, and restarts. No peer's version vector reaches member 1, so
+   * its next write reuses the lost write's dot.
    */
   function createClusterAfterLostWrite(): RegistersCluster {
     const cluster = new RegistersCluster(3);
@@ -479,7 +480,7 @@ describe('disks and directories', () => {
     ]);
   });
 
-  it('a member relearns a peer’s directory binding that its log has lost (REG8, REG14)', () => {
+  it('a member relearns a peer’s directory id after losing it from the log (REG8, REG14)', () => {
     const cluster = new RegistersCluster(3);
     cluster.wipe(1);
     cluster.start(1);
@@ -559,7 +560,8 @@ describe('clocks', () => {
     const version: Version = {
       key: 'x',
       tag: { time, member: 2, incarnation: 200, boot: 1 },
-      // Use a replaced directory as the origin, because the current directory would detect a write that it never made.
+      // The origin uses an old directory id of member 2. With the current id, member 2 would detect a write that it
+      // never made.
       dot: { origin: '2#200', sequence: 1 },
       dependencies: VectorClock.empty,
       value: utf8('future'),

@@ -1,6 +1,6 @@
 /**
- * Tests keys that keep concurrent values (siblings): reads return all of them, writes replace those that they have
- * seen, and members converge.
+ * Tests keys that keep concurrent values (siblings). A read returns all siblings. A write replaces the siblings that
+ * its client has seen. All members converge.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -211,7 +211,7 @@ describe('siblings', () => {
     expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, largeValue, { context }))).toBe('written at eventual');
   });
 
-  it('strong and ordinary requests for sibling keys are rejected, whatever level they would accept (REG16)', () => {
+  it('plain reads and writes of sibling keys are rejected at every level, even with degradeTo (REG16)', () => {
     const cluster = createCluster();
     for (const degradeTo of [null, 'causal', 'eventual', 'weak'] as const) {
       expect(cluster.describeOutcome(cluster.write(1, KEY, 'a', 'strong', { degradeTo }))).toBe(
@@ -275,7 +275,7 @@ describe('siblings', () => {
     for (const id of cluster.ids) expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
-  it('siblings survive a restart, and saving and loading at any moment (REG15)', () => {
+  it('siblings survive a restart, and a save and reload during a write (REG15)', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b'), MS);

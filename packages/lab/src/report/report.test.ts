@@ -29,7 +29,7 @@ describe('a saved run', () => {
     };
   };
 
-  test('shows the leaders over time, the verdict and the story', () => {
+  test('shows the leaders over time, the verdict and the step-by-step explanation', () => {
     const finalView = viewAt(replayedRun, replayedRun.violation?.atUs ?? 0);
     expect(finalView.leaders).toEqual(['B 2', 'C 1']);
     expect(finalView.finding?.title.replaceAll('\u00a0', ' ')).toBe(

@@ -44,7 +44,7 @@ function createFlight(changes: Partial<SceneFlight>): SceneFlight {
   return { ...defaults, label: 'x=1', tone: 'entry' as const, copyIndex: 0, isLost: false, progress: 0.5, ...changes };
 }
 
-describe('the ring', () => {
+describe('the cluster diagram (replicas arranged in a circle)', () => {
   test.each([3, 4, 5, 7, 11])('%i replicas with their descriptions fit into any picture', (members) => {
     for (const size of [WIDE, PHONE, { width: 700, height: 500 }]) {
       const { positions, haloRadius } = computeLayout(members, size);
@@ -71,7 +71,7 @@ describe('the ring', () => {
     expect(replicas[2]?.votes?.map(({ isGranted }) => isGranted)).toEqual([false, false, true, true, false]);
   });
 
-  test('draws only the links of leaders and candidates, and cut links', () => {
+  test('draws a link only if it is cut or belongs to a leader or candidate', () => {
     const members = createScene().members.map((each) => (each.id === 2 ? { ...each, role: 'leader' as const } : each));
     const links = (cuts: Link[]) =>
       ringShapes(createScene({ members, cuts }), computeLayout(5, WIDE)).chords.map(
@@ -87,7 +87,7 @@ describe('the ring', () => {
   });
 });
 
-describe('a reading client', () => {
+describe('a client that reads from a replica', () => {
   const replicaWithRead = (id: number, answer: string | null, size = WIDE) => {
     const members = createScene().members.map((each) =>
       each.id === id ? { ...each, read: { process: 9, answer } } : each,
@@ -133,7 +133,7 @@ describe('messages', () => {
     expect(new Set(labelsFor(9))).toEqual(new Set(['']));
   });
 
-  test('messages dropped by a partition stop at its edge', () => {
+  test('messages dropped by a partition stop at the edge of the river that depicts it', () => {
     const cuts = linksIsolating([1, 2], 5);
     const lostMessage = createFlight({ arrivesUs: [], lost: { atUs: 4, share: 0.4 }, progress: 0.4, isLost: true });
     const { messages, river } = ringShapes(createScene({ flights: [lostMessage], cuts }), computeLayout(5, WIDE));

@@ -49,7 +49,7 @@ describe('the default run', () => {
     expect(members.map(({ role }) => role)).toEqual(['follower', 'precandidate', 'follower', 'follower', 'follower']);
   });
 
-  test('has a precomputed opening that matches the result of findOpening', async () => {
+  test('has a precomputed starting point that matches the result of findOpening', async () => {
     const { run, settle } = createTestRun();
     run.open({ setup: DEFAULT_SETUP, changes: [], first: null }, null, '');
     await settle();
@@ -163,13 +163,13 @@ test('a change in the past forks the run, and keeps the original that the user h
   expect(run.recording?.members[2]?.at(-1)?.up).toBe(false);
 });
 
-describe('a link', () => {
-  test('reproduces the same moment of a run that was changed and forked', async () => {
+describe('a shareable link', () => {
+  test('restores the scene and playback position of a run that was changed and forked', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
     const member = getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0));
     run.change({ type: 'write', member, value: 1 });
     await settle();
-    // A change in the past forks the run, so the link contains both.
+    // A change in the past forks the run, so the link contains both the original and the fork.
     run.seek(run.atUs.value + 100_000);
     run.stop(member);
     run.seek(run.atUs.value - 50_000);
@@ -242,7 +242,7 @@ test('a trace is replayed, and is embedded in the link', async () => {
 });
 
 test.each(['raft', 'paxos', 'pbft', 'registers'] as const)(
-  'a %s run with the faults of polder hunt is recorded to its end',
+  'records a whole %s run with the random faults that `polder hunt` injects',
   async (protocol) => {
     const { run, settle } = createTestRun();
     run.begin({ protocol, members: 3, seed: 4, course: 'hunt' });

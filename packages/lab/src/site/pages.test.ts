@@ -10,7 +10,7 @@ const HOME = 'https://owner.example/name/';
 const stripTags = (html = ''): string =>
   html.replace(/<[^>]*>/g, '').replace(/&#(\d+);/g, (_, code) => String.fromCharCode(Number(code)));
 
-test('the public URL is derived from the repository name, and omitted if that is not set', () => {
+test('the public URL is derived from the repository name; without a name there is no URL', () => {
   expect(githubPagesUrl('Owner/Name')).toBe('https://owner.github.io/Name/');
   expect(githubPagesUrl('Owner/Owner.github.io')).toBe('https://owner.github.io/');
   expect(githubPagesUrl(undefined)).toBeNull();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { scrollSpanTo, zoomSpan } from './zoom.ts';
 
-test('zooming keeps the moment under the pointer fixed, until the whole run is visible again', () => {
+test('zooming keeps the time under the pointer fixed, until the whole run is visible again', () => {
   const zoomed = zoomSpan({ fromUs: 0, toUs: 1_000_000 }, 400_000, 0.5, 1_000_000, 13_000);
   expect(zoomed).toEqual({ fromUs: 200_000, toUs: 700_000 });
   if (zoomed === null) return;

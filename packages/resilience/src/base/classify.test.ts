@@ -28,7 +28,7 @@ const badJson = (): unknown => {
 const classifyThrown = (thrown: unknown) => classify({ ok: false, error: thrown });
 const countsAgainstTarget = (thrown: unknown) => isTargetFailure({ ok: false, error: thrown });
 
-describe('an error after which the work may have been done', () => {
+describe('an error that leaves the outcome unknown', () => {
   const socketError = error('other side closed', { name: 'SocketError', code: 'UND_ERR_SOCKET' });
   test.each<[string, unknown]>([
     ['fetch in Node', typeError('fetch failed', socketError)],
@@ -137,7 +137,7 @@ test.each<[string, unknown]>([
   ['Prisma', error('Unique constraint failed', { code: 'P2002' })],
   ['MySQL, a violated CHECK', mysqlError('ER_CHECK_CONSTRAINT_VIOLATED', 3_819)],
   ['MySQL, a string instead of a number', mysqlError('ER_TRUNCATED_WRONG_VALUE_FOR_FIELD', 1_366)],
-  ['MySQL, no value', mysqlError('ER_NO_DEFAULT_FOR_FIELD', 1_364)],
+  ['MySQL, a missing required column', mysqlError('ER_NO_DEFAULT_FOR_FIELD', 1_364)],
   ['MongoDB, an invalid regular expression', mongoError(51_091)],
   ['MongoDB, a rejected document', mongoError(121)],
   ['Oracle, a violated CHECK', error('check constraint violated', { code: 'ORA-02290' })],
@@ -169,10 +169,10 @@ test.each<[string, unknown]>([
 
 test.each<[string, unknown]>([
   ['PostgreSQL, a deadlock', error('deadlock detected', { code: '40P01' })],
-  ['PostgreSQL, serializable', error('could not serialize access', { code: '40001' })],
+  ['PostgreSQL, a serialization failure', error('could not serialize access', { code: '40001' })],
   ['SQL Server', error('deadlock victim', { code: 'EREQUEST', number: 1_205, class: 13 })],
   ['MySQL, a deadlock', mysqlError('ER_LOCK_DEADLOCK', 1_213, '40001')],
-  ['MySQL, a lock', mysqlError('ER_LOCK_WAIT_TIMEOUT', 1_205)],
+  ['MySQL, a lock wait timeout', mysqlError('ER_LOCK_WAIT_TIMEOUT', 1_205)],
   ['MongoDB', mongoError(112)],
   ['Oracle', error('deadlock detected', { code: 'ORA-00060' })],
   ['SQLite', error('database is locked', { code: 'SQLITE_BUSY' })],

@@ -22,7 +22,9 @@ const createRules = (overrides: Partial<BreakerRules> = {}): BreakerRules => ({
   ...overrides,
 });
 
-/** Starts a call, advances the clock, or ends the first or last call in flight with the given verdict. */
+/**
+ * 'call' starts a call, and 'wait' advances the clock. An object ends the first or last call in flight with `verdict`.
+ */
 type Step = 'call' | 'wait' | { readonly end: 'first' | 'last'; readonly verdict: Verdict };
 
 const STEPS: readonly Step[] = [
@@ -81,7 +83,7 @@ class Explorer {
       if (endedCall === undefined) return;
       this.core.settle(this.now, endedCall.permit, step.verdict, 0);
       const unchanged = this.core.state === before.state && this.core.failures(this.now) === before.failures;
-      // P11, P10: a result from an earlier epoch, or an ignored one, changes nothing.
+      // P11, P10: a result must change nothing if it is ignored or if its call began in an earlier epoch.
       if ((endedCall.epoch !== before.epoch || step.verdict === 'ignored') && !unchanged)
         throw new Error('a stale or ignored result changed the state');
     }
@@ -215,7 +217,7 @@ describe('windows', () => {
     { maxLength: 200 },
   );
 
-  test('a count window holds exactly the last calls', () => {
+  test('a count window of size n holds exactly the last n calls', () => {
     fc.assert(
       fc.property(calls, fc.integer({ min: 1, max: 20 }), (all, size) => {
         const window: Window = new CountWindow(size);

@@ -76,7 +76,7 @@ describe('a closed breaker', () => {
     expect(guard.state.failures).toBe(4);
   });
 
-  test('counts only the last calls with a count window', async () => {
+  test('a count window counts only the most recent calls', async () => {
     const { guard, fail, succeed } = setUp({ failureRate: 0.5, calls: 4 });
     await fail();
     for (let call = 0; call < 4; call++) await succeed();
@@ -147,7 +147,7 @@ describe('a closed breaker', () => {
     expect(guard.state).toMatchObject({ state: 'open', lastFailure: { error: { status: 503 } } });
   });
 
-  test('opens when the target hangs and a timeout around it ends the calls', async () => {
+  test('opens when calls to a hanging target hit an outer timeout', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 2 });
     const users = pipeline('users', timeout({ after: '1s', runtime: clock.runtime }), guard);
     for (let call = 0; call < 2; call++) track(users.run(() => new Promise(() => {})));
@@ -191,7 +191,7 @@ describe('an open breaker', () => {
     expect(guard.state.refused).toBe(2);
   });
 
-  test('P11: a late result from an earlier epoch changes nothing', async () => {
+  test('P11: ignores the result of a call that began before the last state change', async () => {
     const { clock, guard, succeed } = setUp({ consecutiveFailures: 1 });
     const [lateSuccess, lateFailure] = [new Deferred<number>(), new Deferred<number>()];
     track(guard.run(() => lateSuccess.promise));
@@ -258,7 +258,7 @@ describe('an open breaker', () => {
   });
 });
 
-describe('the cause of a rejected retry', () => {
+describe('the `cause` of the error when a policy rejects a retry', () => {
   const failWithExpiredPassword = () => Promise.reject(new Error('password expired'));
 
   test.each([
@@ -580,7 +580,7 @@ test.each<BreakerOptions>([
   { consecutiveFailures: 5 },
   { failureRate: 0.5, minimumCalls: 5 },
   { failureRate: 1, calls: 5 },
-])('with %j, the failures are reported until the breaker closes, even after a restart', async (options) => {
+])('with %j, reports the failure count until the breaker closes, even after a restart', async (options) => {
   const { clock, guard, succeed, fail } = setUp({ probes: 2, ...options });
   for (let call = 0; call < 7; call++) await fail();
   await clock.advance(60_000);

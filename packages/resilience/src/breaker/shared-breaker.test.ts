@@ -43,7 +43,7 @@ describe('a shared breaker', () => {
     expect(states()).toEqual(['open', 'open', 'open', 'open']);
   });
 
-  test('stays open as long as a quorum of votes lasts, not as long as the longest vote', async () => {
+  test('stays open until the unexpired votes fall below the quorum, not until the last vote expires', async () => {
     const { clock, breakers, fail } = createFleet(3, 2);
     await fail(0);
     await clock.advance(6_000);

@@ -158,7 +158,7 @@ describe('a stale cache', () => {
     expect(users.inspect()).toMatchObject({ entries: 3 });
   });
 
-  test('does not hide a client error: the result has changed, and the target is healthy', async () => {
+  test('passes a client error through, because a 404 is a valid answer from a healthy target', async () => {
     const { runtime } = new VirtualPlatform();
     const users = staleCache({ runtime });
     await users.run(() => 'ann', { key: 'a' });
@@ -197,7 +197,7 @@ describe('a stale cache', () => {
     expect(await prices.run(() => Promise.reject(anError()), { key: 'a' })).toEqual({ status: 200 });
   });
 
-  test('replaces, and does not cache, outcomes that `on` selects', async () => {
+  test('replaces the outcomes that `on` selects, and never caches them', async () => {
     const { runtime } = new VirtualPlatform();
     const hasErrors = (outcome: Outcome<unknown>) =>
       outcome.ok && (outcome.value as { errors?: unknown }).errors !== undefined;

@@ -28,7 +28,7 @@ describe('a fleet of clients during a brownout', () => {
     expect(mean(samples, 'goodput', 35_000, 45_000)).toBeLessThan(10);
   });
 
-  test('P17: a retry budget caps the load at (1 + ratio) times the calls, and the fleet recovers', () => {
+  test('P17: a retry budget caps the load at (1 + ratio) × calls, and the fleet recovers', () => {
     const samples = run({ budgetRatio: 0.1 });
     expect(mean(samples, 'load', 12_000, 20_000)).toBeLessThan(800 * 1.15);
     expect(mean(samples, 'goodput', 35_000, 45_000)).toBeGreaterThan(750);
@@ -70,7 +70,7 @@ describe('100 clients contending for one row (Brooker’s simulation)', () => {
     };
   };
 
-  test('P19, S13: jitter ends the contention; 10% jitter does not', () => {
+  test('P19, S13: full jitter resolves the contention quickly; 10% jitter does not', () => {
     const [none, tenth, equal, full, decorrelated] = [
       medianResult('none'),
       medianResult('tenth'),

@@ -7,7 +7,10 @@ import { anError, refusedError, track, VirtualPlatform } from '../testing/suppor
 import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 
-/** Attempt n takes `durationsMs[n]`; a negative duration makes it fail. Records when attempts start and abort. */
+/**
+ * Creates a hedge and its work. Attempt n takes `durationsMs[n]`, and fails if that value is negative. The start and
+ * abort times of all attempts are recorded.
+ */
 function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
   const clock = new VirtualPlatform();
   const startTimes: number[] = [];

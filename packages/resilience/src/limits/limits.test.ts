@@ -69,7 +69,7 @@ describe('a rate limit', () => {
     );
   });
 
-  test('with a fractional permit, admits one call per proportionally longer window', async () => {
+  test('with 0.5 permits per second, admits one call every two seconds', async () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 0.5, runtime: clock.runtime });
     expect(await limit.tryRun(() => 1)).toMatchObject({ ok: true });
@@ -114,8 +114,8 @@ describe('a rate limit', () => {
 });
 
 /**
- * Returns the limit to which the algorithm converges, against a target that serves `capacity` calls concurrently in 10
- * ms each and queues the rest.
+ * Runs the algorithm against a model target, and returns the final limit. The target serves `capacity` calls
+ * concurrently and queues the rest. Each call takes 10 ms to serve.
  */
 function runUntilConverged(algorithm: AimdLimit | GradientLimit, capacity: number, dropsAbove = Infinity): number {
   for (let round = 0; round < 20_000; round++) {
@@ -275,7 +275,8 @@ test.each(['adaptive limit', 'throttle'])('the %s ignores rejections by an inner
   const throttler = throttle({ runtime });
   const fullBulkhead = bulkhead({ limit: 1, runtime });
   track(fullBulkhead.run(() => new Promise(() => {})));
-  // `coalesce` splits the pipeline, so the outer policy sees the rejection as the work's own error.
+  // `coalesce` runs the inner policies as part of the work. To the outer policy, the bulkhead's rejection therefore
+  // looks like an error from the work itself.
   const users = pipeline('users', kind === 'throttle' ? throttler : limit, coalesce({ runtime }), fullBulkhead);
   for (let call = 0; call < 50; call++) {
     expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });
@@ -287,7 +288,7 @@ test.each(['adaptive limit', 'throttle'])('the %s ignores rejections by an inner
 });
 
 describe('a throttle', () => {
-  test('rejects nothing while the target accepts at least half', async () => {
+  test('rejects nothing while the target accepts at least half of the calls', async () => {
     const { runtime } = new VirtualPlatform();
     const throttler = throttle({ runtime });
     for (let call = 0; call < 500; call++) {

@@ -57,7 +57,7 @@ describe('a pipeline', () => {
     expect(allCalls.state).toBe('ok');
   });
 
-  test('P2, S12: a call made from within a guarded call does not wait for itself', async () => {
+  test('P2, S12: a nested call through the same pipeline does not deadlock', async () => {
     const { clock } = setUp();
     const users = createFullPipeline(clock);
     expect(await users.run((context) => users.run(() => 'inner', { parent: context }))).toBe('inner');
@@ -266,7 +266,7 @@ describe('a pipeline', () => {
   });
 });
 
-describe('a slot', () => {
+describe('a slot from tryAcquire()', () => {
   test('is acquired from breakers and bulkheads, and released at the end of the `using` block', () => {
     const { runtime } = setUp();
     const limit = bulkhead({ limit: 1, runtime });
@@ -282,7 +282,7 @@ describe('a slot', () => {
     expect(users.inspect()).toMatchObject({ inFlight: 0 });
   });
 
-  test('opens a breaker on fail(), and records no outcome if it is only released', () => {
+  test('fail() opens the breaker; release() alone records no outcome', () => {
     const { runtime } = setUp();
     const circuit = breaker({ consecutiveFailures: 1, runtime });
     const users = pipeline('users', circuit);

@@ -70,7 +70,10 @@ function createPolicy(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy
 
 interface CallPlan {
   readonly atMs: number;
-  /** `deaf` work ignores its signal and finishes late. `heeds` work ends only when its signal aborts. */
+  /**
+   * How the work behaves. 'deaf' ignores its abort signal and finishes late. 'heeds' ends only when its signal is
+   * aborted. 'client' fails with a 404.
+   */
   readonly kind: 'value' | 'refused' | 'failure' | 'client' | 'throws' | 'deaf' | 'heeds';
   readonly takesMs: number;
   readonly abortAfterMs: number | null;
@@ -141,7 +144,7 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
       };
       clock.schedule(plan.atMs, () => {
         const options = { signal: controller.signal, key: plan.key, priority: plan.priority };
-        // A call without a signal takes a different code path through the frame.
+        // Calls without a signal take a different code path, so test those too.
         const { signal: _, ...withoutSignal } = options;
         const runOptions = (
           plan.abortAfterMs !== null ? options : plan.omitsOptions ? undefined : withoutSignal

@@ -153,7 +153,7 @@ describe('a response that is discarded before a retry releases its connection', 
       (released: string[]) => ({ statusCode: 503, ...nodeBody(released) }),
       ['listens for error', 'destroyed'],
     ],
-  ])('releases the responses of %s, except the last one, which the caller gets', async (_, respond, expected) => {
+  ])('releases every response from %s except the one returned to the caller', async (_, respond, expected) => {
     const clock = new VirtualPlatform();
     const released: string[] = [];
     const policy = retry({ runtime: clock.runtime, on: isTransient, maxRetries: 1 });
@@ -277,7 +277,7 @@ describe('P16, S13: which failures are retried', () => {
 });
 
 describe('P17, S13: the retry budget', () => {
-  test('P17: during a full outage, attempts stay within (1 + ratio) times the calls plus the burst', async () => {
+  test('P17: during a full outage, attempts ≤ (1 + ratio) × calls + burst', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 0.2, retriesPerSecond: 0, burst: 10 });
@@ -370,7 +370,7 @@ describe('P17, S13: the retry budget', () => {
     }
   });
 
-  test('P17: nested retries are bounded by their shared budget, and deposit nothing', async () => {
+  test('P17: nested retries are bounded by their shared budget, and add no tokens to it', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 0.2, retriesPerSecond: 0, burst: 5 });
@@ -392,11 +392,11 @@ describe('P17, S13: the retry budget', () => {
       await clock.advance(10);
     }
     await clock.advance(10_000);
-    // Each call is a first attempt in both layers, so both layers deposit.
+    // Each call is a first attempt in both layers, so each layer adds 0.2 tokens to the budget.
     expect(calls).toBeLessThanOrEqual(100 * 1.4 + 5);
   });
 
-  test('P17: an inner policy deposits nothing for calls that the outer policy retries', async () => {
+  test('P17: an outer policy’s retries add no tokens to an inner policy’s budget', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 1, retriesPerSecond: 0, burst: 10 });
@@ -433,7 +433,7 @@ describe('P17, S13: the retry budget', () => {
     expect([0, 1_000, 1_000, 500, 60_000].map(countWithdrawals)).toEqual([5, 3, 0, 0, 5]);
   });
 
-  test('never holds more tokens than its burst, however many calls deposit', () => {
+  test('never holds more than `burst` tokens, however many are deposited', () => {
     const budget = retryBudget({ ratio: 0.5, burst: 3 });
     for (let call = 0; call < 100; call++) budget.deposit();
     expect(budget.available).toBe(3);

@@ -50,7 +50,7 @@ afterEach(restoreRealTimers);
 
 describe('policies that use the system runtime', () => {
   test.each([...FAKES_WITH_CLOCK, ...FAKES_WITHOUT_CLOCK])(
-    'work before, during and after fake timers: %s',
+    'keep working when fake timers are installed and removed: %s',
     async (_, fake) => {
       const policy = timeout(5);
       const callBeforeFakes = policy.tryRun(hang);

@@ -68,7 +68,7 @@ describe('fetch', () => {
   test.each<[string, Parameters<Users['fetch']>]>([
     ['a stream', [USERS_URL, { method: 'POST', body: new Blob(['x']).stream(), idempotent: true }]],
     ['part of a Request', [new Request(USERS_URL, { method: 'POST', body: 'x' }), { idempotent: true }]],
-  ])('never retries a request whose body is %s, which can be sent only once', async (_, request) => {
+  ])('never retries a request whose body can be sent only once: %s', async (_, request) => {
     const { clock, requests, users } = setUp([503, 200]);
     expect(await advanceAndGetStatus(clock, users.fetch(...request))).toBe(503);
     expect(requests).toHaveLength(1);
@@ -136,7 +136,7 @@ describe('fetch', () => {
     expect(body.state).toBe('pending');
   });
 
-  test('a request that timed out in the queue was never sent, so it may be retried', async () => {
+  test('retries even a POST if the concurrency limit rejected it, because it was never sent', async () => {
     const first = new Deferred<Response>();
     const { clock, requests, users } = setUp([first.promise, 200], ({ runtime }) => ({
       limit: bulkhead({ limit: 1, runtime }),

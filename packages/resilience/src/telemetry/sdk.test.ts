@@ -1,4 +1,4 @@
-/** Runs against the real OpenTelemetry SDK, which telemetry.test.ts replaces with a fake. */
+/** Tests against the real OpenTelemetry SDK. The tests in telemetry.test.ts use a fake. */
 import { context as contexts, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import {

@@ -70,10 +70,10 @@ describe('a response body that is read after the call has returned', () => {
   }
 
   test.each<[string, () => unknown]>([
-    ['of fetch', response],
-    ['of undici or axios', () => ({ data: (async function* () {})() })],
-    ['that is the result itself', () => new ReadableStream()],
-  ])('is aborted by a per-call or per-attempt timeout: body %s', async (_, result) => {
+    ['a fetch response', response],
+    ['an undici or axios response', () => ({ data: (async function* () {})() })],
+    ['a bare stream', () => new ReadableStream()],
+  ])('is aborted by a per-call or per-attempt timeout: %s', async (_, result) => {
     for (const order of ['outside', 'inside']) {
       const { clock, runtime, work, signal } = setUp(result);
       const policies = [timeout({ after: 100, runtime }), retry({ runtime })] as const;
@@ -99,7 +99,7 @@ describe('a response body that is read after the call has returned', () => {
     }
   });
 
-  test('is the only kind of result that can still be aborted: plain values and sockets are not', async () => {
+  test('is the only result that stays abortable; plain values and sockets do not', async () => {
     const connection = Object.assign((async function* () {})(), { write() {} });
     for (const result of [{ rows: [] }, null, 'text', connection]) {
       const { clock, runtime, work, signal } = setUp(() => result);

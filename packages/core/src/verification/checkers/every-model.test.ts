@@ -24,8 +24,8 @@ import { toColumns } from './linearizable/columns.ts';
 import { KeySearch, type KeySearchResult, type SearchOptions } from './linearizable/key-search.ts';
 
 /**
- * The number of random histories of each kind per model, for a long run: POLDER_CAMPAIGN=100000 npx vitest run
- * --project long --testTimeout 3600000 packages/core/src/verification/checkers/every-model.test.ts
+ * Overrides the number of random histories per test and model. For a long run:
+ * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000 checkers/every-model.test.ts
  */
 const CAMPAIGN_RUNS = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
 const RANDOM_RUNS = CAMPAIGN_RUNS || 1000;
@@ -75,8 +75,8 @@ function expectAgreement(model: string, events: readonly HistoryEvent[], verdict
 }
 
 /**
- * Describes what is wrong with a violation's order, or returns null if it is legal, respects real time, and contains
- * every operation that returned before the violation.
+ * Checks the operation order that a violation reports. The order must be legal, respect real time, and contain every
+ * operation that returned before the violation. Returns the problem, or null if there is none.
  */
 function validateOrder(
   { order, prefixLength }: Violation,
@@ -137,7 +137,7 @@ function pickTemplates(model: string, codes: readonly number[]): OperationTempla
   return codes.map((code) => templates[code % templates.length] as OperationTemplate);
 }
 
-/** Builds an interleaving from random choices: each either invokes the next operation or completes an open one. */
+/** Builds an interleaving. Each random choice either invokes the next operation or completes a pending operation. */
 function buildInterleaving(count: number, choices: readonly number[]): number[] {
   const interleaving: number[] = [];
   const open: number[] = [];

@@ -55,7 +55,7 @@ test('a late response is checked against every state since its invocation (L6)',
   expect(feedEvents(history(...slowReadEvents, [9, 'ok', 'read', 201])).verdict().result).toBe('invalid');
 });
 
-test('a read that matches the current state is linearized earlier if a later response requires it (L6)', () => {
+test('a read is linearized earlier than first assumed if a later response requires it (L6)', () => {
   const steps: EventTuple[] = [
     [1, 'invoke', 'decrement'],
     [2, 'invoke', 'increment'],
@@ -69,8 +69,8 @@ test('a read that matches the current state is linearized earlier if a later res
     [1, 'ok', 'decrement'],
     [5, 'ok', 'read', -1],
   ];
-  // The indeterminate increment can have been visible only if process 5 read between the operations of processes 4 and
-  // 3.
+  // Process 6 can read 1 only if it sees the indeterminate increment. Process 5's read must then be linearized after
+  // process 4's decrement and before process 3's increment.
   const historyEndingWith = (value: number): HistoryEvent[] => history(...steps, [6, 'ok', 'read', value]);
   for (const value of [-1, 0, 1, 2]) {
     const expected = checkLinearizable(historyEndingWith(value), { model: 'counter' }).result;

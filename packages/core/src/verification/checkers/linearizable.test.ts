@@ -5,7 +5,7 @@ import { checkLinearizable, formatHistory, type HistoryEvent, inferInitialValues
 type OperationTemplate = { f: HistoryEvent['f']; value: unknown; outcome: 'ok' | 'fail' | 'info' };
 type RandomInt = (bound: number) => number;
 
-/** An event as a tuple: process, type, f, value and key, which defaults to "a". */
+/** An event as [process, type, f, value, key]. The key defaults to "a". */
 type EventTuple = readonly [number, HistoryEvent['type'], HistoryEvent['f'], unknown?, string?];
 
 function history(...events: EventTuple[]): HistoryEvent[] {
@@ -60,8 +60,8 @@ const TEMPLATES: OperationTemplate[] = [
 ];
 
 /**
- * Returns every interleaving of this many operations. Each operation's number appears twice: for its invocation, then
- * its completion.
+ * Returns every interleaving of the given number of operations. Each operation's index appears twice: first for its
+ * invocation, then for its completion.
  */
 function allInterleavings(operations: number): number[][] {
   const all: number[][] = [];
@@ -111,8 +111,8 @@ function expectAgreement(events: readonly HistoryEvent[], replayHint: string): '
 }
 
 /**
- * Asserts that the reported prefix is the shortest invalid one. Operations that fail later are removed from it, because
- * they did not happen.
+ * Asserts that the reported prefix is the shortest invalid prefix. Failed operations never took effect, so they are
+ * ignored even if they fail after the prefix ends.
  */
 function checkPrefix(events: readonly HistoryEvent[], length: number, context: string): void {
   const failed = new Set(events.filter((event) => event.type === 'fail').map((event) => event.process));
@@ -284,7 +284,8 @@ describe('client histories (L3)', () => {
       [0, 'invoke', 'read'],
       [0, 'ok', 'read', read],
     );
-    // Adding a cas forces the general search instead of the zone check.
+    // Adding a cas forces the full search. A history of only reads and writes would take the fast path (the zone
+    // check).
     const casEvents = history([1, 'invoke', 'cas', [7, 8]]).map((event) => ({ ...event, index: events.length }));
     for (const each of [events, [...events, ...casEvents]]) {
       expect(checkLinearizable(each).result).toBe(result);
@@ -507,7 +508,7 @@ describe('initial values (L9)', () => {
     );
   });
 
-  test('an assumed initial value is reported, unless an earlier operation reveals or replaces it', () => {
+  test('reports an assumed initial value only if no earlier operation read or overwrote the key', () => {
     expect(checkLinearizable(prepopulatedHistory).assumed).toBe('key "a" held no value at first');
     const revealedHistory = history(
       [0, 'invoke', 'read'],
@@ -557,7 +558,7 @@ describe('initial values (L9)', () => {
     let inferenceNeededCount = 0;
     for (let seed = 0; seed < 300; seed++) {
       const events = generateHistory(createRandomInt(seed), 60, 2);
-      // Cut where nothing is in flight, not even an indeterminate operation.
+      // Split the history at a point where no operation is in flight. Indeterminate operations stay in flight forever.
       let open = 0;
       const isQuiescentAfter = events.map(
         ({ type }) => (open += type === 'invoke' ? 1 : type === 'info' ? 0 : -1) === 0,

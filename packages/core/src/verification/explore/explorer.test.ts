@@ -109,7 +109,10 @@ describe('explore', () => {
   });
 });
 
-/** A model that counts up to `end`, where only a self-loop remains. Reaching `badValue` violates its invariant. */
+/**
+ * A model that counts up to `end`. The action `stand` is a self-loop, and the only action left at `end`. Reaching
+ * `badValue` violates the invariant.
+ */
 function counterModel(end: number, badValue = -1): Model<number, 'count' | 'stand'> {
   return {
     initial: () => [0],

@@ -38,7 +38,7 @@ class Elector implements Replica<Message> {
   readonly #outbox: Outbox<Message>;
   #votedFor = 0;
   /**
-   * Sequence number of the latest write. A message sent with this number as `after` is held until that write is
+   * Sequence number of the latest write. Passing it as a message's `after` delays the message until that write is
    * durable.
    */
   #writeSequence = 0;
@@ -146,15 +146,15 @@ const ZERO_BOUNDS: SystemBounds = {
 const exploreSystem = (system: ExplorableSystem<Message>, bounds: Partial<SystemBounds>) =>
   explore(new SystemModel(system, { ...ZERO_BOUNDS, ...bounds }));
 
-describe('a custom protocol that only implements the Replica interface', () => {
-  it('has one leader despite losses, delays, duplicates, reordering and crashes (E16)', () => {
+describe('model checking a custom protocol through the Replica interface', () => {
+  it('finds at most one leader despite losses, delays, duplicates, reordering and crashes (E16)', () => {
     const bounds = { timeouts: 3, crashes: 2, duplicates: 2, drops: 1, persists: 'delayed' } as const;
     const result = exploreSystem(electionSystem(), bounds);
     expect(result).toMatchObject({ complete: true, violation: null, unreached: [] });
     expect(result.states).toBeGreaterThan(10_000);
   });
 
-  it('exposes a vote that is not persisted only if members may crash (E16)', () => {
+  it('needs crashes to expose an unpersisted vote (E16)', () => {
     expect(exploreSystem(electionSystem({ remembersItsVote: false }), { timeouts: 3 })).toMatchObject({
       complete: true,
       violation: null,
@@ -164,7 +164,7 @@ describe('a custom protocol that only implements the Replica interface', () => {
     expect(violation?.described).toContain('member 3 crashes and starts again');
   });
 
-  it('exposes a vote that is sent before it is durable only if persists are delayed (E16)', () => {
+  it('needs delayed disk writes to expose a vote sent before it is durable (E16)', () => {
     const bounds = { timeouts: 3, crashes: 3 };
     expect(exploreSystem(electionSystem({ waitsForDurability: false }), bounds)).toMatchObject({
       complete: true,
@@ -177,7 +177,7 @@ describe('a custom protocol that only implements the Replica interface', () => {
     expect(violation?.property).toBe('one leader');
   });
 
-  it('exposes votes that are counted twice only if messages may be duplicated (E16, R4)', () => {
+  it('needs duplicated messages to expose double-counted votes (E16, R4)', () => {
     const fiveMemberSystem = electionSystem({ countsVoters: false }, true, 5);
     expect(exploreSystem(fiveMemberSystem, { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
     const { violation } = exploreSystem(fiveMemberSystem, { timeouts: 2, duplicates: 2 });

@@ -3,7 +3,9 @@ import { ByteWriter } from '../../base/bytes.ts';
 import { Fingerprint } from './fingerprint.ts';
 import { NONE, VisitedEncodings, VisitedFingerprints } from './visited.ts';
 
-/** Returns similar encodings, like those of a model's states: a few small numbers, most of them equal. */
+/**
+ * Returns encodings that differ only slightly from each other, as real model states do. Each is a few small numbers.
+ */
 function createEncodings(count: number): Uint8Array[] {
   return Array.from({ length: count }, (_, i) => {
     const writer = new ByteWriter(24);
@@ -38,14 +40,14 @@ describe('the set of visited states', () => {
       if (i < 100_000 || i % 1_000 !== 0) continue;
       const bytes = visited.memoryBytes / visited.size;
       expect(bytes).toBeGreaterThan(17);
-      // A newly allocated page counts in full.
+      // The upper bound has some slack, because `memoryBytes` includes the unused part of the newest page.
       expect(bytes).toBeLessThan(26);
     }
   });
 });
 
 describe('a fingerprint', () => {
-  it('has the expected collision rate in each half for similar encodings, and no full collision (E10)', () => {
+  it('collides at the expected rate in each 32-bit half, and never in all 64 bits (E10)', () => {
     const fingerprint = new Fingerprint();
     const count = 300_000;
     const [low, high, both] = [new Set<number>(), new Set<number>(), new Set<string>()];

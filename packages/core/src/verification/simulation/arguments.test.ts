@@ -84,7 +84,7 @@ describe('a partition', () => {
     expect(hash).not.toBe(hashAfterPartition(() => {}));
   });
 
-  it('into three groups leaves no majority', () => {
+  it('leaves no majority if it splits five members into groups of two, two and one', () => {
     const fiveMembers = cluster(5);
     fiveMembers.run(seconds(1));
     expect(fiveMembers.leader()).not.toBe(0);

@@ -59,12 +59,12 @@ describe('an exception in a callback', () => {
     );
   });
 
-  it('is reported for onStored, even if disk damage has allowed the member to stop', () => {
+  it('is reported for onStored, even on a member that may legitimately stop because of disk damage', () => {
     const message = runAndGetErrorMessage('store', (simulation) => simulation.markDamaged(1));
     expect(message).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
   });
 
-  it("names the user's line if a function of this package threw", () => {
+  it('points to the user’s calling line if the error was thrown inside this package', () => {
     const corePath = new URL('../../base/assert.ts', import.meta.url).pathname;
     const error = new PolderError('Refused', 'no');
     error.stack = `Error: no\n    at assert (${corePath}:7:9)\n    at Mine.onTimer (file:///home/me/my%20app/mine.ts:26:12)`;

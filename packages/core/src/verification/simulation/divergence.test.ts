@@ -79,7 +79,7 @@ describe('finding the first divergence of two runs', () => {
     expect(firstDivergence(fakeRun(10_000, 10_001), fakeRun(10_000, Infinity))).toBeNull();
   });
 
-  it('returns the event after the end of the shorter run if the runs agree until then', () => {
+  it('if one run is a prefix of the other, returns the first event after that prefix', () => {
     const divergence = firstDivergence(fakeRun(3_000, Infinity), fakeRun(2_500, Infinity));
     expect(divergence).toMatchObject({ event: 2_501, a: { events: 2_501 }, b: null });
     expect(divergence?.sentence).toContain('the second run is over');

@@ -21,7 +21,7 @@ test('troubleUs is an alias of faultPhaseUs, even if the scenario has its own de
   expect(() => scenario({ replicas: raft(3), faultPhaseUs: 1, troubleUs: 1 })).toThrow(ALIAS_CONFLICT);
 });
 
-test('liars and plot are aliases of byzantine and collusionSeed', () => {
+test('`liars` and `plot` are aliases of `byzantine` and `collusionSeed`', () => {
   const runAndHash = (options: simulation.PbftSimulationOptions): string => generalPbft(options).record(2).hash;
   const hash = runAndHash({ byzantine: [1], collusionSeed: 9 });
   expect(runAndHash({ liars: [1], plot: 9 })).toBe(hash);
@@ -39,7 +39,7 @@ test('the deprecated exports are aliases of the current ones', () => {
   expect(simulation.hasDeeds).toBe(simulation.hasProgramActions);
 });
 
-test('aimed is an alias of targeted', () => {
+test('`aimed` is an alias of `targeted`', () => {
   const runAndHash = (options: Parameters<typeof simulation.crash>[0]): string =>
     scenario({ replicas: raft(3) })
       .faults(simulation.crash(options))

@@ -86,7 +86,7 @@ describe('a timeline', () => {
     ['Raft', generalRaft(), [8]],
     ['Paxos', generalPaxos(), [3]],
     ['participants', pingScenario(), [1, 2]],
-  ] as const)('matches an uninterrupted run at every event that it seeks to (%s)', (_, scenario, seeds) => {
+  ] as const)('after each seek, has the same state as an uninterrupted run (%s)', (_, scenario, seeds) => {
     for (const seed of seeds) {
       const { spec } = scenario as unknown as Scenario<never>;
       const { events } = new Run(spec, seed).play();

@@ -87,7 +87,6 @@ async function watchRun() {
   run.begin(DEFAULT_SETUP);
   await settle();
   const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
-  // Returns the current caption as plain text.
   const told = (): string => text([...buildCaption(scene()).headline, ' ', ...buildCaption(scene()).detail]);
   /** Plays until the caption matches, and returns the playback time in seconds. */
   const until = async (pattern: RegExp): Promise<number> => {
@@ -167,7 +166,7 @@ describe('entering the Cluster view', () => {
     expect(run.scene.value?.members.map(({ up }) => up)).toEqual([true, false, true, true, true]);
   });
 
-  test('coming from the Dare view switches to a run without the Dare’s clients', async () => {
+  test('coming from the Dare view (the fault-injection game) starts a run without the game’s clients', async () => {
     const { run, settle } = createTestRun();
     enterView(run, 'dare', DEFAULT_SETUP);
     await settle();

@@ -33,6 +33,9 @@ function observe(run: RunStore) {
   };
 }
 
+/**
+ * Opens the Dare view: a game in which the user injects faults and tries to make the cluster lose a confirmed write.
+ */
 async function openDare(seed: number, hasBug = false) {
   const { run, settle } = createTestRun();
   run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
@@ -61,7 +64,7 @@ async function openDare(seed: number, hasBug = false) {
 }
 
 describe('without the bug', () => {
-  test('Ann and Ben write the next number in turn', async () => {
+  test('the clients Ann and Ben take turns writing the next number', async () => {
     const { view, wait } = await openDare(DARE_SETUP.seed);
     await wait(500_000);
     const writes = view().score.confirmed.slice(0, 4);
@@ -140,8 +143,8 @@ describe('without the bug', () => {
 type Visit = Awaited<ReturnType<typeof openDare>>;
 
 /**
- * Presses the main button until a write is confirmed. The button may offer to stop the leader only while writes are
- * being confirmed.
+ * Presses the main button until a write is confirmed. If the button offers to stop the leader, the cluster must already
+ * be making progress, so this function waits instead of pressing.
  */
 async function followMainButton({ run, view, moves, wait }: Visit, priorMoves: string): Promise<void> {
   const pressed: string[] = [];

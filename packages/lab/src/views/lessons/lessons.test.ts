@@ -25,6 +25,7 @@ async function recordRun(plan: Plan, untilUs: number): Promise<Recording> {
   return run.recording ?? expect.fail(run.notice.value);
 }
 
+/** Runs a lesson in advance, and returns its schedule and the recording for each step. */
 async function rehearseLesson(lesson: Lesson) {
   const schedule = await computeSchedule(lesson, recordRun);
   const recordings: Recording[] = [];
@@ -38,7 +39,7 @@ async function rehearseLesson(lesson: Lesson) {
   };
 }
 
-/** Lessons with their own picture are tested in pictures/. */
+/** The lessons that use the standard cluster diagram. Lessons with a custom picture are tested in pictures/. */
 const ringLessons = LESSONS.filter((lesson) => 'setup' in lesson);
 const rehearsals = new Map(ringLessons.map((lesson) => [lesson, rehearseLesson(lesson)]));
 
@@ -61,7 +62,8 @@ const STAGE_SIZES = [
 ] as const;
 
 /**
- * Checks that each replica shows its own log, with an ellipsis if truncated. Returns the texts of all cells and bubbles.
+ * Checks that each replica shows its own log, with an ellipsis if truncated. Returns the text of every log cell and
+ * speech bubble.
  */
 function expectDrawn(scene: Scene, size: Size): string[] {
   const { replicas, clients } = ringShapes(
@@ -127,7 +129,7 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
       if (start === undefined || end === undefined) expect.fail('each step has a start and an end');
       for (const size of STAGE_SIZES) {
         const [before, after] = [expectDrawn(start, size), expectDrawn(end, size)];
-        expect(before.join(), 'No read is answered before the guess').not.toMatch(/I get/);
+        expect(before.join(), 'No read result may be shown before the learner has answered the question').not.toMatch(/I get/);
         for (const [value] of toPlainText(step.explanation).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
           const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
           if (isInLog) expect(after, `The answer mentions ${value}`).toContain(value);

@@ -19,6 +19,7 @@ describe('a register on five replicas', () => {
     world = new RegisterWorld(5);
   });
 
+  // Plays the actions. Returns a snapshot (`Moment`) for each time that a replica got a new version.
   const play = (...actions: Action[]): Moment[] => [...world.play(actions)];
   const lastMoment = (...actions: Action[]): Moment => play(...actions).at(-1) as Moment;
   /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (refused). */
@@ -31,7 +32,7 @@ describe('a register on five replicas', () => {
     expect(describeMoment(moment, undefined).headline).toBe('All replicas have x = 1, so all levels answer the same.');
   });
 
-  test('in the minority of a partition, weak reads are stale and strong reads are rejected', () => {
+  test('on the minority side of a partition, weak reads are stale and strong reads are rejected', () => {
     const moment = lastMoment(cut, write(4, 'strong'));
     expect(summarizeReads(moment)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
     expect(describeMoment(moment, write(4, 'strong'))).toEqual({

@@ -64,7 +64,8 @@ describe('a saved page', () => {
   const renderPage = (openedFile: ReportContent['shown'], link = '', hints: string[] = []): Promise<string> =>
     renderReport(TEMPLATE, { shown: openedFile, hints, link });
 
-  test('restores its run, which is playable only if the page has a link', async () => {
+  test('restores its run; the run is playable only if the page links to the lab', async () => {
+    // `told` holds the replayed run, or null if the file is not a run.
     const { told, finding } = await openContent(readExample('stale-read.trace.json'), BUG);
     if (told === null) expect.fail('expected the file to be a run');
     const linkedRun = await openContent(
@@ -153,7 +154,7 @@ describe('a trace', () => {
     const { history, steps } = await replay(source, () => {});
     const recordedHistory = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
     expect(recordedHistory.length).toBeGreaterThan(2);
-    // A partial match, because the recording also has the member that received each request.
+    // The match is partial, because the recorded events also name the member that received each request.
     expect(recordedHistory).toMatchObject(history.slice(0, recordedHistory.length));
     const faults = steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : []));
     expect(faults).toEqual(run.recording?.faults);
@@ -367,7 +368,7 @@ test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
   },
 );
 
-test('with many clients, those that do not overlap in time share lanes', () => {
+test('with many clients, a lane is shared by clients that are active at different times', () => {
   const fewClients = assignClientLanes([2, 0, 2, 1], 'client');
   expect(fewClients.lanes.map(({ name }) => name)).toEqual(['client 0', 'client 1', 'client 2']);
   const eventClients = Array.from({ length: 20 }, (_, i) => [i, i + 1, i]).flat();
@@ -413,7 +414,7 @@ describe('the diagram', () => {
     expect(zoomedIn.bars.length).toBeLessThanOrEqual(12);
   });
 
-  test('finds the mark under a click', async () => {
+  test('finds the event marker under a click', async () => {
     const chart = getChart(await openContent(readExample('orders.shiviz')));
     const shapes = layOut(chart, fullViewport(chart), null);
     for (const { mark, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(mark);

@@ -1,4 +1,4 @@
-/** Finds each bug as the view does, and checks what the view says and draws. */
+/** Finds a failing run for each injected bug, as the Zoo view does, and checks the view's captions and pictures. */
 import { describe, expect, test } from 'vitest';
 import { toPlainText } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
@@ -10,8 +10,8 @@ import { decorateWorlds } from './scenes.ts';
 type FailingRun = Awaited<ReturnType<typeof findFailingRun>>;
 
 /**
- * Returns the requests and faults up to this time. Restarts are omitted, because only the run with the bug has replicas
- * that stop themselves.
+ * Returns the requests and faults up to `untilUs`. Restarts are omitted because they differ between the two runs:
+ * replicas stop themselves only in the buggy run.
  */
 function inputsUntil({ history, faults }: Recording, untilUs: number) {
   return {
@@ -48,7 +48,7 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
     const { seed, recording, story, compare } = await getFirstFailingRun();
     const comparison = await compare();
     const { withRule } = comparison.recordings;
-    const { atUs, words } = comparison.difference ?? expect.fail(`the worlds of seed ${seed} do not differ`);
+    const { atUs, words } = comparison.difference ?? expect.fail(`the buggy and correct runs of seed ${seed} do not differ`);
     expect(recording.size).toBeGreaterThanOrEqual(protocol === 'pbft' ? 4 : 3);
     expect(withRule.ending?.violation ?? null, `seed ${seed}`).toBe(null);
     expect(inputsUntil(withRule, atUs), `seed ${seed}`).toEqual(inputsUntil(recording, atUs));

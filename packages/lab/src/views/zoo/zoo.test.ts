@@ -12,7 +12,7 @@ import type { Trial } from './trials.ts';
 
 describe('the list of bugs', () => {
   test.each(ZOO_BUGS.map((bug) => [bug.id, bug] as const))(
-    '%s exists in the zoo, cites the same section, and has three wrong answers',
+    '%s exists in core’s bug zoo, cites the same paper section, and has three quiz distractors',
     (id, bug) => {
       const zooEntry = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
       if (bug.protocol === 'raft') expect(zooEntry.caughtBy).toHaveProperty('raft');
@@ -26,7 +26,7 @@ describe('the list of bugs', () => {
   );
 });
 
-describe('the story of a failing run', () => {
+describe('the step-by-step explanation of a failing run', () => {
   test('describes two leaders, and who voted for both', async () => {
     const { recording, last } = await findFailingRun('r2-votes-again-in-a-term');
     expect(last).toMatchObject({ title: 'Two leaders', isEnd: true, atUs: recording.endUs });
@@ -36,7 +36,7 @@ describe('the story of a failing run', () => {
     expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
   });
 
-  test('continues until a committed write is overwritten, and its client reads and reports the loss', async () => {
+  test('continues until a committed write is overwritten and its client notices the loss', async () => {
     const { recording, story, drawnSceneAt, last } = await findFailingRun('s1-half-commits');
     expect(story.map(({ title }) => title).slice(-5)).toEqual([
       'x = 1 is saved',
@@ -77,7 +77,7 @@ describe('the story of a failing run', () => {
     expect(toPlainText(last.detail)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
-  test('narrates a run of the leaderless registers in terms of the responses that clients get', async () => {
+  test('explains a run of the leaderless registers through the clients’ responses', async () => {
     const { recording, story } = await findFailingRun('g1-counts-only-the-reached');
     expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
     expect(toPlainText(story[0]?.detail ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
@@ -103,7 +103,7 @@ describe('the story of a failing run', () => {
     expect(new Set(copies.map(({ isLost }) => isLost))).toEqual(new Set([true]));
   });
 
-  test('draws a replica as stopped from the moment at which it notices a contradiction', async () => {
+  test('draws a replica as stopped as soon as it notices a contradiction', async () => {
     const { recording, story, drawnSceneAt } = await findFailingRun('r3-compares-nothing');
     const stopMoment = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
     expect(toPlainText(stopMoment.headline)).toMatch(/^A, B and C notice a contradiction, and stop\./);
@@ -120,7 +120,7 @@ describe('the story of a failing run', () => {
     expect(toPlainText(last.headline)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
   });
 
-  test('maps a time between two moments to the later one', () => {
+  test('maps a time between two steps to the later step', () => {
     const story = [10, 20, 30].map((atUs) => ({
       atUs,
       title: '',
@@ -142,7 +142,7 @@ test('explain() describes what the members did at the violation', async () => {
   expect(run.explanation.value.join('\n')).toMatch(/becomes the leader/);
 });
 
-describe('the search', () => {
+describe('the search for failing seeds', () => {
   const FAILING_SEEDS = new Set([4, 6, 120]);
   const EMPTY_SHRUNK_RUN = { trace: '', receivers: [] };
 
@@ -183,7 +183,7 @@ describe('the search', () => {
     expect(search.isWaiting.value).toBe(false);
   });
 
-  test('skips a run whose lost write no client can observe', () => {
+  test('skips a run if no client can observe the lost write', () => {
     const { search, settle, found } = newSearch(6);
     search.find('a', 4);
     settle();
@@ -198,14 +198,14 @@ describe('the search', () => {
     expect(found).toEqual([4]);
   });
 
-  test('a failure counts only when all seeds before it are known', () => {
+  test('a failing seed is reported only after all lower seeds have finished', () => {
     const trial = (seed: number, isFailure: boolean) => [seed, { seed, eventCount: 1, isFailure }] as const;
     expect(findFirstFailure(new Map([trial(1, false), trial(3, true)]), 0)).toBe(null);
     expect(findFirstFailure(new Map([trial(1, false), trial(2, false), trial(3, true)]), 0)).toBe(3);
     expect(findFirstFailure(new Map([trial(1, true), trial(2, true)]), 1)).toBe(2);
   });
 
-  test('the strip has a line for each run, and failing ones are the longest', () => {
+  test('the seed chart draws a line per run, with full-height lines for failing runs', () => {
     const trials = new Map([
       [1, { seed: 1, eventCount: 900, isFailure: false }],
       [2, { seed: 2, eventCount: 100, isFailure: true }],

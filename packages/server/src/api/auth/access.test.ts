@@ -89,7 +89,7 @@ describe('one member with authentication', () => {
     await watch.return(undefined);
   });
 
-  test('requires write permission to renew a lease with keys, and to take a lock', async () => {
+  test('requires write permission to renew a lease that has keys attached, or to acquire a lock', async () => {
     const grantLease = async (client: Client): Promise<bigint> =>
       rpc.LeaseGrantResponse.decode(await client.call('Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n })).ID;
     const lease = await grantLease(ann);

@@ -26,7 +26,7 @@ function createMachineWithRoot(): KvStateMachine {
   return machine;
 }
 
-test('after a restart, the cached users apply until the state has caught up', () => {
+test('after a restart, cached users stay in effect until the state machine has caught up', () => {
   const { auth } = createMachineWithRoot();
   new AuthCache(directory).save(auth);
   const reopenedCache = new AuthCache(directory);

@@ -42,7 +42,7 @@ describe('a member with users', () => {
   const getReadStatus = async (headers: Record<string, string>): Promise<number> =>
     (await anonymous.requestHttp('/v3/kv/range', { key: KEY_A }, headers))[0];
 
-  test('accepts tokens wherever etcd does, and schemes in upper or lower case', async () => {
+  test('accepts tokens in every header that etcd does, and ignores the case of the auth scheme', async () => {
     const token = await anonymous.login('ann', 'ann');
     const headerVariants = [
       { authorization: token },
@@ -91,7 +91,7 @@ describe('a member with users', () => {
     ).rejects.toMatchObject({ code: 3, message: 'etcdserver: invalid auth management' });
   });
 
-  test('rejects invalid Unicode, because different passwords could become equal', async () => {
+  test('rejects invalid Unicode, because different passwords could decode to the same string', async () => {
     const [latin1Password, loneSurrogate] = [Buffer.from('päss', 'latin1'), '"\\ud800"'];
     const encodeField = (number: number, value: Uint8Array): Uint8Array =>
       Buffer.concat([Buffer.from([number * 8 + 2, value.length]), value]);
@@ -192,7 +192,7 @@ describe('client certificates', () => {
 
   const readPem = (path: string): string => readFileSync(path, 'utf8');
 
-  /** Starts a member, and clients with certificates for these names. */
+  /** Starts a member, plus one client per name. Each client has a certificate issued to its name. */
   async function startWithClients(clientCertAuth: boolean, names: readonly string[]): Promise<[Member, ...Client[]]> {
     const files = await authority.issue('member');
     const clientTls = { ...files, trustedCaFile: authority.caFile, clientCertAuth };
@@ -224,7 +224,7 @@ describe('client certificates', () => {
     await member.close();
   });
 
-  test('a certificate identifies an HTTP client only with proof that it is not a proxy or web page', async () => {
+  test('an HTTP client’s certificate counts only with a proof header bound to its TLS connection', async () => {
     const [member, root] = await startWithClients(true, ['root']);
     if (root === undefined) throw new Error('expected one client');
     await enableAuth(root);
@@ -238,7 +238,7 @@ describe('client certificates', () => {
       return response.status;
     };
     expect([await fetchStatus(true), await fetchStatus(false)]).toEqual([200, 401]);
-    // A proxy forwards its client's headers, which may contain the proof of another connection.
+    // Simulate a proxy. It forwards its client's headers, so the proof header belongs to a different connection.
     const otherConnection = connect({ ...tls, host: '127.0.0.1', port: Number(new URL(url).port) });
     await once(otherConnection, 'secureConnect');
     const headers = { [PROOF_HEADER]: certificateProof(otherConnection).toString('base64') };

@@ -75,7 +75,7 @@ test('HS256, HS384 and HS512 tokens verify only with the secret that signed them
   }
 });
 
-test('a weak or public key gets a warning that names its file', () => {
+test('warns, naming the file, if the signing key is weak or is a public key', () => {
   const small = writeKeyPair('small', generateKeyPairSync('rsa', { modulusLength: 1_024 }));
   const [oneLetterKey, longKey] = [writeTempFile('letter', 'a'), writeTempFile('long', 'x'.repeat(64))];
   for (const [method, file, weakness] of [

@@ -24,7 +24,7 @@ describe('a password', () => {
     expect(await new Passwords(0).matches(null, '', NEVER_ABORTED)).toBe(false);
   });
 
-  test('bypasses queued wrong guesses if it was verified before', async () => {
+  test('skips the queue of wrong guesses if it has been verified before', async () => {
     const passwords = new Passwords(0);
     const hash = await passwords.hash('secret', NEVER_ABORTED);
     expect(await passwords.matches(hash, 'secret', NEVER_ABORTED)).toBe(true);

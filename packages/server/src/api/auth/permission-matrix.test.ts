@@ -101,7 +101,7 @@ const PUBLIC_RPCS = [
   '/etcdserverpb.Maintenance/Status',
   '/polder.registers.v1.Registers/Status',
 ];
-/** A watch is rejected by a message in its stream, not by a status. */
+/** The Watch RPC reports a rejection in a stream message, not in the gRPC status. */
 const WATCH_RPC = '/etcdserverpb.Watch/Watch';
 
 /** For each route, the body of a request that only root may make. */

@@ -50,12 +50,12 @@ test('a login writes no log entry, and all members accept its token until users 
   // Each member rejects the token as soon as it has received the change.
   for (const client of memberClients)
     await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
-  // The Status call fails with "invalid auth token", which makes etcd 3.4 clients log in again too.
+  // Status reports the outdated token as "invalid auth token", so that etcd 3.4 clients also log in again.
   await expect(memberClients[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
   await (await anonymous.loginAs('ann')).put('a');
 });
 
-test('a token survives a restart but not a password change, and may name a future revision', async () => {
+test('a token survives a restart but not a password change; a future auth revision is accepted', async () => {
   const singleMember = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], authToken };
   const start = async (): Promise<Member> => {
     const member = await startMember({ ...singleMember, dataDirectory: join(directory, 'data') });

@@ -61,8 +61,8 @@ async function stop(...names: string[]): Promise<void> {
 }
 
 /**
- * Writes a register through member m3, with retries: a new cluster accepts strong writes only once its members have
- * connected.
+ * Writes a register through member m3. The write is retried, because a new cluster rejects `strong` writes until its
+ * members have connected.
  */
 async function writeRegister(key: string, value: string): Promise<void> {
   const tryWrite = async (): Promise<boolean> => {
@@ -86,7 +86,7 @@ describe('a member that was down when authentication was enabled', () => {
     const [first] = await startAll('lmdb');
     await runningMembers.get('m1')?.put('secret', 'hidden');
     await stop('m3');
-    // Writes a backlog that the member cannot apply within a few requests.
+    // Build a backlog, so that m3 is still catching up when the requests below arrive.
     for (let n = 0; n < 10; n++) await Promise.all(Array.from({ length: 200 }, (_, i) => first.put(`k${n * 200 + i}`)));
     await enableAuth(first);
     const lateClient = await start('m3', 'lmdb');
@@ -106,7 +106,7 @@ const catchUp = {
   nextPoll: () => new Promise((resolve) => setImmediate(resolve)),
 };
 
-/** Awaits a request that is blocked by the guard, after advancing the clock past all of the guard's timeouts. */
+/** Advances the clock past all of `StartGuard`'s timeouts, then awaits a request that the guard has blocked. */
 async function awaitPastTimeouts(blockedRequest: Promise<void> | null): Promise<void> {
   using _clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
   await blockedRequest;
@@ -138,7 +138,7 @@ test('a member that is catching up serves registers once its leader reports that
   await expect(awaitPastTimeouts(startGuard.waitUntilReady('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
-test('link faults can be removed on a member that receives from its leader but cannot send to it', async () => {
+test('injected link faults can be cleared on a member that hears its leader but cannot reply', async () => {
   const configuration = { members: [{ id: 1, votes: true }] };
   const startGuard = new StartGuard({
     options: { self: { id: 1 } },

@@ -23,7 +23,7 @@ async function issueToken(member: Member): Promise<string> {
   return client.login('ann', 'ann');
 }
 
-test('a restarted member rejects the tokens in its replayed log, which may have expired', async () => {
+test('a restarted member rejects tokens from its replayed log, because they may have expired', async () => {
   const dataDirectory = temporaryDirectory();
   const member = await start({ dataDirectory });
   const token = await issueToken(member);

@@ -35,7 +35,7 @@ test('warns once at each threshold, with the size of the history and the remedy'
   expect(warnings).toHaveLength(2);
 });
 
-test('stays silent if current keys fill the quota, however many small versions there are', async () => {
+test('does not warn if live data, not history, takes up most of the space', async () => {
   const { store, warnings, put } = setUp();
   await store.propose({ type: 'put', key: utf8('large'), value: new Uint8Array(500_000) });
   await put(3_000, () => 0);

@@ -1,6 +1,6 @@
 /**
- * Tests responses with more than a thousand items, which use a separate encoder. Its output is checked with the
- * generated decoders.
+ * Responses with more than a thousand items use a separate encoder. These tests check that encoder's output with the
+ * generated protobuf decoders.
  */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
@@ -45,7 +45,7 @@ test('a deletion returns all previous values, its count and its revision', async
   expect(prevKvs.map(({ value }) => text(value))).toEqual(KEYS);
 });
 
-test('a lease lists all of its keys after its other fields', async () => {
+test('a LeaseTimeToLive response has all the lease’s keys as well as its other fields', async () => {
   const bytes = await call('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, { ID: LEASE, keys: true });
   const { ID, grantedTTL, keys } = rpc.LeaseTimeToLiveResponse.decode(bytes);
   expect([ID, grantedTTL, keys.map((key) => text(key))]).toEqual([LEASE, 3_600n, KEYS]);

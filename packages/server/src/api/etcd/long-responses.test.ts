@@ -87,7 +87,7 @@ function openLongRange(request: RangeRequest) {
   return range;
 }
 
-describe('a long range', () => {
+describe('a range response that is too long to encode in one step', () => {
   test.each([
     ['it is fully buffered', Number.POSITIVE_INFINITY, {}],
     ['it is unbuffered and read twice', 0, {}],
@@ -116,7 +116,7 @@ describe('a long range', () => {
     expect(order).toEqual(['put', 'range']);
   });
 
-  test('is closed when the client disconnects, whether it was being read or sent', async () => {
+  test('is closed on a client disconnect, both while it is read from the store and while it is sent', async () => {
     const controller = new AbortController();
     const response = LongRangeResponse.create(openLongRange(READ), HEADER, controller.signal);
     controller.abort();

@@ -52,7 +52,7 @@ describe('hashes', () => {
     expect(base.openSnapshotCount).toBe(0);
   });
 
-  it('are equal at the compacted revision, and rejected for earlier and future revisions', async () => {
+  it('are equal at the compaction revision; older and future revisions are rejected', async () => {
     const compact: KvRequest = { type: 'compact', revision: 3 };
     const store = await createStoreWith(put('a', '1'), put('a', '2'), compact);
     const storeAhead = await createStoreWith(put('a', '1'), put('a', '2'), put('a', '3'), compact, put('b', '1'));

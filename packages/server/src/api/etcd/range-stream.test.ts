@@ -134,7 +134,7 @@ test.each([
   });
 });
 
-test('waits for a slow client, and reads one revision despite deletions and a compaction', async () => {
+test('waits for a slow client, and stays at one revision despite deletions and a compaction', async () => {
   const changingStore = await createFilledStore();
   const { handler, seen } = openSlowStream(changingStore);
   await expect.poll(() => seen.chunks.length).toBe(1);

@@ -32,7 +32,7 @@ beforeEach(() => {
   return () => vi.useRealTimers();
 });
 
-test('a hasleader call is served during an election, but not in a partition or before any leader', () => {
+test('a `hasleader` call is served mid-election, but not in a partition or before the first leader', () => {
   const payload = Uint8Array.of(1);
   const [, method] = leaderGuard.guard(['/a', { type: 'unary', handle: () => payload }]);
   if (method.type !== 'unary') throw new Error('expected a unary method');
@@ -47,7 +47,7 @@ test('a hasleader call is served during an election, but not in a partition or b
 });
 
 test.each(['isCutOff', 'isDiskStalled'] as const)(
-  'a stream that requires a leader may begin during an election, and ends when %s',
+  'a stream that requires a leader may open during an election, and fails once %s is true',
   (fault) => {
     const failures: unknown[] = [];
     const closedStreams: string[] = [];
@@ -74,7 +74,7 @@ test.each(['isCutOff', 'isDiskStalled'] as const)(
   },
 );
 
-test('a watch without hasleader ends only when the disk stalls and a peer is reachable', () => {
+test('a watch without `hasleader` metadata ends only if the disk stalls and a peer is reachable', () => {
   const failures: unknown[] = [];
   const [, method] = leaderGuard.guard([WATCH_PATH, { type: 'duplex', open: () => ({ onMessage: () => {} }) }]);
   if (method.type !== 'duplex') throw new Error('expected a duplex method');

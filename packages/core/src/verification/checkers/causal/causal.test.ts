@@ -120,7 +120,7 @@ function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
 
 describe('compared with a brute-force checker', () => {
   test.each(MODELS)(
-    '%s: the bad patterns and a search through all causal orders agree',
+    '%s: bad-pattern detection agrees with a search of all causal orders',
     (model) => {
       const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
@@ -260,7 +260,7 @@ describe('edge cases and inconclusive histories', () => {
     }
   });
 
-  test('a value that is written twice, or is null, makes the verdict unknown, with the reason', () => {
+  test('writing null or a duplicate value gives the verdict unknown, with a reason', () => {
     const verdict = checkCausal(sequentialHistory([0, 'write', 1], [1, 'write', 1], [1, 'read', 1]));
     expect(verdict).toMatchObject({ result: 'unknown' });
     expect(verdict.reason).toContain('write the same');

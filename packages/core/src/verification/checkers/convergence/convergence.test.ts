@@ -16,7 +16,7 @@ describe('final reads', () => {
     expect(checkConvergence(history)).toEqual({ result: 'valid', reason: null, violations: [], keys: 1 });
   });
 
-  test('a difference lists each value with the processes that read it', () => {
+  test('a violation lists each value with the processes that read it', () => {
     const history = sequentialHistory(
       [0, 'write', 1],
       [1, 'write', 2],

@@ -73,7 +73,7 @@ describe('drawHtml', () => {
     for (const [i, y] of ys.entries()) expect(y - (ys[i - 1] ?? 0)).toBeGreaterThan(16);
   });
 
-  it('renders the story and its message diagram', () => {
+  it('renders the failure report (`story`) and its message diagram', () => {
     const messages = [{ from: 1, to: 2, sentUs: 0, receivedUs: 9, label: 'vote?' }];
     const diagram = { members: [1, 2], messages, changes: [] };
     const story = {

@@ -57,7 +57,7 @@ describe('drawSpaceTimeText', () => {
     `);
   });
 
-  it('fits a narrow ASCII-only terminal, and omits and counts the earliest rows', () => {
+  it('fits a narrow ASCII-only terminal, and replaces the earliest rows with a count', () => {
     const text = drawSpaceTimeText({ ...ELECTION, widthColumns: 44, ascii: true, maxMoments: 5 });
     expect(text).toMatchInlineSnapshot(`
       "          m1     m2     m3

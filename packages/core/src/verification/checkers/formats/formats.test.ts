@@ -57,7 +57,7 @@ describe('a history means the same in each format (F1)', () => {
     ['edn', EDN_LINES],
     ['edn', `[${EDN_LINES}]`],
     ['edn', `#jepsen.history.History [${EDN_LINES.replaceAll('{:process', '#jepsen.history.Op{:process')}]`],
-  ])('%s is detected from the content, and parsed', (format, text) => {
+  ])('%s is detected from the content and parsed', (format, text) => {
     expect(detectHistoryFormat(text)).toBe(format);
     const { events } = readHistory(text);
     expect(toTuples(events)).toEqual(expected);
@@ -250,7 +250,7 @@ describe("Jepsen's values (F4)", () => {
   });
 });
 
-describe('skipped lines are counted, and make the verdict uncertain if they may be events (F5)', () => {
+describe('skipped lines are counted; any that look like events make the verdict uncertain (F5)', () => {
   test('nemesis events, header lines and footer lines are skipped', () => {
     const {
       leftOut: skippedLines,
@@ -265,7 +265,7 @@ describe('skipped lines are counted, and make the verdict uncertain if they may 
     expect([uncertaintyReason, events.length]).toEqual([null, 6]);
   });
 
-  test('two runs in one file are recognized by the restarting index', () => {
+  test('detects two runs in one file when the index restarts', () => {
     const run = '{:index 0 :process 0 :type :invoke :f :read}\n{:index 1 :process 0 :type :ok :f :read :value nil}\n';
     expect(readHistory(run).doubt).toBeNull();
     expect(readHistory(run + run).doubt).toMatch(/^line 3 has the index 0 after 1: if the file holds several runs/);

@@ -11,7 +11,10 @@ type EdgeTuple = readonly [from: number, to: number, label: number];
 const PLAIN_NODES = 5;
 const JUNCTIONS = 2;
 
-/** A junction's incoming and outgoing edges share one label, as in all real uses of junctions. */
+/**
+ * A junction is an auxiliary node that connects every node in `before` to every node in `after`. All its edges share
+ * one label, as they do in the checkers.
+ */
 function buildGraph(
   edges: readonly EdgeTuple[],
   junctions: readonly (readonly [number[], number[], number])[],

@@ -107,7 +107,7 @@ const txn = fc.record({
   success: branch,
   failure: branch,
 });
-/** A nested transaction, whose inner compare sees the state before the preceding put. */
+/** A put followed by a nested transaction. The nested compare must see the state from before the put. */
 const nested = fc.tuple(txn, comparison, fc.nat(2)).map(([inner, result, operand]): KvHistoryRequest => {
   const compare = [{ key: 'd', target: 'version' as const, result, operand }];
   const success: KvHistoryRequest[] = [
@@ -121,8 +121,8 @@ const request: fc.Arbitrary<KvHistoryRequest> = fc.oneof(put, range, deleteRange
 type Outcome = 'ok' | 'info';
 
 /**
- * Generates a history of concurrent clients. Each operation takes effect before it returns or, if it times out, later
- * or never.
+ * Generates a history of concurrent clients. A successful operation takes effect before it returns. A timed-out
+ * operation may take effect later, or never.
  */
 function generateHistory(
   randomInt: RandomInt,
@@ -169,8 +169,8 @@ function generateHistory(
 }
 
 /**
- * A reference checker that tries every subset of the indeterminate operations in every order. It only assumes that
- * revisions count changes.
+ * A reference checker that tries every subset of the indeterminate operations in every order. Its only assumption is
+ * that each change increments the revision.
  */
 function isLinearizable(events: readonly HistoryEvent[], length = events.length): boolean {
   const spans = events.slice(0, length).flatMap((invoke, from) => {
@@ -306,7 +306,7 @@ describe('checkKv on example histories (V3)', () => {
     expect(verdict.states).toBeLessThan(1000);
   });
 
-  test('a write of unknown outcome cannot account for a revision from before it began', () => {
+  test('a write of unknown outcome cannot account for a revision that predates its invocation', () => {
     const read = readA(3, 3, 'y', 3);
     expect(checkKv(history(...putA(2, 'y', 3), ...read, ...putA(1, 'x'))).result).toBe('invalid');
   });

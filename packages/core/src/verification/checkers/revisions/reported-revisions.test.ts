@@ -12,6 +12,7 @@ beforeEach(() => {
 const put = (revision: number, key: string, value = `v${revision}`): ReportedChange => ({ revision, key, value });
 const deletion = (revision: number, key: string): ReportedChange => ({ revision, key, value: null });
 
+/** Reports a new watch. `atLeast` is the highest revision that the member had returned before the request was sent. */
 function watch(name: string, from: number | null, revision: number, atLeast = 0): void {
   checker.add({ type: 'watch', watch: name, member: name.slice(0, 2), atLeast, from, revision });
 }
@@ -20,7 +21,7 @@ function notify(name: string, ...changes: readonly ReportedChange[]): void {
   checker.add({ type: 'changes', watch: name, changes, through: changes.at(-1)?.revision ?? 0 });
 }
 
-/** Reports a read response from m3. Each element of `kvs` is [key, value, revision]. */
+/** Reports m3's response to the read request `asked`. Each element of `kvs` is [key, value, modRevision]. */
 function read(
   asked: Extract<MemberReport, { type: 'read' }>['asked'],
   revision: number,
@@ -108,7 +109,7 @@ test('V6: reports a member whose revision goes backwards, but not reordered conc
   ]);
 });
 
-test('V6: accepts stale reads, but not a new watch, from a member that has announced it is behind', () => {
+test('V6: a member that announced it is behind may serve stale reads, but not start a new watch', () => {
   notifyFourRevisions();
   read({ key: 'b' }, 5, [['b', 'v5', 5]]);
   // m3 announces that it restarted without a quorum, so its reads may be stale.
@@ -124,7 +125,7 @@ test('V6: accepts stale reads, but not a new watch, from a member that has annou
   expect(violations).toHaveLength(2);
 });
 
-test('V7: reports a read that contradicts the watches, even if they report its revision later', () => {
+test('V7: reports a read that contradicts watch events, even if the events arrive later', () => {
   read({ key: 'a', end: '\u0000' }, 5, [
     ['b', 'v5', 5],
     ['c', 'v3', 3],

@@ -167,7 +167,7 @@ describe('sequential consistency', () => {
     ).toContain('saw what no operation can have written');
   });
 
-  test('an indeterminate write that was placed too early is tried again where it is needed', () => {
+  test('backtracks if an indeterminate write was placed too early', () => {
     const history = sequentialHistory(
       [0, 'write', 1, 'x', 'info'],
       [1, 'read', 1],

@@ -19,8 +19,8 @@ const GUARANTEES: readonly SessionGuarantee[] = [
 ];
 
 /**
- * Whether one key's history satisfies the guarantees by their definitions. `rank` gives the version order: larger is
- * newer.
+ * A reference checker that applies the definitions of the guarantees to one key's history. `rank` gives the version
+ * order: larger is newer.
  */
 function satisfies(
   history: readonly RecordedOperation[],
@@ -107,7 +107,7 @@ const versionHistories = fc
     }),
   );
 
-describe('session guarantees against their definitions', () => {
+describe('session guarantees, compared with a reference checker', () => {
   test(
     'unique values: a set of guarantees holds if and only if some version order satisfies it',
     () => {
@@ -138,7 +138,7 @@ describe('session guarantees against their definitions', () => {
           const { result, violations } = checkSessions(history);
           const rank = ({ version }: VersionedOperation): number => version ?? -1;
           const historiesByKey = ['x', 'y'].map((key) => history.filter((operation) => operation.key === key));
-          // A key without any version is checked by its values.
+          // Skip keys without versions: the checker infers their order from the values instead.
           const versionedHistories = historiesByKey.filter((keyOperations) =>
             keyOperations.some(({ version }) => version !== undefined),
           );
@@ -242,7 +242,7 @@ describe('edge cases and inconclusive histories', () => {
     ).toBe('invalid');
   });
 
-  test('duplicate values or partial versions make the verdict unknown, with the reason', () => {
+  test('the verdict is unknown if values repeat or only some operations have versions', () => {
     expect(checkSessions(sequentialHistory([0, 'write', 1], [1, 'write', 1], [0, 'read', 1])).reason).toContain(
       'write the same',
     );

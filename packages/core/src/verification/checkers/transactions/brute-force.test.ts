@@ -8,8 +8,8 @@ import { checkTransactions } from './index.ts';
 const KEYS = ['x', 'y'];
 
 /**
- * Generates short transactions whose reads mostly show a prefix of one fixed order of the key's appends. A `corruption`
- * of 0 or 1 corrupts a read.
+ * Generates short list-append transactions. Each key has one fixed order of appends, and most reads return a prefix of
+ * that order. A read is corrupted if its `corruption` is 0 or 1.
  */
 const listHistories = fc
   .record({
@@ -154,7 +154,7 @@ test('the verdict matches brute force on every history of two transactions with 
   expect(counts.invalid).toBeGreaterThan(2_000);
 });
 
-/** Generates register histories with unique values, whose reads return any written value or null. */
+/** Generates register histories in which every write has a unique value. A read returns any written value, or null. */
 const registerHistories = fc
   .array(
     fc.record({
@@ -188,7 +188,7 @@ const registerHistories = fc
   });
 
 describe('registers against brute force', () => {
-  test('a later read reveals a write lost to an overlapping update', () => {
+  test('detects a write that an overlapping update overwrote, using a later read', () => {
     const txn = (process: number, invokedAt: number, completedAt: number, ...value: unknown[]): RecordedOperation => ({
       process,
       f: 'txn',

@@ -19,7 +19,10 @@ function findAnomalies(history: readonly RecordedOperation[], model?: Transactio
 
 const RUN = { clients: 4, transactions: 24, keys: 3, failPercent: 10, noResponsePercent: 10 };
 
-/** Runs a tiny database with this isolation many times, and collects the verdicts and anomalies under `model`. */
+/**
+ * Runs a toy database many times at the given isolation level. Checks each history against `model`, and collects the
+ * verdicts and anomalies.
+ */
 function collectVerdicts(
   isolation: Isolation,
   model: TransactionModel,
@@ -234,7 +237,7 @@ describe('examples from the literature', () => {
     });
   });
 
-  test('Elle, section 6.1 (TiDB): missing an append ordered before the reader’s own is read skew', () => {
+  test('Elle, section 6.1 (TiDB): not seeing an append that precedes one’s own append is read skew', () => {
     const history = concurrentTxns(
       [
         ['append', 34, 2],
@@ -282,7 +285,7 @@ describe('other anomalies and edge cases', () => {
     expect(findAnomalies(orders)).toContain('incompatible-order');
   });
 
-  test('a transaction that does not see its own writes is internally inconsistent', () => {
+  test('a transaction that misses its own writes is internally inconsistent', () => {
     expect(
       findAnomalies(
         txns([

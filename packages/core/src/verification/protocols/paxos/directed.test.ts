@@ -54,7 +54,7 @@ describe('Paxos on a slow disk', () => {
     }
   });
 
-  it('a candidate may reuse its ballot if it crashed after others promised but before its own sync (M3)', () => {
+  it('a candidate that gets promises but crashes before its own sync may reuse its ballot (M3)', () => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members: 3, diskSpeed: SLOW_DISK });
       expect(write(cluster, 'kept')).toBe(true);
@@ -177,12 +177,12 @@ describe('leadership', () => {
     }
   });
 
-  it("a leader wins a higher ballot after a member's promise to a candidate that then crashed (M7)", () => {
+  it('the leader outbids a ballot that a member promised to a crashed candidate (M7)', () => {
     const cluster = startCluster({ seed: 5, members: 3 });
     expect(write(cluster, 'before')).toBe(true);
     const leader = cluster.leader();
     const [crashedCandidate = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
-    // Two members briefly lose their leader, and one of them promises the other's ballot.
+    // Two members briefly lose contact with the leader. One of them campaigns, and the other sends it a promise.
     cluster.filter = (from, to, message) => {
       if (message.type === 'prepare') return from === crashedCandidate && to === other ? 'deliver' : 'drop';
       return from === leader || message.type === 'promise' ? 'drop' : 'deliver';

@@ -119,7 +119,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
     expect(cluster.executions.filter(({ member, timestamp }) => member === 3 && timestamp <= 40).length).toBe(40);
   });
 
-  it('a view change is accepted from a restarted member whose window is ahead of the others’ (PB19)', () => {
+  it('accepts a view change from a restarted member with higher watermarks than its peers (PB19)', () => {
     const cluster = new PbftCluster(4);
     writeRange(cluster, 1, 4);
     // Only member 2 receives checkpoints after the one at sequence number 4.

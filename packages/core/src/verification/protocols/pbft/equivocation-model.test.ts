@@ -10,7 +10,7 @@ describe('model checking of PBFT with a primary that proposes two conflicting ba
     expect(exploration).toMatchObject({ complete: true, violation: null, states: 193, unreached: [] });
   });
 
-  it('the explorer catches a quorum of 2f members (PB4)', () => {
+  it('the explorer finds a disagreement if the quorum is only 2f members (PB4)', () => {
     const { violation } = explore(
       new EquivocationModel({ ...FIRST_VIEW, rules: { quorum: (_, faults) => 2 * faults } }),
     );

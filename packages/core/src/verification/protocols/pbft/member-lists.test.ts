@@ -58,7 +58,7 @@ function createHosts() {
   };
 }
 
-it('a single member keeps serving its data if its member list grows; the others form their own cluster (PB26)', () => {
+it('a one-member cluster ignores an enlarged member list; the others form a new cluster (PB26)', () => {
   const { start, stop, write, keys } = createHosts();
   start([1], [1]);
   expect(write(1, 'old')).toBe(true);

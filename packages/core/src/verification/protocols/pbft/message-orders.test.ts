@@ -20,7 +20,7 @@ describe('PBFT, messages in an unlikely order', () => {
     expect(cluster.status(3).executed).toBe(1);
   });
 
-  it('a request that one member has executed in a view is ordered again in the next, but not executed again (PB7)', () => {
+  it('a request executed by only one member is re-proposed in the next view, but runs once (PB7)', () => {
     const cluster = new PbftCluster(4);
     cluster.shouldDrop = (_, to, { type }) => type === 'commit' && to !== 2;
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);

@@ -113,7 +113,8 @@ describe('PBFT, the normal case (§4.2)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     for (const sequence of [17, 18, 1_000_000]) cluster.broadcast(proposal(cluster, 1, 0, sequence, [1]));
     expect([2, 3, 4].map((id) => cluster.status(id).highest)).toEqual([0, 0, 0]);
-    // The last sequence number in the window. The next view fills the gap with empty batches and continues after it.
+    // 16 is the last sequence number in the window. The next view fills the gap below 16 with empty batches, and
+    // continues from 17.
     cluster.broadcast(proposal(cluster, 1, 0, 16, [2]));
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 7));
     cluster.run(3_000 * MS);

@@ -10,7 +10,7 @@ describe('PBFT, slow primaries', () => {
     timestamp = 0;
   });
 
-  /** Returns how long the cluster takes to execute a request that all members know. The timeout is 400 ms. */
+  /** Broadcasts a request and returns how long the cluster takes to execute it. The view-change timeout is 400 ms. */
   const measureRequestMs = (proposalDelayMs: number, syncMs = 0): number => {
     const startUs = cluster.nowUs;
     const executedBefore = cluster.status(2).executed;

@@ -8,12 +8,13 @@ import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import { closedConnections } from './searches.ts';
 
 /**
- * A quarter of the view timeout: long enough for members to suspect a primary that stays silent after a *hint* (a
- * report that the connection to it has closed).
+ * A quarter of the view timeout. This is long enough for members to suspect a silent primary after a hint. A *hint* is
+ * a notification that the connection to the primary has closed.
  */
 const SHORT_WAIT_US = 100 * MS;
 const LONG_WAIT_US = 2_000 * MS;
 
+/** Returns each member's view, or 'waits' if its view change is still in progress. */
 function getViews(cluster: PbftCluster, ids: readonly number[]): (number | 'waits')[] {
   return ids.map((id) => (cluster.status(id).active ? cluster.status(id).view : 'waits'));
 }
@@ -36,7 +37,7 @@ function cutOffFromPrimary(cluster: PbftCluster, ids: readonly number[], duratio
 
 const isSuspicionMessage = ({ type }: PbftMessage): boolean => type === 'suspicion' || type === 'suspected';
 
-describe('PBFT, a connection to the primary closes', () => {
+describe('PBFT, after a connection to the primary closes', () => {
   it.each([4, 7])(
     '%i members replace a dead primary long before the timeout, and keep what was prepared (PB27)',
     (size) => {
@@ -126,7 +127,7 @@ describe('PBFT, a connection to the primary closes', () => {
   it.each([
     ['immediately', false],
     ['later, if the proof is lost', true],
-  ])('if a Byzantine member completes the quorum for only one member, the others follow %s (PB29)', (_, isLost) => {
+  ])('if only one member gets a quorum of suspicions, the others follow %s (PB29)', (_, isLost) => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOffFromPrimary(cluster, [2, 3]);
     cluster.shouldDrop = (_from, _to, message) => isLost && isSuspicionMessage(message);
@@ -148,7 +149,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect(getViews(cluster, cluster.ids)).toEqual([1, 1, 1, 1]);
   });
 
-  it('a member that receives no suspicions follows the others, or they all wait for the timeout (PB29)', () => {
+  it('a member without suspicions follows a quorum; lacking a quorum, all await the timeout (PB29)', () => {
     const views = [4, 7].map((size) => {
       const cluster = new PbftCluster(size);
       cluster.shouldDrop = (_, to, message) => to === 2 && isSuspicionMessage(message);

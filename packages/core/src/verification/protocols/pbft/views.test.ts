@@ -247,7 +247,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(cluster.digestAt(3, 1)).toBe(cluster.digestAt(2, 1));
   });
 
-  it('a one-member cluster that lost power between two views enters the next view', () => {
+  it('a one-member cluster that lost power during a view change enters the next view', () => {
     const cluster = new PbftCluster(1);
     cluster.members.get(1)?.log.push(encodePbftRecord({ type: 'left', view: 1 }));
     cluster.crash(1);

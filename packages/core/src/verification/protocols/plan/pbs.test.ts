@@ -68,7 +68,7 @@ describe('the closed-form probability of reading one of the last k versions', ()
   });
 });
 
-describe('the Monte Carlo simulation of the WARS latency model', () => {
+describe('the Monte Carlo simulation of the WARS (write, ack, read, response) latency model', () => {
   const exponential = (meanUs: number): Latency => ({ type: 'exponential', minUs: 0, meanUs });
   const identicalReplicas = (n: number, w: Latency, otherDelays: Latency): WarsReplica[] =>
     Array.from({ length: n }, () => ({ w: [w], a: [otherDelays], r: [otherDelays], s: [otherDelays] }));
@@ -90,7 +90,7 @@ describe('the Monte Carlo simulation of the WARS latency model', () => {
     expect(trials.visibleWithin(2, 1, 0)).toBeLessThan(1);
   });
 
-  it('makes more writes visible with more time and with larger quorums, which increase the latency', () => {
+  it('visibility grows with time and quorum size; larger quorums also increase latency', () => {
     const quorum = fc.integer({ min: 1, max: 2 });
     fc.assert(
       fc.property(quorum, quorum, fc.nat(50_000), fc.nat(50_000), (r, w, us, extraUs) => {
@@ -108,7 +108,8 @@ describe('the Monte Carlo simulation of the WARS latency model', () => {
   });
 
   it('matches the theoretical latency: the fastest of three exponential round trips', () => {
-    // The median of the minimum of three round trips, each two exponentials: (e^-x (1 + x))^3 = 1/2 at x = 0.842.
+    // A round trip is the sum of two exponential delays with a mean of 1 ms. The fastest of three round trips has a
+    // median of x ms, where (e^-x (1 + x))^3 = 1/2. This gives x = 0.842.
     expect(trials.readUs(1, 0.5) / 842).toBeCloseTo(1, 1);
   });
 

@@ -60,7 +60,7 @@ const availability = (report: PlanReport, kind: Kind, level: Level): number => {
 
 const baseline = runPlan();
 
-describe('a plan', () => {
+describe('a deployment plan’s simulation', () => {
   it('answers every request when nothing fails', () => {
     for (const { asked, answered } of baseline.requests) expect(answered).toBe(asked);
     const totals = baseline.requests.filter(({ region }) => region === null);
@@ -96,7 +96,7 @@ describe('a plan', () => {
     expect(latency.p99Us).toBeLessThan(6_100);
   });
 
-  it('makes strong writes visible to strong reads immediately, and eventual writes visible once they have replicated', () => {
+  it('strong reads see strong writes immediately; eventual writes appear after replication', () => {
     const getVisibility = (written: Level, read: Level, writer: string | null, reader: string | null) => {
       const found = baseline.visibility.find(
         (each) => each.written === written && each.read === read && each.writer === writer && each.reader === reader,
@@ -162,7 +162,7 @@ describe('a plan with faults', () => {
     expect(availability(report, 'read', 'eventual')).toBeGreaterThan(availability(report, 'read', 'strong') + 0.1);
     expect(findRow(report, 'read', 'eventual').failures).toHaveProperty('NobodyThere');
     expect(findRow(report, 'read', 'strong').failures).toHaveProperty('NoMajority');
-    // A client whose member is down fails over to the next one, and pays the round trip to it.
+    // If its member is down, a client fails over to the next member, which adds a cross-region round trip.
     expect(findRow(report, 'read', 'eventual', 'a').latency.p99Us).toBeGreaterThanOrEqual(30_000);
   });
 
@@ -208,7 +208,7 @@ describe('a plan is reproducible', () => {
   const faults = { ...NO_FAULTS, memberDownPerMillion: 50_000, stallPerMillion: 10_000 };
   const smallSpec = { faults, requests: 300, probes: 10, roamingPerMillion: 100_000 };
 
-  it('gives the same report for the same seed, at any step size, and a different one for another seed', () => {
+  it('the report depends on the seed, but not on the step size', () => {
     const report = runPlan({ ...smallSpec, seed: 7 });
     const smallStepPlan = new Plan({ ...SPEC, ...smallSpec, seed: 7 });
     while (!smallStepPlan.finished) smallStepPlan.advance(17);

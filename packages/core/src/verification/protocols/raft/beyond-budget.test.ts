@@ -4,8 +4,8 @@ import { raft } from './protocol.ts';
 import { generalRaft } from './searches.ts';
 
 /**
- * The cluster size is always 3 or 5, because a single member that loses its disk becomes a new cluster, which violates
- * other invariants.
+ * Clusters have 3 or 5 members. Single-member clusters are excluded: after losing its disk, such a member starts a new
+ * cluster, which violates unrelated invariants.
  */
 const replicas = (seed: number) => raft(seed % 2 === 0 ? 3 : 5, { snapshotEntries: 60, trailingEntries: 20 });
 

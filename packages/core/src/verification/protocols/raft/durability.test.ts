@@ -69,7 +69,7 @@ describe('Raft on a slow disk', () => {
     }
   });
 
-  it('no member applies what a crash could still remove from its own log (R28)', () => {
+  it('a member applies only entries that are durable in its own log (R28)', () => {
     for (const seed of SEEDS) {
       const cluster = new SimulatedCluster({ seed, members: 3, diskSpeed: SLOW_DISK });
       const hasLeader = cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);

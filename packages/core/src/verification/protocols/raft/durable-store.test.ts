@@ -93,7 +93,7 @@ describe('members with a durable store', () => {
     expect(cluster.stopped.get(victim)?.name).not.toBe('AssertionError');
   });
 
-  it('a member installs a new store and removes the old one if it lags behind the leader’s log (R17, R29)', () => {
+  it('a member too far behind for log replication replaces its store with a snapshot (R17, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
     const laggingMember = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
@@ -112,14 +112,14 @@ describe('members with a durable store', () => {
     expect(getAppliedIndex()).toBeGreaterThanOrEqual(60);
   });
 
-  it('writes that were waiting for disk space when a snapshot was installed end as Unknown (R23, R29)', () => {
+  it('installing a snapshot ends writes that are blocked on disk space as Unknown (R23, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, maxOverlayBytes: 2_000, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
     const diskFullMember = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
     const others = cluster.ids.filter((id) => id !== diskFullMember);
     const status = () => cluster.member(diskFullMember).status();
     cluster.runUntil(() => status()?.appliedIndex === cluster.invariants.appliedIndex, 500_000);
-    // The log is fully written, so the next append is the store's.
+    // The log has no pending writes, so the next append goes to the store's file.
     cluster.member(diskFullMember).world.files.failNext('append', 'ENOSPC');
     expect(cluster.runUntil(() => status()?.storeIsFull === true, 500_000)).toBe(true);
     const writeIds = ['a', 'b'].map((key) =>

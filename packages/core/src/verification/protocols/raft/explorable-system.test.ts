@@ -29,7 +29,7 @@ function exploreSystem(
   return { ...explore(model, options), localStateCount: model.computed.locals };
 }
 
-/** Bounds with the expected size of the state space. SPEC.md lists these and larger ones. */
+/** Exploration bounds, each with the expected size of its state space. SPEC.md lists these and some larger bounds. */
 const SCOPES: readonly [bounds: Partial<SystemBounds>, states: number, transitions: number, depth: number][] = [
   [{ timeouts: 1 }, 78, 139, 12],
   [{ timeouts: 2 }, 4_687, 9_938, 23],
@@ -69,7 +69,7 @@ describe('state-space reductions are sound', () => {
     }
   });
 
-  it('without symmetry a broken rule is found at the same depth (E12)', () => {
+  it('without symmetry an injected bug is found at the same depth (E12)', () => {
     for (const [, rules, bounds] of BUGS.slice(0, 3)) {
       const [unreduced, reduced] = [false, true].map((symmetry) =>
         exploreSystem(raftSystem({ rules, symmetry }), bounds),
@@ -83,8 +83,8 @@ describe('state-space reductions are sound', () => {
     for (const [notices, bounds, maxDepth] of [
       [false, { timeouts: 1, proposals: 1, persists: 'delayed' }, 40],
       [true, { timeouts: 1, crashes: 1 }, 40],
-      // With `notices` (rejections that only announce a later term), two elections have a million states in total,
-      // hence the depth limit.
+      // `notices` enables rejections that only announce a later term. With them, two elections produce a million
+      // states, so this case limits the depth.
       [true, { timeouts: 2 }, 13],
     ] as const) {
       const system = raftSystem({ notices });
@@ -108,8 +108,8 @@ describe('state-space reductions are sound', () => {
 });
 
 /**
- * Injected bugs that appear within two or three elections, each with the violated property and the length of its
- * shortest counterexample.
+ * Injected bugs that show up within two or three elections. Each row ends with the violated property and the length of
+ * the shortest counterexample.
  */
 const BUGS: readonly [string, Partial<RaftRules>, Partial<SystemBounds>, property: string, depth: number][] = [
   [
@@ -137,7 +137,7 @@ const BUGS: readonly [string, Partial<RaftRules>, Partial<SystemBounds>, propert
   ],
 ];
 
-describe('the explorer finds a broken rule', () => {
+describe('the explorer finds injected bugs', () => {
   it.each(BUGS)('%s (E15)', (_, rules, bounds, property, depth) => {
     const { violation } = exploreSystem(raftSystem({ rules }), bounds);
     expect(violation?.property).toBe(property);
@@ -158,7 +158,7 @@ describe('the explorer finds a broken rule', () => {
     expect(exploreSystem(raftSystem({ start }), { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
   });
 
-  it('detects an earlier term’s entry committed by counting replicas, as in Figure 8 (b) (E15, R1)', () => {
+  it('detects a leader that commits an old-term entry by counting replicas, Figure 8 (b) (E15, R1)', () => {
     const rules: Partial<RaftRules> = { mayCommit: () => true };
     const start = [
       { term: 2, log: [1] },
@@ -172,7 +172,7 @@ describe('the explorer finds a broken rule', () => {
   });
 });
 
-/** Drops the vote requests of all other members. This prunes the search, but any counterexample is still valid. */
+/** Allows only `members` to request votes. This prunes the search, but any counterexample is still valid. */
 function restrictCandidates(
   members: readonly number[],
   system: ExplorableSystem<RaftMessage>,

@@ -20,7 +20,7 @@ describe('Figure 8 of the Raft paper', () => {
   });
 });
 
-describe('a leader that returns with a longer log of an earlier term', () => {
+describe('a former leader that returns with a longer log but an older last term', () => {
   it('is not elected if others have a log with a later term (R3)', () => {
     expect(() => runWithoutBug(oldLeaderReturns)).not.toThrow();
   });

@@ -5,9 +5,9 @@ import { cluster } from './protocol.ts';
 const SECOND_US = 1_000_000;
 
 /**
- * Leader 1 removes two of five members, and only member 2 receives that entry before both are cut off. The others
- * continue without the change until member 2 needs a snapshot. The snapshot has no configuration, because no change was
- * committed.
+ * Leader 1 proposes removing two of the five members. Only member 2 receives that entry. Members 1 and 2 are then
+ * partitioned from the rest, who keep writing until member 2 needs a snapshot. That snapshot contains no configuration,
+ * because no membership change was committed.
  */
 it('a snapshot that replaces the log also reverts an uncommitted membership change (R14, R17)', () => {
   const testCluster = cluster(5, { seed: 1, initial: 5, snapshotEntries: 10, trailingEntries: 2 });

@@ -111,7 +111,7 @@ it('no acknowledged write is lost if power fails at any step of writing a snapsh
 });
 
 describe.each(STORAGES)('a member with its state %s', (_, durable) => {
-  it('catches up after a power loss at each operation of receiving and installing a snapshot (R17, DS2)', () => {
+  it('catches up after losing power at any step of a snapshot transfer or install (R17, DS2)', () => {
     let crashPoints = 0;
     for (let point = 1; ; point++) {
       let operationCount = 0;
@@ -268,7 +268,7 @@ it("a member's own unfinished snapshot does not replace a newer one that has arr
     [laggingMember],
     cluster.ids.filter((id) => id !== laggingMember),
   );
-  // Makes the newer snapshot much smaller.
+  // Overwrite the large values and compact the history, so that the next snapshot is much smaller.
   for (let i = 0; i < 20; i++) write(cluster, i, i + 1, 1);
   const compactionId = cluster.propose(cluster.leader(), { type: 'compact', revision: 40 });
   expect(cluster.runUntil(() => cluster.outcome(compactionId).type === 'applied', 1_000_000)).toBe(true);

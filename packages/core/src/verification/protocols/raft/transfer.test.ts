@@ -33,7 +33,7 @@ describe('leadership transfer', () => {
     }
   });
 
-  it('is aborted if the target is unreachable, and writes that waited are applied (R22)', () => {
+  it('is aborted if the target is unreachable, and the queued writes are then applied (R22)', () => {
     for (const seed of [1, 2, 3, 4]) {
       const { cluster, leader, other } = startCluster(seed);
       cluster.partition(

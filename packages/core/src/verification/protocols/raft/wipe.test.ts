@@ -5,7 +5,10 @@ import { SimulatedCluster } from './protocol.ts';
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
-/** Whether a member may send this message before it is allowed to vote. */
+/**
+ * Whether the message is part of registration, in which peers record the id of a member's data directory. A member may
+ * send nothing else until it has registered.
+ */
 function isRegistration(message: RaftMessage): boolean {
   return message.type === 'register' || message.type === 'registered' || message.type === 'refused';
 }
@@ -23,7 +26,7 @@ function replaceDirectory(cluster: SimulatedCluster, member: number): void {
   cluster.restart(member);
 }
 
-describe('a member whose directory was wiped', () => {
+describe('a member whose data directory was wiped', () => {
   it.each([3, 5])(
     'stops with DirectoryReplaced and never votes, while the others continue (%i members) (R26)',
     (members) => {
@@ -46,8 +49,8 @@ describe('a member whose directory was wiped', () => {
   );
 
   /**
-   * Wipes the last member. Its messages reach only `receiversBefore` until the wipe, and only `receiversAfter`
-   * afterwards. Returns which of its incarnations completed registration.
+   * Wipes the member with the highest id. Before the wipe, its messages reach only `receiversBefore`. After the wipe,
+   * they reach only `receiversAfter`. Returns the incarnations ('old', 'new') that completed registration.
    */
   function findVotingIncarnations(
     members: number,
@@ -80,7 +83,7 @@ describe('a member whose directory was wiped', () => {
     [5, [1, 2, 3], [3, 4], ['old']],
     [5, [1], [2, 3, 4], ['new']],
   ] as const)(
-    '%i members, old directory known to %j, new one to %j: %j may vote, never both (R26)',
+    '%i members; %j know the old directory id, %j the new id: only %j may vote (R26)',
     (memberCount, receiversBefore, receiversAfter, voters) => {
       expect(findVotingIncarnations(memberCount, receiversBefore, receiversAfter)).toEqual(voters);
     },
@@ -105,8 +108,8 @@ describe('a member whose directory was wiped', () => {
     expect(cluster.leader()).toBe(0);
   });
 
-  // Regression test: `registered` names the directory ID, so a stale reply to the old directory is ignored.
-  it('ignores a delayed reply that was meant for its old directory (R26)', () => {
+  // Regression test. The `registered` reply carries a directory id, so the wiped member can recognize a stale reply.
+  it('ignores a delayed reply addressed to its old directory id (R26)', () => {
     const cluster = new SimulatedCluster({ seed: 3, members: 3, mayStop: true });
     cluster.filter = (_, to, message) => (to === 3 && message.type === 'registered' ? 'hold' : 'deliver');
     cluster.run(300_000);

@@ -17,12 +17,12 @@ describe('the registers under random faults', () => {
     if (onlySeed === undefined) expectExercised(report);
   });
 
-  it('a member that lost already replicated writes stops instead of reusing version numbers (REG21)', () => {
+  it('a member stops instead of reusing version numbers if its log lost replicated writes (REG21)', () => {
     const report = generalRegisters().run({ seeds: 1, from: 5 });
     expect(report).toMatchObject({ violations: [], stopped: 1, faults: { truncate: 1 } });
   });
 
-  it('peers refetch everything from a member whose log has lost the record of its last start', () => {
+  it('peers refetch everything from a member whose log lost its latest boot record', () => {
     const report = generalRegisters().run({ seeds: 1, from: 7_001_185 });
     expect(report).toMatchObject({ violations: [], faults: { truncate: 1 } });
   });

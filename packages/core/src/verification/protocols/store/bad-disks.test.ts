@@ -51,7 +51,8 @@ describe('the invariants for bad disks', () => {
 
   it('a store that serves damaged data is caught', () => {
     const search = raftBadDisks({ sabotage: { ...createEmptyBugHooks(), integrityRules: { isIntact: () => true } } });
-    // Most corruption stops a member or is caught by the state comparison before a client reads it.
+    // This needs many seeds: corruption usually stops the member, or fails the comparison of replica states, before a
+    // client reads the damaged data.
     const { spec } = search.faults(disk.storeRot());
     const seeds = Array.from({ length: 100 }, (_, i) => i + 1);
     expect(seeds.find((seed) => new Run(spec, seed).play().violation?.rule === 'Integrity')).toBeDefined();
@@ -60,8 +61,8 @@ describe('the invariants for bad disks', () => {
 
 describe('a trace of the default Raft scenario', () => {
   /**
-   * An edition is a version of the scenario's random generator. In edition 2, this seed's cluster uses the newest
-   * features.
+   * An edition is a version of the scenario's random generator. Edition 2 enables the newest cluster features, such as
+   * repairs, for this seed.
    */
   const SEED = 12;
 

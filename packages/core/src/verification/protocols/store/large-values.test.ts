@@ -1,4 +1,4 @@
-/** The default Raft scenario includes values large enough for a durable store to keep in a separate tree. */
+/** A durable store keeps large values in a separate tree. The default Raft scenario writes some values of that size. */
 import { describe, expect, it, vi } from 'vitest';
 import { LARGE_VALUES_TREE } from '../../../kv/index.ts';
 import { MemoryEngine } from '../../../kv/memory-engine.ts';

@@ -56,7 +56,8 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
 
   function startCluster(initial: number, members: number, options: Options = {}): Cluster {
     const cluster = new Cluster({ members, seed: 7, initial, trailingEntries: 5, ...options });
-    // Under Paxos, the first change request only moves the leader to a new ballot.
+    // Send a dummy membership change first. A Paxos leader does not apply its first change request: it only moves to a
+    // new ballot.
     cluster.changeMembership(awaitLeader(cluster), 'remove 99');
     awaitLeader(cluster);
     return cluster;
@@ -72,14 +73,14 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
     put(cluster, 'after');
   });
 
-  it('continues with three of four members if it has just grown from three to four and lost its leader (R15)', () => {
+  it('survives the loss of its leader right after growing from three members to four (R15)', () => {
     const cluster = startCluster(3, 4);
     addVoter(cluster, 4);
     cluster.crash(awaitLeader(cluster));
     put(cluster, 'after');
   });
 
-  it('sends a new member a snapshot with the membership if the log was compacted (R17)', () => {
+  it('sends a new member a snapshot, including the configuration, if the log was compacted (R17)', () => {
     const cluster = startCluster(3, 4, { snapshotEntries: 10 });
     for (let i = 0; i < 30; i++) put(cluster, `before ${i}`);
     addVoter(cluster, 4);

@@ -1,6 +1,6 @@
 /**
- * Rolling upgrade: members restart one by one with a newer version of the state machine's semantics ("rules"), while
- * clients write and the leader changes.
+ * Tests rolling upgrades. The "rules version" identifies the state machine's semantics. Members restart one by one with
+ * a newer rules version while clients write and leadership changes.
  */
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../../base/bytes.ts';
@@ -76,7 +76,7 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state mach
     }
   });
 
-  it('stops only a member that is downgraded to the old binary (K21)', () => {
+  it('stops a member that is later downgraded, while the others continue (K21)', () => {
     for (const seed of SEEDS) {
       const { cluster, write, restartWithVersion, agreedVersions, settle } = startCluster(protocol, seed);
       for (const member of [1, 2, 3]) {

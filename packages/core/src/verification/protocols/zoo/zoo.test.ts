@@ -3,8 +3,8 @@ import { BUGS } from '../catalog.ts';
 import { detect } from './bug.ts';
 
 /**
- * Bugs that random fault testing catches quickly, one per affected component. Each has a starting seed, to skip seeds
- * that are known to find nothing. The statistics in zoo/README.md count from seed 1.
+ * The first seed to try for each bug. Earlier seeds are known not to expose it. The list has one quickly caught bug per
+ * affected component. The statistics in zoo/README.md are measured from seed 1.
  */
 const FIRST_SEEDS: ReadonlyMap<string, number> = new Map([
   ['s1-half-commits', 20],
@@ -54,7 +54,7 @@ describe('the zoo of injected bugs', () => {
   );
 
   it.each(BUGS.filter(({ reproduction }) => reproduction?.type === 'schedule'))(
-    'the failure report of $id ends in the same violation as the unrecorded run',
+    'replaying $id for its failure report ends in the same violation',
     (bug) => {
       const { seed, violation } = detect(bug, { from: RARE_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 });
       const story = bug.reproduction?.type === 'schedule' ? bug.reproduction.tell(seed) : [];

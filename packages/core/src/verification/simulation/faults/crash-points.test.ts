@@ -51,7 +51,10 @@ function crashAtEveryOccurrence(crashPoint: CrashPoint): FaultSource {
   return createFaultSource(crashPoint, 1, () => planImmediately({ type: 'await', moment: crashPoint, steps }));
 }
 
-/** Returns the state of each crashed member just before its crash. */
+/**
+ * Returns each crashed member's state just before the crash. `unsaved` counts its pending disk syncs, and `leads` is
+ * true if it was the leader.
+ */
 function collectCrashes(faults: FaultSource, seedCount = 10): { readonly unsaved: number; readonly leads: boolean }[] {
   const crashes: { unsaved: number; leads: boolean }[] = [];
   for (let seed = 1; seed <= seedCount; seed++) {
@@ -112,7 +115,7 @@ describe('a fault that waits for a crash point', () => {
   });
 });
 
-describe('crashes and blackouts of participants', () => {
+describe('crashes and cluster-wide power failures (blackouts)', () => {
   it('crashes often hit a member that has unsynced writes, unless `aimed` is false', () => {
     const getUnsyncedFraction = (faults: FaultSource): number => {
       const crashes = collectCrashes(faults);

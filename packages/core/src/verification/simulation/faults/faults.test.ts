@@ -10,7 +10,7 @@ const MEMBERS = 3;
 
 const member = fc.integer({ min: 1, max: MEMBERS });
 const perMillion = fc.nat(1_000_000);
-/** Random network conditions. */
+/** Random network conditions, for the fault type 'weather'. */
 const weather: fc.Arbitrary<NetworkConditions> = fc.record({
   latency: fc.oneof(
     fc.constant(null),
@@ -32,7 +32,8 @@ const link = fc.tuple(member, member).filter(([from, to]) => from !== to);
 const location = { member, file: fc.constantFrom('values', 'nothing'), offset: fc.nat(2_000) };
 
 /**
- * A generator for each kind of fault. It ignores member state, so it may pause a crashed member or start a live one.
+ * A generator for each fault type. The generators ignore member state, so a fault may pause a crashed member or restart
+ * a running member.
  */
 const ARBITRARY_BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } = {
   partition: fc.record({
@@ -116,7 +117,7 @@ function repairAll({ simulation }: RecorderWorld): void {
   for (const repair of planRecovery(simulation)) applyFault(simulation, repair);
 }
 
-/** A disk this slow takes more than two seconds to list an empty directory. */
+/** Regression case: a member restarts on a disk so slow that listing an empty directory takes over two seconds. */
 const SLOW_RESTART_FAULTS: { fault: Fault; afterUs: number }[] = [
   { fault: { type: 'wipe', member: 3 }, afterUs: 0 },
   { fault: { type: 'diskSlow', member: 3, times: 5_284 }, afterUs: 0 },

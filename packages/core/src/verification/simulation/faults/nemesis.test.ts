@@ -12,11 +12,12 @@ import { blackout, crash, leaderChurn, leaderReturns, pause } from './processes.
 import type { FaultSource } from './source.ts';
 
 const MS = 1_000;
+/** The time unit for scheduling faults. */
 const PACE_US = 50 * MS;
 
 /**
- * Bit rot and misdirected writes have no effect here, because these members' files are too small. The protocols'
- * default scenarios cover them.
+ * Bit rot and misdirected writes have no effect here, because the test members' files are too small. Those two faults
+ * are tested by each protocol's default scenario.
  */
 const ALL_SOURCES: readonly FaultSource[] = [
   ...[partition(), partition('flapping'), network.any(), network.slow(), network.narrow(), network.reordering()],
@@ -117,7 +118,7 @@ describe('the fault budget, early in a run', () => {
 });
 
 describe('the nemesis (fault injector)', () => {
-  it('resumes from a state saved in mid-plan, and remembers which disks it has damaged', () => {
+  it('resumes a multi-step fault from saved state, and remembers which disks it has damaged', () => {
     let midPlanSaves = 0;
     for (let seed = 1; seed <= 12; seed++) {
       const sources = [pause(), partition('flapping'), disk.slow(), disk.full(), disk.lost(), blackout()];
@@ -155,7 +156,7 @@ describe('the nemesis (fault injector)', () => {
     expect(createNemesis({ members: 3, seed: 1, sources: [pause()] }).nemesis.sources).toEqual(['pause']);
   });
 
-  it('injects nothing after it was stopped, not even the rest of a plan (D7)', () => {
+  it('injects nothing once stopped, not even the remaining steps of a fault (D7)', () => {
     const { simulation, nemesis, injected } = createNemesis({ members: 3, seed: 2, swarm: false });
     simulation.run(1_000 * MS);
     const countBefore = injected.length;

@@ -87,6 +87,9 @@ function createVoterScenario(bug: Bug, remembers: RemembersPredicate): Scenario<
     .faults(crash(), blackout(), network.any());
 }
 
+/**
+ * Returns the violations of `Memory`, the durability invariant: a restarted member must remember what it told others.
+ */
 const findMemoryViolations = (voterScenario: Scenario<ParticipantTypes>, seeds: number) =>
   voterScenario.run({ seeds }).violations.filter(({ rule }) => rule === 'Memory');
 

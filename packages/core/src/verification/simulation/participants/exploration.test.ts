@@ -36,7 +36,7 @@ function explore(
 }
 
 describe('exploring random values', () => {
-  it('tries only one value if the choice affects only timer delays, however large its range', () => {
+  it('tries only one value, however large the range, if the choice affects only timer delays', () => {
     const setRandomTimers = (self: Self<Message>): number[] => {
       self.setTimer('again', 1 + self.draw(250_000));
       self.setTimer('other', self.draw(1_000) + self.draw(1_000));

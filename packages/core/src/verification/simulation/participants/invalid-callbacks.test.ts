@@ -15,8 +15,8 @@ const cyclicObject: { next: unknown } = { next: null };
 cyclicObject.next = cyclicObject;
 
 /**
- * Returns a scenario whose members call `handleOperation` for each operation. Its clients write values from
- * `createValue`.
+ * Returns a scenario in which clients write the values that `createValue` returns, and members call `handleOperation`
+ * for each write.
  */
 function createScenario(
   handleOperation: (recorder: Recorder, self: Self<BroadcastMessage>, id: number) => unknown,

@@ -123,7 +123,7 @@ describe("a participant's stored values", () => {
     }
   });
 
-  it('a prefix of the unsynced values survives, and a torn tail is truncated so later writes survive', () => {
+  it('a crash keeps a prefix of the unsynced values; recovery truncates the torn tail', () => {
     const unacknowledgedSurvivorCounts = new Set<number>();
     for (let seed = 1; seed <= 150; seed++) {
       const world = startWorld(seed);
@@ -168,7 +168,7 @@ describe('a participant', () => {
     expect(world.state(1)).toEqual({ callbackLog: [], recoveredValues: null });
   });
 
-  it('receives requests only while alive, and a crash leaves their outcome unknown', () => {
+  it('accepts requests only while alive; a crash gives pending requests an unknown outcome', () => {
     const world = startWorld();
     const pendingId = world.sendOperation(1, 'stay');
     world.simulation.run(MS);

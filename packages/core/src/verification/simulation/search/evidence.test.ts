@@ -39,7 +39,7 @@ function createScenario(onStart: (recorder: Recorder) => void = () => {}): Scena
 describe('a nondeterministic campaign', () => {
   afterEach(() => vi.restoreAllMocks());
 
-  it('fails, and names the first difference and the function that was called', () => {
+  it('fails, and reports the first difference and the nondeterministic call', () => {
     let n = 0;
     vi.spyOn(Math, 'random').mockImplementation(() => randomAt(1, 0, 0, n++) / 2 ** 32);
     const nondeterministic = createRecorderProtocol(2, {
@@ -174,7 +174,7 @@ describe('the coverage of a campaign', () => {
     expect(measureCoverageGrowth(createScenario().check(acceptAll).run({ seeds: 1 }))).toBeNull();
   });
 
-  it('does not depend on how the seeds are split, and is unknown for reports of earlier versions', () => {
+  it('is independent of how seeds are sharded, and is unknown for legacy reports', () => {
     const crashScenario = createScenario().faults(crash()).check(acceptAll);
     const fullReport = crashScenario.run({ seeds: 4 });
     const partialReports = [
@@ -197,8 +197,8 @@ describe('the coverage of a campaign', () => {
       }
       return orders.sample(seed);
     };
-    // With 2 event kinds there are 16 sequences of four events, and with 8 kinds 4,096. The shorter sequences at the
-    // start add a few more.
+    // An "order" is a sequence of four consecutive event kinds. 2 kinds give 2^4 = 16 orders, and 8 kinds give 8^4 =
+    // 4,096. The shorter sequences at the start of a run add a few more.
     expect(countOrders(sampleOrders(1, 2))).toBeGreaterThanOrEqual(16);
     expect(countOrders(sampleOrders(1, 2))).toBeLessThan(20);
     const merged = mergeOrders(sampleOrders(1, 8), sampleOrders(2, 8));

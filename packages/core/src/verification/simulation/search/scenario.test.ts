@@ -15,7 +15,8 @@ import { milliseconds, type ScenarioOptions, seconds } from './spec.ts';
 import { parseTrace } from './trace.ts';
 
 /**
- * Workloads for the `Recorder` test members. On `tell` a member broadcasts and responds; on `stay` it never responds.
+ * Workloads for the `Recorder` test members. The operation `tell` makes a member broadcast and then respond. The
+ * operation `stay` never gets a response.
  */
 const broadcasts = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const unansweredWorkload = directWorkload('silent', 'none', ({ fresh }) => ({

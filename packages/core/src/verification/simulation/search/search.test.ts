@@ -25,7 +25,7 @@ const echoScenario = scenario({ replicas, faultPhaseUs: 1_000_000, thinkUs: 200_
 const acceptAll = check('Anything', () => ({ result: 'valid', sentence: '' }));
 const rejectAll = check('Never', () => ({ result: 'invalid', sentence: 'it is wrong' }));
 
-test('a multi-seed report lists the fault sources that never injected a fault, not counting repairs', () => {
+test('a multi-seed report lists the fault sources that never fired (repairs do not count)', () => {
   const faultyScenario = echoScenario.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(acceptAll);
   const report = faultyScenario.run({ seeds: 12 });
   expect(findUnfiredFaultSources(report)).toEqual(['partition', 'leader churn', 'leader returns']);

@@ -10,7 +10,7 @@ import type { Trace } from './trace.ts';
 
 type RunView = View<ParticipantTypes>;
 
-/** Returns a scenario with many faults and one invariant, which is violated as soon as `isViolated` returns true. */
+/** Returns a scenario with many faults and one invariant. The invariant fails as soon as `isViolated` returns true. */
 function scenarioWithInvariant(name: string, isViolated: (view: RunView) => boolean): Scenario<ParticipantTypes> {
   return scenario({
     name: 'promising',
@@ -53,7 +53,7 @@ describe('shrinking', () => {
     expect(shrinkResult.trace.troubleUs).toBeLessThan(trace.troubleUs);
     const [step] = shrinkResult.trace.script;
     const pausedMember = step?.do === 'fault' && step.fault.type === 'pause' ? step.fault.member : 0;
-    // Members are removed from the highest ID down, until the paused one is reached.
+    // Shrinking removes members from the highest ID down, and stops at the paused member.
     expect(shrinkResult.trace.members).toBe(pausedMember);
     expect(failingScenario.replay(shrinkResult.trace).violation).toEqual(shrinkResult.trace.violation);
     expect(shrinkResult.report.violation?.rule).toBe('Nobody is paused');
@@ -87,7 +87,7 @@ describe('shrinking', () => {
     expect(listStepKinds(trace)).toEqual(['pause', 'tell']);
   });
 
-  it('removes steps that only shift the indexes of frames', () => {
+  it('removes steps whose only effect is to renumber later frames', () => {
     const { violations } = createRegisterScenario().run({ seeds: 30, from: 1 });
     expect(violations.length).toBeGreaterThan(1);
     for (const { seed } of violations.slice(0, 3)) {

@@ -26,7 +26,7 @@ function createDroppingScenario(shouldDrop: (member: number, nowUs: number) => b
 }
 
 describe('an operation that nobody answers', () => {
-  it('causes a Liveness violation that names the member and the operation, in a run without faults', () => {
+  it('violates Liveness in a fault-free run; the message names the member and the operation', () => {
     const [firstViolation] = createDroppingScenario((member) => member === 4).run({ seeds: 5 }).violations;
     expect(firstViolation?.rule).toBe('Liveness');
     expect(firstViolation?.sentence).toContain(
@@ -46,7 +46,7 @@ describe('an operation that nobody answers', () => {
     expect(violation?.sentence).toMatch(/^no operation succeeded within .*: member \d never answered/);
   });
 
-  it('is not reported if members reject every operation; the violation shows the last response', () => {
+  it('is distinguished from a rejection, for which the violation shows the last response', () => {
     const replicas = createRecorderProtocol(3, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.fail(id, 'no leader') }),
     });

@@ -25,8 +25,10 @@ function shortScenario(
 }
 
 /**
- * One row per user-supplied function: the name that errors use for it, a builder for a scenario in which it returns a
- * given value, and its valid return values.
+ * One row per user-supplied function. The columns are:
+ * 1. the function's name in error messages;
+ * 2. a factory for a scenario in which the function returns the given value;
+ * 3. the function's valid return values.
  */
 const cases: readonly (readonly [
   name: string,

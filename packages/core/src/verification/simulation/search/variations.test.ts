@@ -54,7 +54,7 @@ describe('a replay with variations', () => {
     }
   });
 
-  it('does not vary traces with disk damage, which a cluster survives only at certain moments', () => {
+  it('does not vary traces with disk damage, because surviving the damage depends on its timing', () => {
     expect([...generateVariations(createTrace({ type: 'wipe', member: 1 }), 20)]).toEqual([]);
   });
 });

@@ -191,12 +191,12 @@ describe.each<[string, Scenario<ProtocolTypes>, string]>([
   ['Paxos', generalPaxos() as never, 'term'],
   ['PBFT', generalPbft() as never, 'executed'],
   ['registers', generalRegisters() as never, 'seen'],
-])('the story of %s', (_, { spec }, field) => {
+])('the failure report (story) for %s', (_, { spec }, field) => {
   const shortScenario = {
     spec: { ...spec, options: { ...spec.options, faultPhaseUs: 300_000 } },
   } as Scenario<ProtocolTypes>;
 
-  it('shows the content of messages and the members’ states, and changes nothing in the run', () => {
+  it('shows message contents and member states, and recording it does not affect the run', () => {
     const { steps, report } = recordStory(shortScenario, {}, 4);
     expect(report.hash).toBe(new Run(shortScenario.spec, 4).play().hash);
     const messages = steps.flatMap(({ event }) => (event.type === 'received' ? [event.message] : []));

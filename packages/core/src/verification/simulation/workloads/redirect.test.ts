@@ -25,7 +25,7 @@ function runWithRedirects(redirect: (member: number) => number | null): RunRepor
 it('clients follow a redirect without starting a new operation', () => {
   const { operations, history } = runWithRedirects((member) => (member === 2 ? null : 2));
   expect(operations.ok).toBeGreaterThan(50);
-  // Only members that are still starting reject without a redirect.
+  // The few failures come from members that are still starting. Such members reject without a redirect.
   expect(operations.fail).toBeLessThanOrEqual(3);
   expect(new Set(history.flatMap(({ type, value }) => (type === 'ok' ? [value] : [])))).toEqual(new Set([2]));
 });

@@ -51,7 +51,7 @@ describe('a misdirected write', () => {
     expect(readContents(disk, 'a')).toBe('aXYdef\0\0g');
   });
 
-  it('may be lost in a crash before it is synced, but not after', () => {
+  it('may be undone by a crash, but only until it is synced', () => {
     const outcomes = new Set<string | null>();
     for (let seed = 0; seed < 40; seed++) {
       const disk = createDiskWithFile('abcdef');

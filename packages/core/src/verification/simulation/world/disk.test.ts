@@ -91,7 +91,7 @@ describe('a simulated disk', () => {
     expect(disk.contents('a')).toEqual(utf8('acc'));
   });
 
-  it('behaves like the original in a crash after it is saved and reloaded', () => {
+  it('a saved and reloaded copy loses the same data in a crash as the original', () => {
     for (let seed = 0; seed < 50; seed++) {
       const disk = createDiskWithFile('abc');
       append(disk, 'a', 'x'.repeat(600));

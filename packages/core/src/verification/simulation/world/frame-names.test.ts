@@ -4,7 +4,10 @@ import { type FrameName, FrameNames, type FrameOverride, PlannedFrames } from '.
 
 const STREAM = 7;
 
-/** Returns the names (the identifiers used in traces) of frames sent at `sentUs`, given script steps at `stepsUs`. */
+/**
+ * Returns the names of frames sent at the times `sentUs`. Script steps happen at the times `stepsUs`. A name identifies
+ * a frame in a trace as the `nth` frame sent since the time `sinceUs`.
+ */
 function nameFrames(sentUs: readonly number[], stepsUs: readonly number[] = []): FrameName[] {
   const names = new FrameNames();
   const events = [...stepsUs.map((atUs) => ({ atUs, step: true })), ...sentUs.map((atUs) => ({ atUs, step: false }))];
@@ -36,7 +39,7 @@ describe('the name of a frame', () => {
     expect(new Set(names.map((name) => JSON.stringify(name))).size).toBe(sentUs.length);
   });
 
-  it('counts from the step that caused the frame, or else from the midpoint between frames', () => {
+  it('sets `sinceUs` to the step that caused the frame, or else to the midpoint between frames', () => {
     expect(nameFrames([100, 900, 5_000], [700])).toEqual([
       { sinceUs: 0, nth: 0 },
       { sinceUs: 700, nth: 0 },
@@ -56,7 +59,7 @@ describe('the name of a frame', () => {
   });
 });
 
-describe('a plan of the frames listed in a trace', () => {
+describe('PlannedFrames (the frames that a trace overrides)', () => {
   it('reports whether a listed frame is missing or was sent on a cut link', () => {
     const plan = planFrame({ sinceUs: 10, nth: 1 });
     plan.delaysOf(STREAM, 0, 20, false);

@@ -6,7 +6,7 @@ import { MemberWorld } from './member-world.ts';
 import { LOCAL_LATENCY, SimulatedNetwork } from './network.ts';
 import { RandomStreams } from './random-streams.ts';
 
-/** A `MemberWorld` without a process, which records when its wake-ups and disk operations happen. */
+/** Runs a `MemberWorld` without a process, and records the times of wake-ups and disk completions. */
 class Harness {
   nowUs = 0;
   readonly queue = new EventQueue();
@@ -58,7 +58,8 @@ describe("a member's wake-up", () => {
         const harness = new Harness();
         const { clock } = harness.world;
         clock.wakeAt(wakeAtUs);
-        // The clock's readings just before and at each wake-up, with the drift at that time.
+        // For each wake-up, the clock's readings 1 µs before it and at the wake-up. They are recorded before the drift
+        // changes again.
         const readings: (readonly [number, number])[] = [];
         const recordReadings = (): void => {
           for (const atUs of harness.wakeTimesUs.slice(readings.length)) {

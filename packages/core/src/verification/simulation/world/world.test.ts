@@ -138,7 +138,6 @@ describe("a member's simulated world", () => {
 
 describe('random streams', () => {
   it('extra draws from one stream do not change other streams (D1)', () => {
-    // The values of `STREAM_IDS` are stream IDs.
     const sampleAfter = (extraSamples: number): number[] => {
       const random = new RandomStreams(9);
       for (let i = 0; i < extraSamples; i++) random.nextInt(STREAM_IDS.client, 1, 100);

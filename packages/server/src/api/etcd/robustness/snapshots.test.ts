@@ -1,6 +1,6 @@
 /**
- * In these tests, a follower stays partitioned until the leader has truncated the entries that the follower needs,
- * which forces a snapshot installation.
+ * These tests force snapshot installations. They partition a follower until the leader has truncated the log entries
+ * that the follower needs.
  */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
@@ -113,7 +113,7 @@ test('a watch stays in order, without gaps or duplicates, across a snapshot inst
   expect(await readRevisionsThrough(stream, revision)).toEqual(inclusiveRange(2, revision));
 });
 
-test('a watch of a future revision gets no older event from a snapshot', async () => {
+test('a watch that starts at a future revision gets no earlier events after a snapshot install', async () => {
   const { leader, lagging, forceSnapshot } = await setUp();
   // One watch starts at a revision within the snapshot, and the other after it.
   const startRevisions = [PUTS / 2, 5 * PUTS];
@@ -131,7 +131,8 @@ test('members converge after several snapshots, each sent before the previous on
   const { leader, other, pause, resume, forceSnapshot, expectEqualMembers } = await setUp();
   pause.isActive = true;
   await forceSnapshot();
-  // A leader completes its own transfer first, but a new leader sends another snapshot mid-installation.
+  // A leader finishes one snapshot transfer before it starts another. A new leader, however, sends its snapshot while
+  // the previous snapshot is still being installed.
   for (const [from, to] of [
     [leader, leader],
     [leader, other],

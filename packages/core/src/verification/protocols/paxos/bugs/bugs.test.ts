@@ -16,8 +16,8 @@ import {
 } from './schedules.ts';
 
 /**
- * The first seed to try for each bug, to skip seeds that do not expose it. The seed counts in zoo/README.md start at
- * seed 1 instead.
+ * The first seed to try for each bug. Earlier seeds do not expose the bug, so skipping them saves time. The figures in
+ * zoo/README.md are measured from seed 1.
  */
 const FIRST_SEED: Readonly<Record<string, number>> = {
   'm1-promise-omits-the-chosen': 4,

@@ -4,8 +4,8 @@ import { PBFT_BUGS } from './bugs.ts';
 import { starvedClient, unawareMember } from './schedules.ts';
 
 /**
- * The bugs that random fault testing catches quickly, each with the first seed to try. The seed counts in zoo/README.md
- * start at seed 1 instead.
+ * The first seed to try for each bug that random fault testing catches quickly. The figures in zoo/README.md are
+ * measured from seed 1.
  */
 const FIRST_SEED: ReadonlyMap<string, number> = new Map([
   ['b3-believes-view-changes', 527],
@@ -23,7 +23,7 @@ describe('injected bugs in PBFT', () => {
     },
   );
 
-  // A separate test, which covers all injected bugs, checks that these schedules catch their bugs.
+  // The test of all injected bugs checks the converse: each schedule fails when its bug is injected.
   it('the hand-written schedules pass without an injected bug (B8, B10)', () => {
     expect([starvedClient({}), unawareMember({})]).toEqual([null, null]);
   });

@@ -212,7 +212,7 @@ describe('sequential operations', () => {
     expect(filterSuccessful(history, 'transfer').length).toBeGreaterThan(50);
   });
 
-  it('transactions read earlier appends and their own', () => {
+  it('transactions see both earlier appends and their own appends', () => {
     const history = runSequentially(kv.transactions());
     const lists = new Map<string, Json[]>();
     for (const { argument, completion, value } of history) {
@@ -278,7 +278,7 @@ describe('operations of a direct workload', () => {
     expect(workload.next(write, [7])).toEqual({ type: 'done', completion: 'ok', value: 7 });
   });
 
-  it('are marked read-only for `read` by default, or by a custom predicate', () => {
+  it('are read-only if `f` is "read", unless a custom predicate overrides that', () => {
     expect(workload.next({ f: 'read', key: 'x', value: null }, [])).toMatchObject({ changes: false });
     const customWorkload = directWorkload(
       'own',

@@ -31,7 +31,7 @@ describe('the naive store and the naive Raft', () => {
     expect(['Linearizability']).toContain(findViolatedRule('s1-seed-counts-only-the-reachable'));
   });
 
-  it('a violation is found if healing exchanges no data (S2)', () => {
+  it('a violation is found if members do not synchronize after a partition heals (S2)', () => {
     expect(['Liveness']).toContain(findViolatedRule('s2-seed-heals-without-exchange'));
   });
 
@@ -43,7 +43,7 @@ describe('the naive store and the naive Raft', () => {
     expect(['Linearizability']).toContain(findViolatedRule('s4-seed-orders-by-wall-clock'));
   });
 
-  it('a violation is found if reads count only holders of the key and write nothing back (S5)', () => {
+  it('a violation is found if reads ignore members without the key and skip the write-back (S5)', () => {
     expect(['Linearizability']).toContain(findViolatedRule('s5-seed-reads-count-only-holders'));
   });
 
@@ -85,7 +85,7 @@ describe('the naive store and the naive Raft', () => {
     }
   });
 
-  it('the bug catalog has one entry per bug, plus one per system for all bugs together', () => {
+  it('the catalog has one entry per bug, plus an all-bugs entry for each of the two systems', () => {
     expect(SEED_BUGS).toHaveLength(Object.keys(NO_BUGS).length + 2);
   });
 

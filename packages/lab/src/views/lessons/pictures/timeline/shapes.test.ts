@@ -1,4 +1,4 @@
-/** Checks that timeline pictures draw everything up to the current moment, and nothing after it. */
+/** Checks that timeline pictures draw everything up to the current playback time, and nothing later. */
 import { describe, expect, test } from 'vitest';
 import { backoff } from '../../lessons/backoff.ts';
 import { breaker } from '../../lessons/breaker.ts';
