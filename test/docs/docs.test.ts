@@ -1,6 +1,6 @@
 /**
- * Checks that files, headings, projects and benchmarks named in the docs exist, that pages meet the word limits,
- * and that GitHub renders them without dropping text.
+ * Checks the documentation. Every file, heading, project and benchmark that it mentions must exist. Pages must stay
+ * within their word limits, and GitHub must render them without dropping text.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,10 +1,14 @@
-/** Checks that the hand-written option tables list every option, with the default from its doc comment. */
+/**
+ * Checks that the manually maintained option tables list every option, and that each default matches the option's doc
+ * comment.
+ */
 
 import { readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 
 /**
- * Each entry maps a table in the docs, identified by its first column header, to the type that declares its options.
+ * Each entry maps a table in the docs to the type that declares its options. A table is identified by its page and its
+ * first column header.
  */
 const TABLES: readonly (readonly [page: string, head: string, source: string, declaration: string, prefix?: string])[] =
   [

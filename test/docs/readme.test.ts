@@ -15,8 +15,8 @@ const TIMEOUT_MS = 1_200_000;
 type Step = { readonly command: string } | { readonly file: string; readonly code: string };
 
 /**
- * The expected behavior of each README command. A server is ready once its output matches `readyOutput`. Only the cluster
- * that the samples use is left running.
+ * The expected behavior of each README command. A command that starts a server is ready once its output matches
+ * `readyOutput`. The server is then stopped, except for the `polder up` cluster, which the samples need.
  */
 const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number; readyOutput?: RegExp }][] = [
   [/^(mkdir|npm (ci|init|install))\b/, {}],
@@ -31,7 +31,8 @@ const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number
 ];
 
 /**
- * Extracts the README's steps: code samples, whose first line names their file, and commands in blocks or inline code.
+ * Extracts the README's steps. A step is either a code sample or a command. A sample's first line gives its file name.
+ * Commands come from code blocks and inline code.
  */
 function parseSteps(page: string): Step[] {
   return [...page.matchAll(/^```(\w*)\n(.*?)^```|`((?:npm|npx|node|export) [^`]+)`/gms)].flatMap(

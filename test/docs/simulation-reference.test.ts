@@ -1,4 +1,7 @@
-/** Checks that the simulator's reference pages list every option with its declared default, and every protocol. */
+/**
+ * Checks that the simulator's reference pages list every protocol and every option, and that the documented defaults
+ * match the source.
+ */
 import * as simulation from '@polder/core/simulation';
 import { SEARCHES } from '@polder/core/simulation';
 import { readRepoFile } from '@polder/test-support/tree';
@@ -8,7 +11,7 @@ import { expect, test } from 'vitest';
 const VERIFICATION = 'packages/core/src/verification';
 const TESTING = 'packages/testing/src';
 
-/** The file that declares each base interface of the option types. */
+/** Maps each interface that an options type extends to its source file. */
 const BASES: Readonly<Record<string, string>> = {
   LoadOptions: `${TESTING}/node/modules/application.ts`,
   SearchOptions: `${TESTING}/runner/simulate.ts`,

@@ -37,7 +37,10 @@ const EXEMPT_CODES = {
   neverShown: ['DuplicateWatch', 'EmptyRange', 'InvalidLinks', 'Refused'],
 };
 
-/** Matches an error code in an error, an effect or a warning. `CODE_UNION` matches union types of codes. */
+/**
+ * Matches an error code at the point where an error, an effect or a warning is created. `CODE_UNION` matches the
+ * declarations of union types of error codes.
+ */
 const CODE_USE =
   /(?:Error\(\s*|code: |super\(\s*|(?:unfit|failed)\(\s*|onWarning\?\.\(|name = (?='Assertion))'([A-Z][a-z]\w+)'/g;
 const CODE_UNION = /^export type \w*Code =[^]*?';$/gm;
@@ -68,7 +71,7 @@ test('each documented or exempt code exists in the source', () => {
 test('each message appears verbatim in the source', () => {
   // Join long messages that are concatenated from several literals.
   const allSource = sources.join('\n').replaceAll(/['`] \+\s+['`]/g, '');
-  // A cell in parentheses describes a message that has no fixed words.
+  // Skip cells in parentheses. They describe a message instead of quoting it, because its text varies.
   const verbatimRows = rows.filter(({ message }) => !message.startsWith('('));
   const parts = verbatimRows.flatMap(({ message }) => message.split('…').map((part) => part.trim()));
   expect(parts.filter((part) => !allSource.includes(part))).toEqual([]);

@@ -12,7 +12,10 @@ import {
   twoPhaseCommit,
 } from './two-phase-commit.ts';
 
-/** An independent depth-first search. Returns the encoded symmetry representative of every reachable state. */
+/**
+ * A depth-first search that is independent of the model checker. Maps every reachable state to the representative of
+ * its symmetry class, and returns the set of encoded representatives.
+ */
 function searchDepthFirst(
   model: Model<TwoPhaseState, TwoPhaseAction>,
   representative: (state: TwoPhaseState) => TwoPhaseState,

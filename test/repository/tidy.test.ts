@@ -8,7 +8,10 @@ const sources = repoPaths.filter((path) => /\.(ts|mjs|js)$/.test(path));
 const testFiles = sources.filter((path) => path.endsWith('.test.ts'));
 const allTitles = testFiles.flatMap((path) => extractTestTitles(readRepoFile(path)));
 
-/** Returns the modules that a file names by relative path: in imports, and in URLs for a bundler or a child process. */
+/**
+ * Returns the modules that a file refers to by relative path. This includes imports, and URLs passed to a bundler or a
+ * child process.
+ */
 function listRelativeImports(path: string): string[] {
   const specifiers = readRepoFile(path).matchAll(
     /\b(?:from |import |(?:import|require|URL)\(\s*)'(\.\.?\/[^']+\.(?:tsx?|[cm]?js))'/g,
@@ -150,7 +153,8 @@ describe('dependencies', () => {
       .filter((path) => path.startsWith('packages/'))
       .flatMap((path) => {
         const { dependencies = {}, peerDependencies = {} } = read(path);
-        // Each of these peer dependencies is needed by only one function or entry point, whose users install it anyway.
+        // Exclude the peer dependencies below. Each is needed by only one function or entry point, and users of that
+        // feature install it themselves.
         const peers = Object.keys(peerDependencies)
           .filter(
             (name) =>
@@ -203,7 +207,8 @@ describe('imports across packages', () => {
   test('no file imports from the src or dist of another package by relative path', () => {
     const isAllowed = ({ path }: { path: string }) =>
       path.startsWith('bench/') ||
-      // Vite compiles only the relative imports of its configuration, and Node 22.12 strips no types.
+      // vitest.config.ts needs relative imports: Vite compiles no other imports of a config file, and Node 22.12 cannot
+      // strip types itself.
       path === 'vitest.config.ts';
     const crossPackageImports = code
       .flatMap((path) => listRelativeImports(path).map((target) => ({ path, target })))
@@ -216,8 +221,9 @@ describe('imports across packages', () => {
     ).toEqual([]);
   });
 
-  // loaded-modules.test.ts observes what a running member loads. These two rules cover all other commands.
-  test('only simulate, plan and chaos import the simulator', () => {
+  // The modules that a running member loads are checked in loaded-modules.test.ts. The next two tests cover all other
+  // commands.
+  test('only the commands simulate, plan and chaos import the simulator', () => {
     const importers = commandSources.filter((path) =>
       /from '@polder\/core\/(simulation|explore)'/.test(readRepoFile(path)),
     );

@@ -1,7 +1,7 @@
 /**
- * Runs etcd's alerts and dashboard in Prometheus against three members. Needs Linux, root, and the following, which
- * `.ci/install` provides: iproute2, jsonnet, prometheus, and the `Documentation` folder of Debian's etcd source
- * package.
+ * Runs etcd's alert rules and dashboard queries in Prometheus against three members. Needs Linux and root. It also
+ * needs iproute2, jsonnet, prometheus and the `Documentation` folder of Debian's etcd source package, all of which
+ * `.ci/install` provides.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -34,7 +34,7 @@ test.runIf(canRun)('etcd’s alerts are quiet on a healthy cluster, fire on a fa
   const getAlerts = (situation) => lines.find((line) => line.situation === situation)?.alerts;
 
   expect(getAlerts('healthy').filter((name) => !LATENCY_ALERTS.test(name))).toEqual([]);
-  // Only the query for failed calls finds nothing.
+  // Every dashboard query must return data, except the query for failed calls.
   const { queries, empty } = lines.find((line) => line.situation === 'dashboard');
   expect(queries).toBeGreaterThan(10);
   expect(empty.filter((query) => !query.includes('grpc_code!="OK"'))).toEqual([]);

@@ -1,6 +1,6 @@
 /**
- * Checks that server processes never load the simulator, the zoo's injected bugs, or the fault-injecting disk and clock
- * of `polder chaos`.
+ * Checks that server processes never load verification-only code: the simulator, the collection of injected bugs (the
+ * zoo), and the fault-injecting disk and clock used by `polder chaos`.
  */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,13 +18,16 @@ const POLDER = join(root, 'packages/cli/bin/polder.js');
 const HOOK = new URL('loaded-modules.fixture.ts', import.meta.url).href;
 const VERIFICATION_ONLY = /^packages\/(core\/src\/verification|cli\/src\/(chaos|simulate)|testing)\//;
 
-/** Records the modules of one Node process. */
+/** Records which modules one Node process loads. */
 class ModuleLog {
   readonly #file = join(temporaryDirectory(), 'modules');
   readonly flags = ['--import', HOOK];
   readonly options = { cwd: root, env: { ...process.env, MODULE_LOG: this.#file } };
 
-  /** Returns the source files of the loaded modules. A bundled chunk is expanded to its sources by its source map. */
+  /**
+   * Returns the source files of the loaded modules. For a bundled chunk, these are the sources listed in its source
+   * map.
+   */
   sources(): string[] {
     const urls = new Set(readFileSync(this.#file, 'utf8').match(/^file:.*/gm));
     return [...urls]

@@ -216,7 +216,10 @@ async function observe(callStyle: CallStyle, call: FetchLike, action: typeof fir
   return { result, requests: receivedRequests };
 }
 
-/** Declares the request idempotent without changing the form of `init`. */
+/**
+ * Wraps `call` so that `init.idempotent` is true. Uses a proxy instead of a copy, so that `init` keeps its getters and
+ * prototype.
+ */
 function markIdempotent(call: unknown): FetchLike {
   return (input, init) => {
     const target = (init ?? {}) as object;
@@ -287,7 +290,9 @@ describe('retries after a redirect', () => {
     if (response.ok) return response;
     throw Object.assign(new Error(`HTTP ${response.status}`), { headers: response.headers });
   };
-  /** Follows redirects with a GET, and attaches the last request's method to its errors, like the `got` library. */
+  /**
+   * Imitates the `got` library: follows redirects with a GET, and records the method of the last request on each error.
+   */
   const viaNodeHttp = (url: string, method: string): Promise<unknown> =>
     new Promise((resolve, reject) => {
       const fail = (error: Error): void => reject(Object.assign(error, { options: { method } }));
@@ -324,7 +329,7 @@ describe('retries after a redirect', () => {
     }
   });
 
-  test('a POST whose own connection was refused is still retried', async () => {
+  test('a POST is still retried if its connection is refused before any redirect', async () => {
     let attempts = 0;
     await quickRetry().tryRun(() => (attempts++, fetch(closedOrigin, POST)));
     expect(attempts).toBe(4);

@@ -1,6 +1,6 @@
 /**
- * Each service in test/services has one bug. A search must find the bug, and the failure report must cite the faulty
- * source line.
+ * Tests failure reports, which the code calls stories. Each service in test/services has one bug. The simulator must
+ * find the bug, and its report must cite the faulty source line.
  */
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

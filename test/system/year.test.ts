@@ -1,6 +1,6 @@
 /**
- * Follows the docs through a year of operations while clients write continuously. Needs Linux, root, iproute2,
- * etcd-client and the git history.
+ * Performs a year's worth of maintenance procedures from the docs while clients write continuously. Needs Linux, root,
+ * iproute2, etcd-client and the git history.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';

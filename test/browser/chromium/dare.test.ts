@@ -1,4 +1,7 @@
-/** Plays the Dare, the lab's opening challenge, in the page that `polder lab` serves. */
+/**
+ * Tests the Dare, the lab's opening challenge, in which the user tries to make a cluster lose a write. Uses the page
+ * served by `polder lab`.
+ */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
@@ -8,7 +11,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
   const stopLeader = (page: Page) => page.getByRole('button', { name: /^Stop ., which leads/ }).click();
   const readCounters = (page: Page) => page.locator('.score strong').allInnerTexts();
 
-  test('loses a write only with the bug, fits on a phone, and offers a new run from a shared link', async () => {
+  test('loses a write only once the bug is injected, fits a phone screen, and can be shared by link', async () => {
     const page = await lab.open('', { viewport: PHONE, colorScheme: 'dark' });
     await page.getByRole('heading', { name: 'Five computers keep one number. Make them lose it.' }).waitFor();
     await page

@@ -18,7 +18,10 @@ const ENTRY = new URL('./page.ts', import.meta.url);
 const path = chromiumPath();
 if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
-/** Converts `steps`, which cover the events after `startEvent`, to the form that `firstDivergence` compares. */
+/**
+ * Wraps `steps` in the `SeekableRun` interface that `firstDivergence` needs. `steps` covers the events after
+ * `startEvent`.
+ */
 function toSeekableRun(startEvent: number, steps: readonly (readonly Step[])[]): SeekableRun {
   const stepsAt = (event: number): readonly Step[] => steps[event - startEvent - 1] ?? [];
   const hashes = [0];

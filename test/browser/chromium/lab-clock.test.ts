@@ -5,7 +5,10 @@ import { lacksChromium, serveLab } from './lab-page.ts';
 const WIDTHS = [320, 360, 390, 600, 760, 761, 900, 1100, 1101, 1280, 1440, 1920];
 const TIMES = ['0.282 s', '282.073 ms', '9999.999 ms', '3600.000 s', '123456.789 ms'];
 
-/** A page script that shows each of `TIMES` in the clock and lists the elements that overlap or overflow the window. */
+/**
+ * A script that runs in the page. It sets the clock to each of `TIMES`, and lists the elements that overlap each other
+ * or overflow the window.
+ */
 const FIND_OVERLAPS_SCRIPT = `${JSON.stringify(TIMES)}.flatMap((time) => {
   const clock = document.querySelector('.clock');
   clock.firstChild.data = time;

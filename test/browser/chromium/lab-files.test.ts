@@ -53,7 +53,10 @@ describe.skipIf(lacksChromium)('the lab', () => {
     return page;
   }
 
-  /** Adds the secret that the URL carries when a real cluster is running. Saved files must not contain it. */
+  /**
+   * Adds a `secret` parameter, which the lab's URL has when a real cluster is running. Saved files must not contain the
+   * secret.
+   */
   const withSecret = (address: string): string => address.replace('#', '?secret=hidden#');
   const waitForCaption = (page: Page, text: RegExp) => page.locator('.words h1').filter({ hasText: text }).waitFor();
 

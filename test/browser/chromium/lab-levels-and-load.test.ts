@@ -9,7 +9,7 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
 
   const waitForCaption = (page: Page, text: string | RegExp) =>
     page.locator('.caption h1').filter({ hasText: text }).waitFor();
-  /** Returns what a read at this consistency level gets from each replica. */
+  /** Returns each replica's response to a read at this consistency level. */
   const readResults = async (page: Page, level: string): Promise<string[]> => {
     const row = page.getByRole('row').filter({ has: page.getByRole('rowheader', { name: level }) });
     return (await row.locator('td').allInnerTexts()).map((text) => text.replace(/\s+/g, ' '));
@@ -53,7 +53,7 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
     await page.close();
   });
 
-  test('load: retries keep a service down, and a budget or a breaker brings it back', async () => {
+  test('load: retries keep a service down until a retry budget or a circuit breaker is enabled', async () => {
     const page = await open('#load');
     await waitForCaption(page, 'The service never comes back.');
     await page.getByRole('switch', { name: 'Budget' }).click();

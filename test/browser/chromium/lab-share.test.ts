@@ -154,7 +154,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     await page.close();
   });
 
-  test('the partition graphic (water) covers neither the header nor the title of an exported image', async () => {
+  test('the partition overlay covers neither the page header nor the title of an exported image', async () => {
     const page = await visit(`${siteUrl}#cluster`);
     await page.getByRole('heading', { name: /Its messages keep/ }).waitFor();
     await page.keyboard.press('p');

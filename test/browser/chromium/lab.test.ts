@@ -60,7 +60,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
   test('lets the user partition the network and drop messages with the mouse', async () => {
     const page = await open();
     await waitForCaption(page, LEADER_CAPTION);
-    // Drag a line across the ring to partition the network.
+    // The replicas are drawn in a circle (`.ring`). Dragging a line across it partitions the network.
     const ring = await page.locator('.ring').boundingBox();
     if (ring === null) expect.fail('the ring of replicas is not visible');
     const [x, y] = [ring.x + ring.width / 2, ring.y + ring.height * 0.52];
@@ -119,7 +119,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.close();
   });
 
-  test('a shared link opens the run at the same moment', async () => {
+  test('a shared link opens the run at the same point in time', async () => {
     const page = await open();
     await waitForCaption(page, LEADER_CAPTION);
     await page.keyboard.press('k');

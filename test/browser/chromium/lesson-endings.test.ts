@@ -1,11 +1,11 @@
-/** Tests where each lesson links to at its end, and what a phone shows at the end of a step. */
+/** Tests the link at the end of each lesson, and the phone layout at the end of a step. */
 import { describe, expect, test } from 'vitest';
 import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 const CLUSTER_VIEW_TEXT = /Write x = \d/;
 const LOG_VIEW_TEXT = /Example: orders\.shiviz/;
 
-/** For each lesson, text that must appear in the view that its last step links to. */
+/** Each lesson's last step links to a view. This table has the text that must appear in that view. */
 const ENDINGS: Readonly<Record<string, RegExp>> = {
   quorums: CLUSTER_VIEW_TEXT,
   elections: CLUSTER_VIEW_TEXT,
@@ -20,7 +20,7 @@ const ENDINGS: Readonly<Record<string, RegExp>> = {
   causality: LOG_VIEW_TEXT,
   levels: /eventual/,
   retries: /Each call is tried up to four times/,
-  backoff: /Each client waits a random part/,
+  backoff: /Each client waits a random fraction/,
   breaker: /Sends nothing while half of the calls fail/,
   bulkheads: /Limits how many workers wait/,
   chaos: /bug/,
@@ -53,7 +53,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
     await page.getByRole('heading', { name: 'breaks down again and again' }).waitFor();
     await page.getByRole('switch', { name: 'Back-off' }).click();
     await page.getByRole('switch', { name: 'Jitter' }).click();
-    await page.getByText('40 of 40 clients answered').waitFor();
+    await page.getByText('40 of 40 clients got a response').waitFor();
     await expectAccessible(page);
     await page.getByRole('button', { name: 'Bulkhead' }).click();
     await page.getByRole('heading', { name: 'payments fail' }).waitFor();
@@ -68,6 +68,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
 
 describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
   const lab = serveLab();
+  // A script that runs in the page. It returns how many more pixels of the picture could be visible in the viewport.
   const OFFSCREEN_PX_SCRIPT = `(() => {
     const { top, bottom, height } = document.querySelector('.stage').getBoundingClientRect();
     return Math.min(height, innerHeight) - (Math.min(bottom, innerHeight) - Math.max(top, 0));

@@ -1,4 +1,7 @@
-/** Plays the PBFT lesson and the lessons with custom illustrations to the end, in the page that `polder lab` serves. */
+/**
+ * Plays lessons from start to finish: the PBFT lesson, and those that have custom illustrations. Uses the page served
+ * by `polder lab`.
+ */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { expectAccessibleInAllLayouts, lacksChromium, serveLab } from './lab-page.ts';

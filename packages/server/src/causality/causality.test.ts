@@ -104,7 +104,7 @@ test.each(['header', 'baggage'] as const)(
   },
 );
 
-test('simultaneous requests log to the service that handles them, with correct clocks', async () => {
+test('concurrent requests are logged by the service that handles them, with correct clocks', async () => {
   const [a, b] = [createService('a'), createService('b')];
   const bUrl = await serve(
     b.handle(
@@ -156,7 +156,7 @@ test('a request that gets no response rejects like the global fetch, and is stil
   expect(eventTexts(readLog('orders'), 'orders')).toEqual(['send GET stock/']);
 });
 
-test('a log that cannot be written stops permanently and reports why, while the service continues', async () => {
+test('after a write error, logging stops for good and reports why, but the service keeps running', async () => {
   const stock = createService('stock');
   expect(stock.log('starts')).not.toBeNull();
   disk.isFull = true;
@@ -165,7 +165,8 @@ test('a log that cannot be written stops permanently and reports why, while the 
   expect(await reply.text()).toBe('fine');
   expect(stock.failure).toEqual(new Error('ENOSPC'));
   expect(reply.headers.get('polder-clock')).toBeNull();
-  // Half a line may have been written, which would make later lines unreadable.
+  // Logging stays off even when the disk has space again. The failed write may have left half a line, which would make
+  // later lines unreadable.
   disk.isFull = false;
   expect(stock.log('goes on')).toBeNull();
   expect(eventTexts(readLog('stock'), 'stock')).toEqual(['local starts']);
@@ -186,7 +187,7 @@ test('headers are sent once, and nothing is written after `close`', async () => 
   const writesBeforeClose = disk.writes;
   expect(stock.log('too late')).toBeNull();
   expect(stock.failure).toMatchObject({ code: 'EventLogClosed' });
-  // The closed file's descriptor may have been reused by now.
+  // Nothing may be written after `close`, because the file descriptor may have been reused.
   expect(disk.writes).toBe(writesBeforeClose);
 });
 

@@ -1,5 +1,5 @@
 /**
- * Tests the event logs of real members. Merged, they must form one valid log in which each event follows its causes.
+ * Tests the event logs of real members. The logs must merge into one valid log in which each event follows its causes.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -60,15 +60,16 @@ function findAll(log: EventLog, text: RegExp): number[] {
   return Array.from({ length: log.size }, (_, event) => event).filter((event) => text.test(log.event(event).text));
 }
 
-test('in three members’ merged log, votes precede elections and elections precede commits', async () => {
+test('in the merged log of three members, votes precede elections and elections precede commits', async () => {
   const members = await loopbackMembers(3);
   const started = await Promise.all(members.map(({ name }) => start(members, name)));
   const [first, other] = started;
   await first?.put('k', 'v');
-  // Wait until every member has joined, so that the write is pushed, and so that one member may stop.
+  // Wait until every member has joined. Only then will the register write be pushed to the peers, and only then is it
+  // safe to stop a member.
   await Promise.all(started.map((member) => member.get('k')));
   const writeResult = await first?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
-  // Once another member has read the write, the write's send event is in the log.
+  // Read the value on another member, to ensure that the event for sending it has been logged.
   await other?.registers.read('r', { level: 'causal', token: writeResult?.token ?? new Uint8Array(0) });
 
   // Stop the leader, so that the other members hold a second election.

@@ -10,7 +10,7 @@ test('a new cluster holds its first election without waiting for the election ti
   const start = ({ name }: { name: string }) =>
     startMember({ name, members, network, timing: { electionTimeoutUs: HOUR_US } });
   const started = await Promise.all(members.map(start));
-  // A split vote would make the next election wait for the timeout, so check only the term.
+  // Check only the term, not the leader. After a split vote, the next election would wait for the full timeout.
   await expect.poll(() => started.every((member) => member.status().term >= 1)).toBe(true);
   await Promise.all(started.map((member) => member.close({ handOver: false })));
 });

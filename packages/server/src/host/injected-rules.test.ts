@@ -1,6 +1,6 @@
 /**
- * Tests of injected bugs (the zoo) pass modified protocol rules to a replica or its driver. This file checks that such
- * rules can never reach a real member.
+ * Mutation tests inject bugs by passing modified protocol rules to a replica or its driver. This file checks that
+ * modified rules can never reach a real member.
  */
 import { PROTOCOLS, RAFT_RULES } from '@polder/core';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -18,7 +18,7 @@ test.each(['rules', 'logRules', 'snapshotRules', 'checkpointRules'])('a member r
   await expect(startReplicated({ ...options, stateMachine })).rejects.toMatchObject(rejection);
 });
 
-test('a member commits by the rules of the Raft paper, and not by a modified copy', async () => {
+test('a member decides commits with the unmodified RAFT_RULES', async () => {
   const mayCommit = vi.spyOn(RAFT_RULES, 'mayCommit');
   await using member = await startMember({ name: 'm1' });
   await member.put('key', 'value');

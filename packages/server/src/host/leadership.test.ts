@@ -6,7 +6,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** Creates a fake host in which member 1 leads until a transfer has been started `attemptsNeeded` times. */
+/** Creates a fake host. Member 1 stays the leader until `startTransfer` has been called `attemptsNeeded` times. */
 function createHost(attemptsNeeded: number): LeadershipHost & { readonly transferTargets: number[] } {
   const transferTargets: number[] = [];
   const members = [1, 2, 3].map((id) => ({ id, name: `m${id}`, votes: true }));

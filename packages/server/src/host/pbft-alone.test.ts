@@ -9,7 +9,7 @@ afterEach(async () => {
   await Promise.all(members.map((member) => member.close()));
 });
 
-/** Resolves once the member knows a leader, or, if `hasLeader` is false, once it knows none. */
+/** Waits until the member has a leader. If `hasLeader` is false, waits until it has none. */
 async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> {
   while ((member.leader() !== null) !== hasLeader) await once(member.events, 'leader');
 }

@@ -81,7 +81,7 @@ it('a member that has not been added reports that it is waiting', () => {
   expect(cutOffReason).toContain('waits to be added');
 });
 
-it('a member detects that it is cut off together with its leader', () => {
+it('a member detects that it and its leader are both cut off from the majority', () => {
   start(5);
   expect(monitor.isCutOff).toBe(false);
   responders = [2];
@@ -99,7 +99,7 @@ it('a member is no longer cut off as soon as it has a leader', () => {
   expect([monitor.isCutOff, cutOffCount]).toEqual([false, 1]);
 });
 
-it('after a change of voters, members that were not probed before get an election timeout to respond', () => {
+it('after the voters change, newly probed members have one election timeout to respond', () => {
   voters = [1, 3];
   responders = [];
   advance(POLL_INTERVAL_MS + 1_000);
@@ -108,7 +108,7 @@ it('after a change of voters, members that were not probed before get an electio
   expect([cutOffCount, silentVoters]).toEqual([1, [3]]);
 });
 
-it('peer silence is ignored while this process was paused', () => {
+it('time during which this process was paused does not count as peer silence', () => {
   responders = [];
   nowMs += 60_000;
   monitor.poll();
@@ -119,7 +119,7 @@ it('a follower in a cluster of three sends no probes while it hears from its lea
   expect([...probedPeers]).toEqual([]);
 });
 
-it('a member that has just started waits for the others for one proposal timeout', () => {
+it('after startup, a member gives its peers one proposal timeout to appear', () => {
   start(3, 5_000);
   [senders, responders, leader] = [[], [], 0];
   advance(1_000);
@@ -128,7 +128,7 @@ it('a member that has just started waits for the others for one proposal timeout
   expect(monitor.isCutOff).toBe(true);
 });
 
-it('a member reports a missing leader after startup once an election should have finished', () => {
+it('after startup, a member reports a missing leader only after allowing time for an election', () => {
   start(3, 0);
   [leader, senders, responders] = [0, [], []];
   advance(3_000);
@@ -148,7 +148,7 @@ it('a member that hears from a majority allows time for a second election', () =
   expect(monitor.isLeaderOverdue).toBe(true);
 });
 
-it('the only voter does not report a missing leader while a slow start delays its own election', () => {
+it('a sole voter does not report a missing leader just because a slow startup delays its election', () => {
   const configuration = { members: [{ id: 1, votes: true }], joint: false, nextMember: 2 };
   let elapsedMs = 0;
   const soleVoterMonitor = new QuorumMonitor({

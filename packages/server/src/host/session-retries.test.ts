@@ -1,4 +1,4 @@
-/** Tests the outcome that a caller gets when retries end without a result. */
+/** Tests which outcome is reported when a caller aborts during retries. */
 import { expect, test } from 'vitest';
 import { abortError, OperationError } from '../base/errors.ts';
 import { retryUntilSettled } from './session.ts';
@@ -22,7 +22,7 @@ test.each([
   });
 });
 
-test('aborting an unsent retry reports an unknown outcome, since an earlier attempt may have applied', async () => {
+test('aborting an unsent retry gives an unknown outcome: an earlier attempt may have been applied', async () => {
   const signal = AbortSignal.abort();
   const retry = retryUntilSettled(() => Promise.reject(abortError(signal, false)), { signal }, true);
   await expect(retry).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });

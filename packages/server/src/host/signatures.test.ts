@@ -44,7 +44,7 @@ it('an invalid signature is verified each time, and old valid ones are evicted',
   expect(verifyCount).toBe(5);
 });
 
-it('a member skips verifying its own signatures, but does not accept them from other members', () => {
+it('a member trusts its own signatures without verifying, unless they are attributed to a peer', () => {
   const { sign, verify } = withSignatureCache(1, signer);
   isValid = false;
   const signature = sign(VOTE);

@@ -18,7 +18,7 @@ const CONFIGURATION = {
   nextMember: 4,
 };
 
-/** Creates the metrics of a member whose clock only the test advances. */
+/** Creates a member's request metrics, with a manually advanced clock. */
 function createMember(slowRequestMs = 500) {
   const clock = { us: 1_000_000 };
   const nowUs = (): number => clock.us;

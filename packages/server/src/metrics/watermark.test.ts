@@ -24,7 +24,7 @@ describe('a watermark', () => {
     );
   });
 
-  it('merges the advances of one tick, and keeps the time of the first', () => {
+  it('merges advances that are close in time, and keeps the earliest timestamp', () => {
     const watermark = new Watermark();
     watermark.reach(1, 100);
     watermark.reach(2, 110);

@@ -5,8 +5,8 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /**
- * Creates the `MembershipSynchronizer` of a leader. `members` are the cluster's voters, `voters` are the registers'
- * voters, and the third field lists those of `voters` that have been heard from in the current epoch.
+ * Creates the `MembershipSynchronizer` of a leader. `members` are the cluster's voters, and `voters` are the registers'
+ * voters. `voting` is the subset of `voters` that the leader has heard from in the current epoch.
  */
 function createLeader({ members, voters, voting }: Record<'members' | 'voters' | 'voting', number[]>) {
   const configuration = { joint: false, members: members.map((id) => ({ id, votes: true, directory: id - 1 })) };

@@ -1,6 +1,7 @@
 /**
- * Tests the registers' gRPC service with a client that is generated only from the documented proto file. The `terms`
- * field of a request holds its options, and the `served` field of a response says how it was served.
+ * Tests the registers' gRPC service with a client generated solely from the documented proto file. In a request,
+ * `terms` holds the options. In a response, `served` holds the consistency level used, the members reached and the
+ * session token.
  */
 
 import { fileURLToPath } from 'node:url';
@@ -117,7 +118,7 @@ test('keeps siblings in a `siblings` bucket, and replaces the values that the co
   expect(await expectFailure(call(0, 'Read', { key }))).toMatchObject({ status: 9, failure: { code: 'SiblingsOnly' } });
 });
 
-test('a read says if its key exists in the key-value store instead; Status reports the state', async () => {
+test('Read reports when a key is in the key-value store instead, and Status returns the state', async () => {
   await members[0].put('elsewhere', 'v');
   expect(await call(0, 'Read', { key: 'elsewhere' })).toMatchObject({ is_in_store: true });
   expect((await call(0, 'Status', {})).state).toBe('ready');

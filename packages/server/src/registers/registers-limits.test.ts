@@ -1,4 +1,4 @@
-/** Tests members whose registers fail or grow too large, and their metrics. */
+/** Tests the registers' metrics, and what happens when a member's registers fail or exceed the quota. */
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, sep } from 'node:path';
@@ -94,7 +94,7 @@ describe('a failure of the registers does not affect the replicated store', () =
   });
 });
 
-it('a member that stops returns the tags of writes in flight', async () => {
+it('when a member stops, writes in flight fail with an error that carries their tag', async () => {
   let release = (): void => {};
   let gate = Promise.resolve();
   const member = await startRegistersMember(

@@ -25,7 +25,7 @@ async function readValue(registers: RegistersClient, key: string): Promise<strin
 }
 
 describe('registers', () => {
-  it('serves every level, and names the members that took part', async () => {
+  it('all consistency levels are served, and each result lists the members that took part', async () => {
     const [one, two] = await startRegistersCluster('tcp');
     await one.registers.write('name', 'taken', { level: 'strong' });
     const read = await two.registers.read('name', { level: 'strong' });
@@ -55,7 +55,7 @@ describe('registers', () => {
     expect(await one.get('at/weak')).toBeNull();
   });
 
-  it('without a majority only weaker requests succeed, and members converge when the links are restored', async () => {
+  it('without a majority only levels below `strong` succeed, and members converge after healing', async () => {
     const [one, two, three] = await startRegistersCluster('tcp');
     await one.registers.write('x', 'old', { level: 'strong' });
     await setLinks(one, 'block');

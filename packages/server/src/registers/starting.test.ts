@@ -23,7 +23,7 @@ afterEach(async () => {
 
 describe('a member of a new cluster', () => {
   it.each(['raft', 'paxos', 'pbft'] as const)(
-    'holds strong requests until the others start (%s)',
+    'queues strongly consistent requests until its peers start (%s)',
     async (consensus) => {
       const { registers } = await start('a', { consensus });
       const responses = Promise.all([
@@ -42,7 +42,7 @@ describe('a member of a new cluster', () => {
     },
   );
 
-  it('held requests can fall back to a weaker level, be cancelled, or fail on close', async () => {
+  it('lets queued requests fall back to a weaker level, be cancelled, or fail on close', async () => {
     const member = await start('a');
     const { registers } = member;
     const controller = new AbortController();
@@ -58,7 +58,7 @@ describe('a member of a new cluster', () => {
   });
 });
 
-it('a member that is being added holds requests until it has the registers', async () => {
+it('a joining member queues requests until it has fetched the registers', async () => {
   const [a] = await Promise.all([start('a'), start('b'), start('c')]);
   await a.registers.write('k', 'v', STRONG);
   const { registers } = await start('d', { members: [{ name: 'd', id: 4 }], join: true });

@@ -36,7 +36,7 @@ async function startWithData() {
   return { cluster, all, isQuarantined };
 }
 
-describe('a member whose data was damaged while it was stopped fetches the database again', () => {
+describe('a member fetches the database again if its data was damaged while it was stopped', () => {
   it.each<[string, (path: string) => void]>([
     ['after a flipped bit', flipBit],
     ['after a write by another program', editWithSqlite],
@@ -60,7 +60,7 @@ describe('a member whose data was damaged while it was stopped fetches the datab
 it.each([
   ['leader', 0],
   ['follower', 1],
-] as const)('a running %s detects a flipped bit in a page that is never written, and is repaired', async (_, index) => {
+] as const)('a running %s detects and repairs a flipped bit, even in a page that no write touches', async (_, index) => {
   const { all, isQuarantined } = await startWithData();
   flipBit(`${all[index].file}-wal`);
   await expect.poll(() => isQuarantined(all[index])).toBe(true);

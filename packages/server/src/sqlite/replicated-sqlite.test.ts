@@ -79,7 +79,7 @@ describe('a cluster', () => {
 });
 
 describe('during a deployment', () => {
-  it("each member's calls run its own version of a function, whichever member is the leader", async () => {
+  it('each call runs the calling member’s version of the function, whichever member is the leader', async () => {
     const [leader, upgraded, other] = await new SqliteCluster().startAll();
     await leader.migrate('create table paid (cents)');
     const payInCents = (sql: Sql, cents: number) => void sql.prepare('insert into paid values (?)').run(cents);

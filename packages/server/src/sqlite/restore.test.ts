@@ -9,7 +9,8 @@ import { restoreSqlite } from './index.ts';
 const CREATE_NOTES = `create table notes (text text); ${numbersCte(2_000)} insert into notes select printf('%100d', i) from n`;
 
 /**
- * Runs the statements, and returns a copy of the database files as they would be if the program were killed afterwards.
+ * Runs the SQL, then copies the database files without closing the database, as if the program had been killed. Returns
+ * the path of the copy.
  */
 function simulateCrashAfter(text: string): string {
   const [directory, copy] = [temporaryDirectory(), temporaryDirectory()];
@@ -78,7 +79,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   expect([existsSync(existingDirectory), readdirSync(existingDirectory)]).toEqual([true, []]);
 });
 
-it("a backup does not overwrite a concurrent backup, and fails next to another database's WAL", async () => {
+it('a backup fails if a concurrent backup has taken its path, or if a stray WAL file is there', async () => {
   const [db, file] = [await startSingleMember(), join(temporaryDirectory(), 'backup.sqlite')];
   await db.migrate(CREATE_NOTES);
   const outcomes = await Promise.allSettled([db.backup(file), db.backup(file)]);

@@ -16,7 +16,9 @@ import type { MemberAddresses } from '../base/member-addresses.ts';
 const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
 const FAST_TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
 const NO_CRASH_POINT = 'nowhere';
-/** Crash points of a single member, each with the number of hits to skip before crashing. */
+/**
+ * Crash points for a single-member cluster. Each number says how often the point is passed before the process crashes.
+ */
 const SINGLE_MEMBER_CRASH_POINTS: readonly [string, number][] = [
   ['checkpoint', 1],
   ['checkpoint done', 2],
@@ -27,9 +29,9 @@ const SINGLE_MEMBER_CRASH_POINTS: readonly [string, number][] = [
   ['remove segment done', 1],
 ];
 /**
- * Crash points while a member installs a peer's snapshot. It creates a store (`create`), writes the snapshot into it
- * (`fill`), syncs the log record that names the new store (`name`), and removes the old stores. `remove stores soon` is
- * 1 ms after the removal starts.
+ * Crash points during the installation of a peer's snapshot. The member first creates a store (`create`) and writes the
+ * snapshot into it (`fill`). It then syncs the log record that refers to the new store (`name`), and removes the old
+ * stores. The point `remove stores soon` is 1 ms after the removal starts.
  */
 const INSTALL_CRASH_POINTS: readonly [string, number][] = [
   ['fill done', 0],
@@ -42,13 +44,15 @@ const INSTALL_CRASH_POINTS: readonly [string, number][] = [
   ['remove stores soon', 1],
 ];
 
-/** Children spend most of their time compiling the server's TypeScript, unless they find it in Node's compile cache. */
+/**
+ * Enables Node's compile cache. Without it, child processes spend most of their time compiling the server's TypeScript.
+ */
 const env = { ...process.env, NODE_COMPILE_CACHE: temporaryDirectory() };
 
 let directory = '';
 let processes: ChildProcess[] = [];
 
-// Warm the cache here, because Node writes it only on a normal exit, and the other children are killed.
+// Warm the compile cache here. Node writes it only on a normal exit, and the tests kill all their child processes.
 beforeAll(async () => {
   await promisify(execFile)(process.execPath, [fileURLToPath(new URL('../embed/member/member.ts', import.meta.url))], {
     env,
@@ -110,7 +114,10 @@ function expectedValue(key: string): Uint8Array {
   return utf8(/[05]$/.test(key) ? key.padEnd(3_000, '.') : key);
 }
 
-/** A client of any running member. It retries each call until it gets a response or no member is left. */
+/**
+ * A client that fails over between members. It retries each call until it gets a response, `shouldRetry` returns false,
+ * or a minute has passed.
+ */
 class Client {
   readonly #ports: readonly number[];
   #connection: GrpcClient | null = null;
@@ -213,8 +220,8 @@ describe('R29: crash recovery', () => {
       expect(await waitForExit(laggingProcess), `killed at ${point}`).toBe('SIGKILL');
       laggingProcess = await start(members, 'm3');
       await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(acknowledged));
-      // The leader keeps older log entries until it takes a snapshot while the member is caught up, so write enough to
-      // trigger one.
+      // Write enough to trigger a snapshot on the leader while m3 is caught up. Until then, the leader keeps its older
+      // log entries.
       acknowledged.push(...(await putUntil(client, `${point}, after`, (putCount) => putCount === 45)));
       await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(acknowledged));
     }

@@ -1,6 +1,6 @@
 /**
- * Checks every operation that writes files outside the log: the files must be durable on return, and private to the
- * owner.
+ * Checks every operation that writes files other than the log. When the operation returns, its files must be durable
+ * and accessible only to their owner.
  */
 import { renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

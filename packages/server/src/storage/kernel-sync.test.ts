@@ -1,4 +1,7 @@
-/** Tests durability against the real Linux kernel, below the interfaces at which other tests inject faults. */
+/**
+ * Tests durability against the real Linux kernel. Other tests inject faults at higher layers, so they do not cover this
+ * one.
+ */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +23,9 @@ test.runIf(isLinux)('an fdatasync error reaches the caller (R24)', async () => {
   await file.close();
 });
 
-/** Returns the size of a file's mapped pages that await writeback. On tmpfs, all pages are dirty. */
+/**
+ * Returns how many KiB of the file's memory-mapped pages are dirty (awaiting writeback). On tmpfs, all pages are dirty.
+ */
 function countDirtyKibibytes(path: string): number {
   const mappings = readFileSync('/proc/self/smaps', 'utf8').split(/^(?=[0-9a-f]+-[0-9a-f]+ )/m);
   const sizes = mappings

@@ -105,7 +105,7 @@ describe('a store in LMDB', () => {
   const MANY_CHANGES = 50_000;
   const LONG_KEY = new Uint8Array(60_000).fill(0x61);
 
-  it('contains the data, record and sizes of its last transaction when it is opened again (R29 T4)', async () => {
+  it('keeps the data, commit record and sizes of its last transaction after reopening (R29 T4)', async () => {
     const subject = await TestEngine.open();
     subject.store.put(utf8('one'), utf8('1'));
     subject.store.put(LONG_KEY, utf8('long'));
@@ -195,7 +195,7 @@ describe('a store in LMDB', () => {
     expect(await countEntries(subject)).toBe(0);
   });
 
-  it('rejects other files, stores of another owner, and unknown tables (T7)', async () => {
+  it('rejects non-LMDB files, stores of another owner, and databases with unknown tables (T7)', async () => {
     await writeFile(join(directory, 'text'), 'x'.repeat(10_000));
     await expect(TestEngine.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'ForeignStore' });
     const ownStore = await TestEngine.open();

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { translateCommitError } from './lmdb-errors.ts';
 
-it('an incomplete write on a full disk counts as "disk full", even if space was freed since (T8)', async () => {
+it('a short write on a full disk is reported as ENOSPC, even if space has since been freed (T8)', async () => {
   const incompleteWriteError = Object.assign(new Error('Input/output error'), { code: 5 });
   const path = join(tmpdir(), 'store-0-0');
   expect(await translateCommitError(path, incompleteWriteError, true)).toMatchObject({ code: 'ENOSPC' });

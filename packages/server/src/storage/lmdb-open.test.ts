@@ -17,7 +17,7 @@ test.each([
   expect(await translateOpenError(PATH, cause)).toMatchObject({ code, cause, message: expect.stringContaining(PATH) });
 });
 
-test('a store of a later format is not mistaken for a foreign one', () => {
+test('a store in a newer format is reported as UnknownFormat, not as ForeignStore', () => {
   const writer = new ByteWriter();
   writer.string('polder store');
   writer.varint(2);

@@ -9,8 +9,8 @@ const EMPTY = new Uint8Array(0);
 const SHORT_KEYS = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => Uint8Array.from(bytes));
 
 /**
- * Returns a long-key prefix (a link, see long-keys.ts) whose hash ends with this byte, so that incrementing or
- * decrementing the hash needs a carry.
+ * Finds a long-key prefix (called a link in long-keys.ts) whose hash ends with `byte`. If `byte` is 0 or 0xff,
+ * decrementing or incrementing the hash carries into the next byte.
  */
 function linkToLevelEndingWith(byte: number): Uint8Array {
   const link = new Uint8Array(LINK_BYTES).fill(1);

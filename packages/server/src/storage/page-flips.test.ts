@@ -1,4 +1,4 @@
-/** Flips bits in the pages of an open store, where the startup check can no longer find them. */
+/** Corrupts pages after the store has opened, so that the startup check cannot catch the damage. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { defined, encodeVersionUpgrade, utf8 } from '@polder/core';
@@ -37,7 +37,8 @@ function parsePages(file: Buffer): Page[] {
 }
 
 /**
- * Fills a store, and then updates one key in a second transaction, so that the file has two copies of that key's leaf.
+ * Fills a store, then updates one key in a second transaction. The file then has an old and a new copy of that key's
+ * leaf page.
  */
 async function openFilledStore() {
   const path = join(temporaryDirectory(), 'store-0-0');

@@ -196,7 +196,7 @@ describe('an exhausted quota', () => {
 });
 
 describe('free disk space', () => {
-  it('space counts as low below the reserve, and as sufficient again only at twice the reserve (T8)', async () => {
+  it('space is low once it falls below the reserve, until it reaches twice the reserve (T8)', async () => {
     let freeBytes = RESERVE_BYTES;
     const reports: boolean[] = [];
     const monitor = new SpaceMonitor({
@@ -222,7 +222,7 @@ describe('free disk space', () => {
     monitor.stop();
   });
 
-  it('writes are rejected once admitted requests may have filled the disk, even if a check hangs (T8)', async () => {
+  it('if a disk check hangs, writes stop once those admitted so far could have filled the disk (T8)', async () => {
     let space = Promise.resolve({ freeBytes: 3 * RESERVE_BYTES, totalBytes: 2 ** 40 });
     const monitor = new SpaceMonitor({
       directory,
@@ -237,14 +237,14 @@ describe('free disk space', () => {
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 8) };
     let admitted = 0;
     while (admitted < 100 && monitor.tryAdmit(put)) admitted++;
-    // Twice the reserve was available, and half the reserve must stay free. Each request counts twice: for the log and
-    // for the store.
+    // After subtracting the unwritten bytes, 2 * RESERVE_BYTES were available, and RESERVE_BYTES / 2 must stay free.
+    // Each request counts twice: once for the log and once for the store.
     expect(admitted).toBe(5);
     expect(monitor.tryAdmit({ type: 'deleteRange', key: utf8('k') })).toBe(true);
     monitor.stop();
   });
 
-  it('free space is rechecked after many admitted bytes, with at most one check in flight (T8)', async () => {
+  it('free space is rechecked after a burst of writes, with at most one check in flight (T8)', async () => {
     let checks = 0;
     let resolveSpace: (space: DiskSpace) => void = () => {};
     const monitor = new SpaceMonitor({

@@ -79,7 +79,7 @@ describe('a file that is too large to verify at every start', () => {
   const TREAT_AS_LARGE = { maxFullCheckBytes: 0 };
   const markerPath = (path: string): string => join(dirname(path), 'page-check');
 
-  test('a large file is verified in the background after a kill, and before opening if it was damaged (T11)', async () => {
+  test('is verified in the background after a crash, or at startup if damage was found earlier (T11)', async () => {
     const path = await createStoreFile(TREAT_AS_LARGE);
     flipBitInEachMatch(path, 'key/015/', 4, 0x40);
     await (await TestStore.open(path, TREAT_AS_LARGE)).close();
@@ -90,8 +90,8 @@ describe('a file that is too large to verify at every start', () => {
     await expect(TestStore.open(path, TREAT_AS_LARGE)).rejects.toMatchObject(CORRUPT_STORE);
   });
 
-  // An LMDB node's flags are four bytes before its key. 0x04 is F_DUPDATA (duplicate values), and 0x02 is F_SUBDATA (a
-  // nested table).
+  // An LMDB node's flags are stored four bytes before its key. The flag 0x04 is F_DUPDATA (duplicate values), and 0x02
+  // is F_SUBDATA (a nested table).
   test.each([
     ['duplicates', -4, 0x04],
     ['a table', -4, 0x02],

@@ -1,4 +1,4 @@
-/** Tests members on real files whose disk hangs or whose store is damaged. */
+/** Tests how members handle a hung disk or a damaged store. The members use real files. */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { PolderError, utf8 } from '@polder/core';
@@ -54,8 +54,8 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       { directory, transport: 'tcp' },
     );
     for (let i = 0; i < 30; i++) await cluster.leader.put(`key/${i}`, `${i}`);
-    // Wait for all followers. A snapshot in flight to a slow follower would be mistaken for the snapshot that a test
-    // expects.
+    // Wait until all followers have caught up. Otherwise a test could mistake a slow follower's catch-up snapshot for
+    // the repair snapshot.
     for (const member of cluster.members) await readValue(member, 'key/29');
     for (const member of cluster.members) {
       await waitFor('the end of transfers', async () =>
@@ -129,7 +129,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     });
   });
 
-  it('a store whose file is missing at startup is replaced, and nothing is served until then', async () => {
+  it('if the store file is missing at startup, the member serves no data until it is repaired', async () => {
     const { leader, followers, startedMembers, directory } = await start();
     const [victim, other] = followers;
     const store = join(directory, victim.name, 'store-0-0');
@@ -199,7 +199,7 @@ it.each(['raft', 'paxos'] as const)(
   },
 );
 
-it('a leader transfers leadership even if only its store hangs', async () => {
+it('a leader transfers leadership if its store hangs, even though its log still works', async () => {
   const hang = { name: '', delayedResults: [] as (() => void)[] };
   const { leader, followers } = await startClusterOf(
     (placement) =>

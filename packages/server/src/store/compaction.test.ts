@@ -17,8 +17,8 @@ function compactRequest(steps: number): KvRequest & { readonly type: 'compact' }
 }
 
 /**
- * Returns the commands that a member proposes before the request itself. `localRevision` is the member's current
- * revision, and `newestRevision` is its revision after a read barrier.
+ * Proposes `request`, and returns the intermediate compactions that the member proposed before it. `localRevision` is
+ * the member's current revision, and `newestRevision` is its revision after a read barrier.
  */
 async function stepsProposedBefore(
   request: KvRequest,
@@ -73,7 +73,7 @@ describe('a compaction', () => {
     ]);
   });
 
-  it('each step needs the caller’s permission, and the compaction stops without it', async () => {
+  it('each step is checked against the caller’s permissions, and no step follows a denied one', async () => {
     const asClient = (request: KvRequest): KvRequest => ({ type: 'client', caller: ANN, request }) as KvRequest;
     expect(await stepsProposedBefore(compactRequest(3), { isClient: true })).toEqual([
       asClient(compactRequest(1)),

@@ -1,4 +1,4 @@
-/** Tests the embedded store, with members in one process that are connected in memory. */
+/** Tests the embedded store. The members run in one process and use an in-memory network. */
 
 import { execFile } from 'node:child_process';
 import { on, once } from 'node:events';
@@ -157,7 +157,7 @@ describe('members in one process', () => {
     expect(await leader.stopped).toBeNull();
   });
 
-  it('a write cancelled in flight has an unknown outcome; one aborted earlier is not applied (R23)', async () => {
+  it('a write aborted in flight has an unknown outcome; a pre-aborted write is not applied (R23)', async () => {
     const { network, leader, followers } = await startCluster();
     for (const { name } of followers) network.cut(name);
     const controller = new AbortController();
@@ -281,7 +281,7 @@ describe('a session', () => {
     });
   });
 
-  it('never mistakes another operation for the one whose response was lost (R21)', async () => {
+  it('does not mistake a different operation with the same token for a retry (R21)', async () => {
     const { leader, followers } = await startCluster();
     const session = await leader.session();
     const { token } = session;

@@ -16,26 +16,26 @@ beforeAll(async () => {
 });
 afterAll(() => member.close());
 
-test('a long range returns all keys, in buffers that the caller owns', async () => {
+test('a large range read returns all keys, in buffers that the caller may modify', async () => {
   const { kvs, count, more } = await member.range(ALL_KEYS);
   expect([kvs.map(({ key }) => text(key)), count, more]).toEqual([KEYS, KEYS.length, false]);
   for (const { value } of kvs) value.fill(0);
   expect((await member.get('k4999'))?.value).toEqual(utf8('old'));
 });
 
-test('a long range with a limit counts the keys that it omits', async () => {
+test('a large range read with a limit still reports the total count', async () => {
   const { kvs, count, more } = await member.range(ALL_KEYS, { limit: 4_500 });
   expect([kvs.length, count, more]).toEqual([4_500, KEYS.length, true]);
 });
 
-test('a long range that is aborted between steps has no effect', async () => {
+test('a large range read can be aborted between steps', async () => {
   const controller = new AbortController();
   const pendingRead = member.range(ALL_KEYS, { local: true, signal: controller.signal });
   controller.abort();
   await expect(pendingRead).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
 });
 
-test('a read-only transaction compares every key of a long range, including the last', async () => {
+test('a read-only transaction compares every key in a large range, including the last', async () => {
   const span = { key: utf8('k'), rangeEnd: utf8('l') };
   const compare = [{ ...span, target: 'value', result: 'equal', value: utf8('old') }] as const;
   const read = () => member.read({ type: 'txn', compare, success: [], failure: [] }, {});

@@ -41,7 +41,7 @@ it('a data directory written with Paxos cannot be opened with Raft (R26)', async
 });
 
 it.each([{ leaseReads: false }, { leaseReads: true }])(
-  'reads add nothing to the log ($leaseReads, PI11, PI17)',
+  'reads add nothing to the log (leaseReads: $leaseReads, PI11, PI17)',
   (options) =>
     withElections(
       0,

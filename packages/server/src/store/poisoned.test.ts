@@ -39,8 +39,8 @@ function failOnApplyingKey(key: string): void {
 }
 
 /**
- * Expects only two members to stop: the third may never learn that the entry is committed, and then keeps running
- * without a quorum.
+ * Waits for two of the three members to stop. The third may never learn that the entry is committed, in which case it
+ * keeps running without a quorum.
  */
 async function expectMajorityStopped(stopErrors: unknown[] = []): Promise<void> {
   await new Promise<void>((resolve) => {

@@ -1,4 +1,6 @@
-/** Tests one side of a peer connection, on a stream whose chunks and timing the test controls. */
+/**
+ * Tests one side of a peer connection. A fake socket lets the test control the chunking and timing of incoming data.
+ */
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { wrapFrame } from '@polder/core';
@@ -62,7 +64,7 @@ test.each([
   expect([socket.destroyed, counters.garbage, frames]).toEqual([true, 1, []]);
 });
 
-test('the dialling side closes a connection that another cluster has accepted', () => {
+test('the dialling side closes the connection if the peer belongs to another cluster', () => {
   const { connection, socket, counters, receive } = createConnection('dialled');
   receive(encodeHello({ ...IDENTITY, cluster: 'other', member: 2, to: 1 }));
   expect([connection.isOpen, socket.destroyed, counters.WrongCluster]).toEqual([false, true, 1]);

@@ -15,7 +15,9 @@ interface ReceivedFrame {
   channel: number;
 }
 
-/** Wraps a transport, records what it receives, and polls for conditions, so that no test sleeps. */
+/**
+ * Wraps a transport and records what it receives. Tests use `waitUntil` to poll for a condition instead of sleeping.
+ */
 class TestPeer {
   readonly transport: PeerTransport;
   readonly received: ReceivedFrame[] = [];
@@ -89,7 +91,10 @@ async function connectPair(
   return { one, two };
 }
 
-/** Sends raw bytes as an unknown client, and returns everything that is received until the member disconnects. */
+/**
+ * Connects as an unknown client and sends raw bytes. Once the member closes the connection, resolves with all bytes
+ * received.
+ */
 function sendRaw(port: number, bytes: Uint8Array): Promise<Buffer> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port });
@@ -140,7 +145,7 @@ test('a member of another cluster is rejected on both sides, with both cluster n
   expect(two.received).toEqual([]);
 });
 
-test('a member that answers at the wrong address is rejected', async () => {
+test('a connection is rejected if a different member answers at the peer’s address', async () => {
   const one = new TestPeer(1, [2]);
   const three = new TestPeer(3, [1]);
   await one.transport.listen();
@@ -167,7 +172,7 @@ test('a process with another data directory cannot displace the connected member
   expect(one.transport.reachable()).toEqual([2]);
 });
 
-test('a wiped member may connect once its old process is gone, so the replica can reject it (R26)', async () => {
+test('a wiped member can connect once its old process is gone; the replica must reject it (R26)', async () => {
   const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await two.transport.close();
   await one.waitUntil(() => one.transport.reachable().length === 0);
@@ -197,7 +202,7 @@ test('invalid data closes the connection and is counted', async () => {
   await one.transport.listen();
   expect(await sendRaw(one.transport.port, utf8('GET / HTTP/1.1\r\nHost: x\r\n\r\n'))).toHaveLength(0);
   expect(one.transport.counters.garbage).toBe(1);
-  // The right magic, followed by a frame that is not a hello.
+  // Send valid magic bytes, followed by a frame other than a hello.
   const frameBeforeHello = Buffer.concat([encodeTestHello(1).subarray(0, 8), wrapFrame(0, utf8('early'))]);
   await sendRaw(one.transport.port, frameBeforeHello);
   expect(one.transport.counters.garbage).toBe(2);
@@ -391,7 +396,7 @@ test('an unknown member of the same cluster is accepted, and is reachable at its
   expect(laggingPeer.transport.reachable(), 'an unconfigured member does not count as reachable').toEqual([]);
 });
 
-test('a connected guest keeps its connections when it is added to the configuration', async () => {
+test('an unconfigured peer keeps its connections when it is added to the configuration', async () => {
   const one = new TestPeer(1, []);
   const two = new TestPeer(2, []);
   await one.transport.listen();

@@ -110,8 +110,8 @@ test('a process without a certificate from the CA is ignored, whatever it sends'
 test('a member cannot impersonate a peer, because its certificate is for a different host', async () => {
   const one = await startTransport(1, await authority.issue('m1'));
   const three = await startTransport(3, await authority.issue('m3'));
-  // The impostor claims to be member 2, but its certificate is not valid for localhost, where member 1 expects member
-  // 2.
+  // The impostor claims to be member 2. Member 1 expects member 2 at localhost, but the impostor's certificate is not
+  // valid for that host.
   const impostor = await startTransport(2, await authority.issue('impostor'));
   one.setPeers([{ id: 2, host: 'localhost', port: 1 }, peerAddress(3, three)]);
   impostor.setPeers([peerAddress(1, one)]);

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import type { HostService } from './program.ts';
 import { runProgram } from './run-program.test-support.ts';
 
-it('lets a program call an external API, and sends clients only to the members of the program', async () => {
+it('lets a program call an external API host, and never routes clients to that host', async () => {
   const contactedMembers = new Set<number>();
   const { report } = await runProgram(
     `import { createServer } from 'node:http';

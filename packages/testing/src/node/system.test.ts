@@ -259,7 +259,7 @@ it('stops the member when the program exits', async () => {
 it.each([
   ['exits', 'process.exit(2)', 'No stop'],
   ['throws', 'null.a', 'No crash'],
-])('ends only the member if its listener for uncaught errors %s', async (_title, listenerCode, rule) => {
+])('terminates only the simulated member if its uncaughtException listener %s', async (_title, listenerCode, rule) => {
   const { report } = await runProgram(`
     process.on('uncaughtException', () => ${listenerCode});
     process.nextTick(() => { throw new Error('first'); });`);

@@ -64,7 +64,7 @@ describe('asynchronous members', () => {
     expect(violations.find(({ ofScenario }) => ofScenario)).toMatchObject({ rule: 'Determinism', seed: 1 });
   });
 
-  test('without exposed state, the failure report contains every earlier event of the member', async () => {
+  test('if a member exposes no state, the failure report includes all of its earlier events', async () => {
     const counter: NodeProgram = (node) => {
       let notes = 0;
       node.on('note', () => ({ value: ++notes }));

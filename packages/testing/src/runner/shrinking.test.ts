@@ -20,7 +20,10 @@ const TOGGLE_SERVER_SOURCE = `
     response.end(String(!before));
   }).listen(80);`;
 
-/** Ignores unknown outcomes, so a client timeout fails this check even though the service is correct. */
+/**
+ * This check ignores operations with unknown outcomes, so a client timeout can fail it even if the service behaved
+ * correctly.
+ */
 const alternationCheck = check('Toggles alternate', (history) => {
   const surplus = history.filter(({ type }) => type === 'ok').reduce((sum, { value }) => sum + (value ? 1 : -1), 0);
   return { result: surplus === 0 || surplus === 1 ? 'valid' : 'invalid', sentence: 'the responses do not alternate' };

@@ -119,7 +119,7 @@ test('rejects invalid options and names them', async () => {
   await expect(simulate({ scenario: correctShop })()).rejects.toThrow('POLDER_SEED is "x"');
 });
 
-test('`run` names an earlier violation if a later seed cannot run', async () => {
+test('if a seed throws, the error from `run` also reports the violation found by an earlier seed', async () => {
   const throwingScenario = buggyShop.always({
     name: 'Throws',
     holds: ({ simulation }) => {

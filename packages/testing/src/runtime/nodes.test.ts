@@ -54,7 +54,7 @@ function createSetWorkload(addType: string, elementField: string, elementsField:
   };
 }
 
-/** Checks that a read from any node contains every element that was added at least 3 s earlier. */
+/** Checks that every read returns all elements added at least 3 s earlier, whichever node serves the read. */
 const containsOldElements = check('Known', (history) => {
   const added = history.filter(({ f, type }) => f === 'add' && type === 'ok');
   const reads = history.filter(({ f, type }) => f === 'read' && type === 'ok');
@@ -114,7 +114,7 @@ describe('the examples for Maelstrom run unchanged', () => {
 });
 
 describe('a simulated node', () => {
-  test('responds with its value, and its error codes distinguish definite from unknown failures', async () => {
+  test('returns its handler’s value, and error codes distinguish definite from indefinite failures', async () => {
     const errors = [22, 0, 13, 999].map((code) => new RpcError(code, 'no'));
     const report = await runAskWorkload((node) => {
       let requestCount = 0;

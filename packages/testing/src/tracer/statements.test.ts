@@ -1,4 +1,4 @@
-/** Tests how a service's SQL statements appear in the story (the report of a failed run). */
+/** Tests how a service's SQL statements appear in the failure report of a run. The code calls this report a story. */
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -63,7 +63,7 @@ function extractStatements(story: readonly StoryStep[]) {
   });
 }
 
-it('attributes a statement that waited in a pool to its own request and line', async () => {
+it('attributes a statement to the right request and source line, even if it waited in a pool', async () => {
   const statements = extractStatements(await getStory()).slice(1);
   expect(statements.length).toBeGreaterThan(20);
   for (const { sql, ...origin } of statements) {
@@ -79,7 +79,7 @@ it('omits schema setup and requests that failed during startup, but keeps rows w
   expect(story.filter(({ event }) => event.type === 'answered' && event.completion === 'fail')).toEqual([]);
 });
 
-it('shows only the operations that the check blames', async () => {
+it('shows only the operations that the check lists as causes of the violation', async () => {
   const story = await getStory((completions) => completions.filter((_, i) => i === 3 || i === 7));
   expect(story.filter(({ event }) => event.type === 'asked')).toHaveLength(2);
   expect(extractStatements(story).filter(({ value }) => value !== null)).toHaveLength(4);

@@ -1,4 +1,7 @@
-/** Tests the stories (failure reports) of small programs. test/system/stories.test.ts covers whole services. */
+/**
+ * Tests the failure reports of small programs. The code calls such a report a story. Reports for whole services are
+ * tested in test/system/stories.test.ts.
+ */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -44,8 +47,8 @@ async function createScenario<State>(source: string, options: Partial<ProgramOpt
 }
 
 /**
- * Returns the story of the first seed that violates an invariant, with one line per step and the program's path
- * shortened to `p`.
+ * Finds the first seed that violates an invariant, and returns its failure report. The report has one line per step,
+ * and the program's path is shortened to `p`.
  */
 async function findStory(failingScenario: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
   const [firstViolation] = (await run(failingScenario, { seeds: 50, onSeed: ({ violation }) => violation === null }))
@@ -240,7 +243,7 @@ describe('a program that exposes its state and marks coverage points', () => {
     );
   });
 
-  it('a campaign reports the coverage points that it never reached', async () => {
+  it('a multi-seed run reports the coverage points that were never reached', async () => {
     const withCoverage = (await createGossipScenario({}))
       .sometimes('start', hasOccurred('a start'))
       .sometimes('end', hasOccurred('an end'));

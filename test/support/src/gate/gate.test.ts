@@ -21,7 +21,10 @@ const passesOnAttempt = (attempt, work = '') =>
   `test('flaky', async () => { ${work}; expect(attempt).toBeGreaterThanOrEqual(${attempt}); });`;
 const SPAWN_SYNC = `(await import('node:child_process')).execFileSync(process.execPath, ['--version'])`;
 
-/** Starts the CI gate (main.ts) in a new project with these test files, which share one worker. */
+/**
+ * Creates a project with these test files, and starts the CI gate (main.ts) in it. All the files run in one Vitest
+ * worker.
+ */
 function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], config = {} } = {}) {
   const cwd = temporaryDirectory();
   mkdirSync(join(cwd, '.ci'));
@@ -46,7 +49,7 @@ function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], conf
   return { pid: gate.pid, runsOf, ended };
 }
 
-test('a failing file that uses a process, thread or socket is retried once, as the summary reports', async () => {
+test('a failing file is retried once, and reported, if it uses a process, thread or socket', async () => {
   const { ended, runsOf } = startGate({
     process: passesOnAttempt(2, `(await import('node:child_process')).spawn(process.execPath, ['--version'])`),
     socket: passesOnAttempt(2, `(await import('node:net')).createServer().listen(0, '127.0.0.1').unref()`),
@@ -92,7 +95,7 @@ test('an allowed skip does not fail the run, and the summary gives its reason', 
   });
 });
 
-test('any other skipped, unfinished or failing test fails the run', async () => {
+test('the run fails if a test fails, does not finish, or is skipped without being on the allowlist', async () => {
   const files = {
     skipped: `test.skipIf(true)('absent', () => {});`,
     'skipped-while-running': `test('absent', ({ skip }) => skip()); ${PASSING_TEST}`,

@@ -90,7 +90,7 @@ test('progress notifications for many watches are sent in batches, and skipped f
 });
 
 test('a stream reports progress once all its watches are up to date, even under constant writes', async () => {
-  // As on a busy member, each event-loop tick runs only one read per queue.
+  // Imitate a busy member: each scheduled read runs at most once per event-loop tick.
   const reads = new Set<() => void>();
   vi.spyOn(store.watches, 'scheduleRead').mockImplementation((read) => {
     if (reads.has(read)) return;

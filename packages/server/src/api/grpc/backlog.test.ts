@@ -46,7 +46,7 @@ test('blocking calls, such as lock requests, do not delay other calls', () => {
   expect(startedCalls).toHaveLength(10_001);
 });
 
-test('a call that ends before it starts is removed', () => {
+test('a call that ends while it is still queued is never started', () => {
   const first = enter('a');
   backlog.onResponse(first, MAX_BYTES);
   const second = enter('b');

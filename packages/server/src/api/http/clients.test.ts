@@ -102,7 +102,7 @@ describe('the etcd3 npm client', () => {
     await client.put('k').value('v');
     const status = await client.maintenance.status();
     expect(status).toMatchObject({ leader: String(MEMBER_ID), raftIndex: '1', raftTerm: '7' });
-    // The method memberList() of etcd3 1.1.2 sends no request object, which its protobuf library rejects.
+    // In etcd3 1.1.2, memberList() omits the request object, so its own protobuf library rejects the call.
     const pool = Reflect.get(client.cluster, 'client');
     const { members } = await pool.exec('Cluster', 'memberList', {});
     expect(members).toEqual([
@@ -159,7 +159,7 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
     await expect(etcdctl(['get', 'k', '--rev=2'])).rejects.toThrow('required revision has been compacted');
   });
 
-  test('watches from the current and from an old revision, and fails for a compacted one', async () => {
+  test('watches from the current revision and from an old one, but not from a compacted revision', async () => {
     const watchProcess = spawn('etcdctl', [`--endpoints=127.0.0.1:${listener.port}`, 'watch', '--prefix', 'job/'], {
       env: { ...process.env, ETCDCTL_API: '3' },
     });
@@ -231,7 +231,7 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
     expect(await run('curl', range)).toContain(`"value":"${value}"`);
   });
 
-  test('uses HTTP/1.1 without TLS, unless it has prior knowledge', async () => {
+  test('uses HTTP/1.1 over plaintext, unless --http2-prior-knowledge is given', async () => {
     expect(await run('curl', [...PRINT_VERSION_ARGS, '--http2', url('/readyz')])).toBe('ok\n1.1 200');
   });
 
@@ -279,7 +279,7 @@ test.skipIf(!hasGrpcJava)(
     java.once('close', () => notify());
     const send = (id: string, kind: string, method: string, message: Uint8Array): void =>
       void java.stdin.write(`${id} ${kind} ${method} ${Buffer.from(message).toString('base64')}\n`);
-    /** Resolves once the call has printed `count` lines. */
+    /** Resolves once the Java process has printed `count` lines for the call `id`. */
     const waitForLines = async (id: string, count: number): Promise<string[]> => {
       while ((received.get(id)?.length ?? 0) < count) {
         if (java.exitCode !== null) throw new Error('the Java process has exited');

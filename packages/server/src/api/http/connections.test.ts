@@ -169,7 +169,7 @@ test('a watch over HTTP/1.1 may be idle, but ends if its client stops reading ev
   }
   const streamsMetric = 'etcd_debugging_mvcc_watch_stream_total';
   expect(await fetchMetrics()).toContain(`${streamsMetric} 2\n`);
-  // Write more data than the OS buffers for a client that does not read.
+  // The client is not reading, so write enough data to fill the OS's socket buffers.
   const value = new Uint8Array(1024 * 1024);
   for (let i = 0; i < 20; i++) await store.propose({ type: 'put', key: utf8('busy'), value });
   while (!(await fetchMetrics()).includes(`${streamsMetric} 1\n`));
@@ -203,7 +203,7 @@ test('a port at its connection limit logs a warning, serves health checks, and r
   expect(await callStatus(await openSession(), '127.0.0.1')).toBe('0');
 });
 
-test('beyond the limit, idle connections do not block health checks', async () => {
+test('idle connections beyond the connection limit do not block health checks', async () => {
   for (let i = 0; i < MAX_CONNECTIONS + 100; i++) {
     const socket = connectTcp(listener.port, '127.0.0.1');
     sockets.push(socket);

@@ -72,7 +72,7 @@ describe('request validation and errors', () => {
     await expectStillServes();
   });
 
-  test('a request over 2 MiB is rejected on its length prefix, before its body is read', async () => {
+  test('a request over 2 MiB is rejected based on its length prefix, before its body is read', async () => {
     const message = encodePut(bytes('k'), new Uint8Array(3 * 1024 * 1024));
     const text = `grpc: received message larger than max (${message.length} vs. ${MAX_MESSAGE_BYTES})`;
     expect(await callForError(PUT, message)).toEqual([8, text]);
@@ -89,7 +89,7 @@ describe('request validation and errors', () => {
   });
 
   test('unknown fields are ignored', async () => {
-    // Field 1000 is a varint, and field 1001 has bytes.
+    // Field 1000 is a varint, and field 1001 is length-delimited.
     const unknownFields = [0xc0, 0x3e, 0x05, 0xca, 0x3e, 0x02, 0x68, 0x69];
     const message = new Uint8Array([...encodePut(bytes('k'), bytes('v')), ...unknownFields]);
     expect(PutResponse.decode(await client.call(PUT, message, CALL_OPTIONS)).header?.revision).toBe(2n);
@@ -120,14 +120,14 @@ describe('request validation and errors', () => {
     expect((await callForError(RANGE, request, 50))[0]).toBe(GrpcCode.deadlineExceeded);
   });
 
-  test('an unknown outcome gets "request timed out", never a claim that nothing happened (R23)', async () => {
+  test('a write with an unknown outcome gets "request timed out", never a definite failure (R23)', async () => {
     store.failureCode = 'Unknown';
     expect(await callForError(PUT, encodePut(bytes('k'), bytes('v')))).toEqual([14, 'etcdserver: request timed out']);
   });
 });
 
 describe('a compressed request', () => {
-  /** Returns the status and the encodings that the server accepts. */
+  /** Sends a Put with the compressed flag set. Returns the response's `grpc-status` and `grpc-accept-encoding`. */
   async function sendCompressed(encoding: string, message: Uint8Array): Promise<[unknown, unknown]> {
     const session = connectHttp2(`http://127.0.0.1:${listener.port}`);
     try {
@@ -223,7 +223,7 @@ test('a client that disconnects in the middle of a request body is not reported 
   const head = 'POST /polder/members HTTP/1.1\r\nhost: a\r\ncontent-type: application/json\r\n';
   const socket = connect(listener.port, '127.0.0.1');
   socket.write(`${head}content-length: 100\r\nexpect: 100-continue\r\n\r\n{"request"`);
-  // After this 100 Continue, the server is reading the body.
+  // Wait for 100 Continue, which shows that the server has started to read the body.
   await once(socket, 'data');
   socket.destroy();
   await expectStillServes();
@@ -286,7 +286,7 @@ test('reflection lists the services, and returns their files with all imports', 
 describe('a client that pipelines many HTTP/1.1 requests', () => {
   const buildRequest = (path: string): string => `GET ${path} HTTP/1.1\r\nhost: a\r\n\r\n`;
 
-  test('gets the responses in order, and others are served in between', async () => {
+  test('gets its responses in order, without starving other clients', async () => {
     const COUNT = 50;
     let handledCount = 0;
     let handledBeforeOtherClient = COUNT;
@@ -322,7 +322,7 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
     for (const socket of [pipeliningClient, otherClient]) socket.destroy();
   });
 
-  test('gets 429 after the first thousand', async () => {
+  test('gets status 429 after the first thousand requests', async () => {
     const socket = connect(listener.port, '127.0.0.1');
     let responses = '';
     socket.on('data', (chunk: Buffer) => {

@@ -31,7 +31,7 @@ function postLinkRules(body: string, type = 'application/json'): Promise<Respons
   return fetch(url('/polder/links'), { method: 'POST', headers: { 'content-type': type }, body });
 }
 
-test('a healthy member is alive, ready, and healthy in etcd’s format', async () => {
+test('a healthy member passes /livez and /readyz, and answers /health in etcd’s format', async () => {
   expect(await (await fetch(url('/health'))).json()).toMatchObject({ health: 'true' });
   expect((await fetch(url('/livez'))).status).toBe(200);
   expect((await fetch(url('/readyz'))).status).toBe(200);
@@ -75,7 +75,7 @@ test('probes list their checks, and leave out those that are excluded, as etcd d
   expect((await get('/health?exclude=NOSPACE&serializable=true'))[0]).toBe(200);
 });
 
-test('a member that rejects writes is ready but unhealthy, unless the client excludes that alarm', async () => {
+test('a member with a NOSPACE alarm is ready, but unhealthy unless the probe excludes the alarm', async () => {
   store.whyNoSpace = 'the quota is reached';
   const health = await fetch(url('/health'));
   expect(health.status).toBe(503);
@@ -87,14 +87,14 @@ test('a member that rejects writes is ready but unhealthy, unless the client exc
   expect((await fetch(url('/livez'))).status).toBe(200);
 });
 
-test('a member that is still catching up after its start is alive, but not ready', async () => {
+test('a member that is still catching up after startup is alive, but not ready', async () => {
   store.catchUp = 'underWay';
   expect((await fetch(url('/livez'))).status).toBe(200);
   const ready = await fetch(url('/readyz?exclude=linearizable_read'));
   expect([ready.status, await ready.text()]).toEqual([503, expect.stringContaining('has just started')]);
 });
 
-test('a new member explains that the first start needs more members', async () => {
+test('a member of a new cluster reports that bootstrapping needs more members', async () => {
   store.failureCode = 'NoLeader';
   expect(await (await fetch(url('/readyz'))).text()).toMatch(/no leader yet; the first start of a cluster needs/);
 });
@@ -200,7 +200,7 @@ async function fillStore(): Promise<void> {
   }
 }
 
-test('a backup sent in many chunks is complete, and releases the store', async () => {
+test('a backup sent in many chunks arrives in full, and releases its snapshot', async () => {
   await fillStore();
   const warnings: string[] = [];
   const onWarning = ({ message }: Error): void => void warnings.push(message);
@@ -221,7 +221,7 @@ async function startBackup(port: number): Promise<Socket> {
   return socket;
 }
 
-test('a backup releases the store when its client disconnects', async () => {
+test('a backup releases its snapshot when its client disconnects', async () => {
   await fillStore();
   const socket = await startBackup(listener.port);
   expect(store.openSnapshotCount).toBe(1);
@@ -229,7 +229,7 @@ test('a backup releases the store when its client disconnects', async () => {
   await expect.poll(() => store.openSnapshotCount).toBe(0);
 });
 
-test('a backup ends and releases the store if its client stops reading', async () => {
+test('a backup is aborted and releases its snapshot if its client stops reading', async () => {
   await fillStore();
   const shortTimeoutListener = await startClientListener({
     ...LOOPBACK,

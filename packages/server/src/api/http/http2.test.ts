@@ -199,7 +199,7 @@ describe('over HTTP/2', () => {
     expect((await sendOverHttp2(session, get('/livez'))).status).toBe(200);
   });
 
-  test('a backup is complete', async () => {
+  test('a backup arrives in full', async () => {
     for (let i = 0; i < 8; i++) {
       await store.propose({ type: 'put', key: utf8(`${i}`), value: new Uint8Array(1024 * 1024) });
     }

@@ -196,7 +196,7 @@ test('a client that stops sending or reading does not prevent the port from clos
   await closed;
 });
 
-test('the metrics port serves health checks without a certificate, and nothing else', async () => {
+test('the metrics port needs no client certificate, and serves only health, metrics and version', async () => {
   const port = await freePort();
   await listen({ ...serverFiles, trustedCaFile: authority.caFile }, [`http://127.0.0.1:${port}`]);
   const fetchStatus = async (path: string): Promise<number> => (await fetch(`http://127.0.0.1:${port}${path}`)).status;

@@ -1,4 +1,7 @@
-/** docs/CONFIGURATION.md is generated from the help of `polder serve`, which duplicates these defaults as text. */
+/**
+ * Checks the defaults in docs/CONFIGURATION.md against the code. That page is generated from the help text of `polder
+ * serve`, where the defaults are hard-coded.
+ */
 import { tableRows } from '@polder/test-support/markdown';
 import { readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';

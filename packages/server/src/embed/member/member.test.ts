@@ -135,7 +135,7 @@ describe('a member', () => {
     for (const other of [two, three]) expect(await get(await connect(other), 'key')).toBe('value');
     await stop(three);
     await rm(join(directory, 'm3'), { recursive: true });
-    // The member may detect the replacement before its start completes.
+    // The member may detect the empty directory during startup or afterwards, so accept the error from either.
     const stopReason = await start(members, 'm3').then(
       (wiped) => wiped.stopped,
       (error: unknown) => error,
@@ -149,7 +149,7 @@ describe('a member', () => {
     await expect(start(await loopbackMembers(1), 'm9')).rejects.toMatchObject({ code: 'UnknownMember' });
   });
 
-  it('stops and releases its directory even if its store cannot be closed, and reports the error', async () => {
+  it('stops, releases its directory and reports the error if its store cannot be closed', async () => {
     const createStorage = (options: LmdbStorageOptions): LmdbStorage => {
       const storage = new LmdbStorage(options);
       const close = storage.close.bind(storage);

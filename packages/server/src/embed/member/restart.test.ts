@@ -11,7 +11,7 @@ import { MEMBER_NAMES, pbftOptions } from '../../testing/pbft.test-support.ts';
 import { type Member, type MemberOptions, startMember } from './member.ts';
 
 const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
-/** Timing with which a member never starts an election, so the test decides when it gets a leader. */
+/** With this timing a member never starts an election, so the test controls when the member finds a leader. */
 const NO_ELECTIONS = { ...FAST_TIMING, electionTimeoutUs: 600_000_000 };
 
 let directory = '';
@@ -101,7 +101,7 @@ describe.each([
     await watcher.return(undefined);
   });
 
-  it('serves weak reads from its own state if it finds no leader', async () => {
+  it('serves local and serializable reads from its own state if it finds no leader', async () => {
     const members = await threeMembers();
     const startC = () => start({ name: 'c', members, network, ...variant });
     const [c, a] = await Promise.all([
@@ -144,7 +144,7 @@ describe.each([
   });
 });
 
-it('a PBFT member does not serve weak reads from stale state', async () => {
+it('a restarted PBFT member does not serve local reads from stale state', async () => {
   const start = async (name: string): Promise<Member> => {
     const dataDirectory = join(directory, name);
     const member = await startMember({ ...pbftOptions(name), network, dataDirectory });

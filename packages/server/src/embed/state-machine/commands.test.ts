@@ -18,7 +18,7 @@ async function startEcho(options: { check?: (command: unknown) => void } = {}) {
 }
 
 describe('a command', () => {
-  test('is rejected with the path of an array element that JSON would change', async () => {
+  test('is rejected if JSON would alter an array element, and the error gives the element’s path', async () => {
     const member = await startEcho();
     await expect(member.propose(['a', [1, Number.NaN]] as string[])).rejects.toMatchObject({
       code: 'InvalidCommand',

@@ -7,7 +7,7 @@ it('commands are rejected while the state nearly fills the heap', () => {
   let heap = heapStats(100e6);
   const budget = new HeapBudget(() => heap);
   heap = heapStats(3_600e6);
-  // Nothing is rejected before a major collection, because the used size still includes garbage.
+  // Nothing is rejected until a major GC has run, because `used_heap_size` still includes garbage.
   budget.check();
   budget.onMajorGc();
   expect(() => budget.check()).toThrow(expect.objectContaining({ code: 'NoSpace', outcome: 'notApplied' }));
@@ -28,7 +28,7 @@ it.each([
   ['a small heap', 262, ['--max-heap-size=262'], 236],
   ['an explicit old-space size', 292, ['--max-old-space-size=100'], 100],
   ['a small semi-space', 4_102, ['--max_semi_space_size=2'], 4_096],
-])('%s: only the young generation is excluded', (_, limit, flags, usable) => {
+])('with %s, the usable size is the heap limit minus the young generation', (_, limit, flags, usable) => {
   const heap = { used_heap_size: 0, heap_size_limit: limit * 2 ** 20 };
   expect(Math.round(usableBytes(heap, flags) / 2 ** 20)).toBe(usable);
 });

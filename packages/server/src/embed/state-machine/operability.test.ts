@@ -73,7 +73,7 @@ it('a member writes its log to the logTo stream', async () => {
   expect(lines.map((line) => (JSON.parse(line) as { msg: string }).msg)).toContain('stopped');
 });
 
-it('commands beyond the capacity are rejected, or wait with waitForCapacity', async () => {
+it('when the proposal queue is full, commands are rejected unless they set waitForCapacity', async () => {
   const member = await startLengthCounter();
   const propose = (options = {}) =>
     Promise.allSettled(Array.from({ length: 90 }, () => member.propose('x'.repeat(1_000_000), options)));

@@ -71,7 +71,7 @@ it('a session that another process has resumed is not ended by its previous owne
   expect(harness.increment(2, session, 4)).toMatchObject({ type: 'ended' });
 });
 
-it('the newest session results are cached, up to a total size', () => {
+it('the newest session results are cached, up to a limit on their total size', () => {
   const create = () => ({
     apply: () => 'x'.repeat(60_000),
     snapshot: () => 0,
@@ -87,7 +87,7 @@ it('the newest session results are cached, up to a total size', () => {
   expect(harness.increment(1, sessions.at(-1) as number, 1)).toMatchObject({ type: 'result' });
 });
 
-it('at the first release’s version, sessions and snapshots behave as in that release', () => {
+it('until the version is upgraded, sessions and snapshots behave as in the first release', () => {
   const harness = new Harness();
   const session = harness.openSession();
   harness.increment(1, session, 1);

@@ -77,7 +77,7 @@ describe('a replicated state machine', () => {
     expect(await followers[1].read(balanceQuery('x'))).toBe(3);
   });
 
-  it('returns copies of results, even if a result is the state itself, which changes later', async () => {
+  it('returns copies of results, even if apply returns the mutable state itself', async () => {
     class Guests implements ReplicatedStateMachine<string, string[], string[], readonly string[]> {
       #names: string[] = [];
 
@@ -106,7 +106,7 @@ describe('a replicated state machine', () => {
     expect(await guests.read((names) => names.length)).toBe(2);
   });
 
-  it('returns each result as a JSON round trip would, even if it skips encoding', async () => {
+  it('returns each result as if it had been through JSON, even when encoding is skipped', async () => {
     const results = [0, -0, 1.5, Number.NaN, 'a', '\ud800', '', true, null, undefined, [1], { a: 'b' }];
     const apply = (index: number) => results[index] as number;
     const stubMethods = { snapshot: () => null, restore: () => undefined, view: () => null };
@@ -141,7 +141,7 @@ describe('a replicated state machine', () => {
     expect(await connected.read(balanceQuery('x'))).toBe(1);
   });
 
-  it('returns the index and term of each result, which increase across a leader change', () =>
+  it('returns the index and term with each result, and both increase after a leader change', () =>
     withElections(1, startBanks, async ({ leader, followers }) => {
       const before = await leader.proposeAt({ account: 'x', amount: 1 });
       await leader.transferLeadership();
@@ -323,7 +323,7 @@ describe('a session of a replicated state machine', () => {
     expect(await leader.read(balanceQuery('x'))).toBe(1);
   });
 
-  it('rejects a different command under an already used sequence number', async () => {
+  it('rejects a different command that reuses a sequence number', async () => {
     const { leader, followers } = await startBanks();
     const session = await leader.session();
     const { token } = session;
@@ -400,7 +400,7 @@ describe('verifyDeterminism', () => {
     expect(await runAndReport(createRecorderClass(() => new Date(0).getTime()))).toBe('two 0');
   });
 
-  it('reports the use of a clock or random numbers by name', async () => {
+  it('detects calls that read the clock or generate random numbers, and names the function', async () => {
     expect(await runAndReport(createRecorderClass(() => Date.now()))).toMatch(/entry \d+, apply called Date\.now\(\)/);
     expect(await runAndReport(createRecorderClass(() => new Date()))).toMatch(/apply called new Date\(\)/);
     expect(await runAndReport(createRecorderClass(() => Math.random()))).toMatch(/apply called Math\.random\(\)/);

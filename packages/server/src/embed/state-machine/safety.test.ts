@@ -174,7 +174,7 @@ describe('values that callers pass or receive', () => {
 });
 
 describe('a session that is disposed', () => {
-  it('promptly propagates the error of its last command', async () => {
+  it('does not delay or mask the error from its last command', async () => {
     const { network, leader } = await startCounters();
     const work = async (): Promise<void> => {
       await using session = await leader.session();
@@ -207,9 +207,10 @@ describe('the previous holder of a session', () => {
     expect(await leader.read(({ total }) => total)).toBe(11);
   });
 
-  it('cannot close the session of the holder that resumed it', async () => {
+  it('cannot close the session after another holder has resumed it', async () => {
     const { leader, followers } = await startCounters(() => ({ version: 1 }));
-    // Wait until the members have agreed on version 1. Until then, sessions keep their legacy behavior.
+    // Wait until the members have agreed on version 1, at which the counter doubles each increment. Before that,
+    // sessions keep their legacy behavior.
     while (-(await leader.propose({ add: 0 })) + (await leader.propose({ add: 1 })) !== 2);
     const first = await leader.session();
     await first.propose({ add: 0 });
@@ -239,7 +240,7 @@ describe('members with different code', () => {
   async function runComparisons({ leader, members }: Cluster<Counter>): Promise<Error | null> {
     let error: Error | null = null;
     for (const member of members) void member.stopped.then((reason) => (error = reason));
-    // Each comparison adds an entry.
+    // Each comparison appends a log entry, so run until the log has grown by 60 entries.
     const targetIndex = (await leader.proposeAt({ add: 1 })).index + 60;
     for (let index = 0; index < targetIndex && error === null; ) index = (await leader.proposeAt({ add: 1 })).index;
     return error;
@@ -285,7 +286,7 @@ describe('members with different code', () => {
 });
 
 describe('a user’s event listener', () => {
-  it('that throws or rejects stops neither the member nor other listeners', async () => {
+  it('does not stop the member or other listeners if it throws or rejects', async () => {
     const counter = await start();
     const warningEvent = once(process, 'warning');
     counter.events.on('applied', () => {
@@ -316,7 +317,7 @@ it('a command may have optional fields that are undefined', () => {
       return 0;
     }
   }
-  // Never called: the test is that this compiles.
+  // This function is never called. It only has to compile.
   const startNotes = () => startReplicated({ stateMachine: () => new Notes() });
   expect(startNotes).toBeTypeOf('function');
 });

@@ -62,7 +62,7 @@ describe('the snapshot of a state machine', () => {
     expect(() => stage.write(Uint8Array.of(0))).toThrow(expect.objectContaining({ code: 'MalformedBytes' }));
   });
 
-  it('reflects the entry at which it was opened, while commands keep changing a large state', () => {
+  it('captures the state as of when it was opened, even if later commands change a large state', () => {
     const { machine, add, texts } = createListMachine();
     // Add enough data that the state is copied in several steps.
     for (let i = 0; i < 100; i++) add('a'.repeat(60_000));

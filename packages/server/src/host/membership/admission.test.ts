@@ -73,7 +73,7 @@ function createAdmission(options: ConstructorParameters<typeof Admission>[0]): v
 }
 
 describe('the admission of a peer', () => {
-  it('drops frames in both directions until the peer has greeted', () => {
+  it('drops frames in both directions until the peer has sent its greeting', () => {
     expect(admission.checkHandshake(hello(), null)).toBeNull();
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[false, false], null]);
     expect(channelsTo(2)).toEqual([CHANNELS.greetings, CHANNELS.relay]);
@@ -81,7 +81,7 @@ describe('the admission of a peer', () => {
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 1]);
   });
 
-  it('detects a first-release peer by its relay response, and admits it until the cluster upgrades', () => {
+  it('recognizes a version 0 peer by its relay response, and admits it until the cluster upgrades', () => {
     admission.checkHandshake(hello(), null);
     admission.filterFrame(2, CHANNELS.relay, utf8('{"answers":0,"error":{}}'));
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 0]);
@@ -95,7 +95,7 @@ describe('the admission of a peer', () => {
     expect(exchangeFrames()).toEqual([true, true]);
   });
 
-  it('also probes the leader that is adding this member, although it is not a known peer yet', () => {
+  it('probes the leader that is adding this member, even though that leader is not a known peer yet', () => {
     reachableIds = [];
     admission.checkHandshake(hello(), null);
     expect(exchangeFrames()).toEqual([false, false]);
@@ -115,14 +115,14 @@ describe('the admission of a peer', () => {
     expect(admission.checkHandshake(hello(), null)).toBeNull();
   });
 
-  it('rejects a member with another kind of state when it connects', () => {
+  it('rejects the handshake of a member that replicates a different kind of state', () => {
     const machineGreeting = createGreeting('machine', 0);
     expect(admission.checkHandshake(hello(), machineGreeting)).toMatchObject({ code: 'WrongCluster' });
     expect(exchangeFrames()).toEqual([false, false]);
     expect(admission.checkHandshake(hello(), null)?.message).toContain('replicates a state machine (startReplicated)');
   });
 
-  it('accepts a joining member of the first release, which cannot respond yet', () => {
+  it('admits a joining version 0 member, even though it cannot respond to probes yet', () => {
     admission.checkHandshake(hello(true), null);
     expect(exchangeFrames()).toEqual([true, true]);
     rules.adopt(1);
@@ -135,7 +135,7 @@ describe('the admission of a peer', () => {
     await expect(links.probe({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
   });
 
-  it('rejects a member of a same-named cluster, even if the mismatch emerges after the handshake', () => {
+  it('rejects a peer from another cluster with the same name, even if detected after the handshake', () => {
     ownClusterId = 7;
     expect(admission.checkHandshake(hello(), createGreeting('store', 1, 8))).toMatchObject({ code: 'WrongCluster' });
     expect(admission.checkHandshake(hello(), createGreeting('store', 1, 7))).toBeNull();
@@ -159,7 +159,7 @@ describe('the admission of a peer', () => {
     expect(admission.checkHandshake(hello(), second)).toBeNull();
   });
 
-  it('keeps a new PBFT member silent while a listed peer has another cluster id or has not greeted', () => {
+  it('a new PBFT member is silent while a listed peer is in another cluster or has sent no greeting', () => {
     const members = [1, 2, 3].map((id) => ({ id }));
     const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
     const commonOptions = {

@@ -81,7 +81,7 @@ it('with a fixed membership, client addresses come from the options', () => {
   ]);
 });
 
-it('a waiting member prints a command that is safely quoted for the shell, whatever its name', () => {
+it('the "member add" command that a joining member suggests is shell-quoted, whatever its name', () => {
   const listedMembers = ['old', "new'; echo $(id)"].map((name, index) => {
     return { id: index + 1, name, peerHost: 'h', peerPort: index + 1, clientHost: 'c', clientPort: index + 1 };
   });

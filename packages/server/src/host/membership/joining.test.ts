@@ -1,4 +1,4 @@
-/** Tests which processes a leader adds, and the errors that etcd's clients get for a failed change. */
+/** Tests which joining processes a leader accepts, and which errors etcd clients get when a membership change fails. */
 import { MemberRemoveRequest } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode } from '@polder/client/grpc/status';
 import { assert, type DriverStatus, type MembershipChange, PolderError, RESERVED_FOR_LEARNER } from '@polder/core';
@@ -47,7 +47,10 @@ function helloFrom(member: number, name: string, overrides: Partial<Hello> = {})
   };
 }
 
-/** Creates member 1 as the leader. `responder` is the process that responds at every address, or null if none does. */
+/**
+ * Creates member 1 as the leader. Every probe returns `responder`, whatever the address. If `responder` is null, every
+ * probe fails.
+ */
 function createLeader(responder: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
   const changes: MembershipChange[] = [];
   const schemes = { clients: 'http', peers: 'http' } as const;
@@ -115,7 +118,7 @@ describe('a leader', () => {
     expect([...withRunningJoiner.changes, ...withAbsentJoiner.changes]).toEqual([]);
   });
 
-  test('changes nothing while some member might run a release without membership changes', async () => {
+  test('changes nothing while any member might be too old to support membership changes', async () => {
     const abortController = new AbortController();
     const mayChange = (): boolean => {
       abortController.abort();

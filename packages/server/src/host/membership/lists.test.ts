@@ -63,8 +63,8 @@ describe.each(['raft', 'paxos'] as const)(
       await soleMember.registers.write('register', 'old');
       await stop('a');
 
-      // Member c has a short timeout, because the instructions for adding it come in a timeout error. Its reads are
-      // polled, because they can time out too.
+      // The instructions for adding a member are part of a timeout error, so give member c a short timeout. Reads on c
+      // may then time out too, so the test polls them.
       const timingFor = (name: string) => (name === 'c' ? { ...TIMING, proposalTimeoutUs: 1_000_000 } : TIMING);
       const [a, b, c] = await Promise.all(
         list.map(({ name }) => start(name, list, { consensus, timing: timingFor(name) })),

@@ -112,7 +112,7 @@ describe('a membership change at the leader', () => {
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Stopped' });
   });
 
-  it('does not wait for a successor when the member stops (R23)', async () => {
+  it('a leadership transfer stops waiting for the new leader when the member stops (R23)', async () => {
     const { service } = createLeader([]);
     const controller = new AbortController();
     const transfer = service.perform({ type: 'transfer', to: 2 }, controller.signal);

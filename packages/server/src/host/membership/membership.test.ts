@@ -1,4 +1,4 @@
-/** Tests complete members that join and leave in one process, with real sockets and files. */
+/** Tests adding and removing real members. They run in one process, with real sockets and files. */
 
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -51,7 +51,7 @@ async function allocateAddresses(id: number, name = `m${id}`): Promise<MemberWit
   return { name, id, peerHost: '127.0.0.1', peerPort, clientHost: '127.0.0.1', clientPort };
 }
 
-/** The log is short, so a late member needs a snapshot. */
+/** Keeps the log short, so that a member that joins later needs a snapshot. */
 const SIZES = { snapshotEntries: 8, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
 
 function start(self: MemberWithId, members: MemberWithId[], isJoining: boolean): Promise<Member> {
@@ -203,7 +203,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await get(restarted[1] as Member, 'later')).toBe('3');
   });
 
-  it('replaces a member in one step, and accepts its name again with another id', async () => {
+  it('replaces a member in one step, and lets a new member reuse the old name under a new id', async () => {
     const { member: one } = await bootstrap();
     const originalId = await findId(one, 'm1');
     const two = await startJoiner(2, 'new');
@@ -252,7 +252,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await (await start(lateMember, [lateMember], true)).stopped).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
-  it('adds a member that is down, which then starts without the join option', async () => {
+  it('adds a member while it is down, and that member can then start without the join option', async () => {
     const { member: one } = await bootstrap();
     const { self, member: two } = await startJoiner(2);
     await two.close();

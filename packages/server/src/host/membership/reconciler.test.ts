@@ -79,7 +79,7 @@ it('a new leader promotes a member whose slot was reserved for a voter, and no o
   reconciler.stop();
 });
 
-it('a member announces its client port to each leader a few times, until the configuration has it', async () => {
+it('a member sends its client port to each leader up to three times, until the port is recorded', async () => {
   const { reconciler, clusterMembers, requests, checkWithLeader } = createReconciler();
   const [self, other] = [createMember(1, 5, true), createMember(2, 6, true)];
   await checkWithLeader(2, self, other);
@@ -87,9 +87,9 @@ it('a member announces its client port to each leader a few times, until the con
   clusterMembers.servesClientsOn(77);
   expect(clusterMembers.storeMembers.map(({ clientUrls }) => clientUrls)).toEqual([['http://h:77'], []]);
   await checkWithLeader(1, self);
-  expect(requests, 'there is no peer to advertise the address').toEqual([]);
+  expect(requests, 'a single member has no peers that need its address').toEqual([]);
   const request = { type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 77 } };
-  // The first leader ignores the address, as earlier versions may do.
+  // The first leader ignores the client address, as a leader running an older version might.
   await checkWithLeader(2, self, other);
   expect(requests.splice(0)).toEqual([request, request, request]);
   await checkWithLeader(3, self, other);

@@ -40,7 +40,7 @@ test('the leader executes a follower’s request, and its errors keep their code
   });
 });
 
-test('a request fails if not connected; its outcome is unknown after a disconnect or timeout (R23)', async () => {
+test('forwarding needs a connection, and a disconnect or timeout leaves the outcome unknown (R23)', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const { follower, reachable } = connectRelays(() => new Promise(() => undefined));
   await expect(follower.forward(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });

@@ -4,7 +4,7 @@ import { parseMembershipCall } from './request.ts';
 const parse = (request: unknown, rest: object = {}) => parseMembershipCall(JSON.stringify({ request, ...rest }));
 
 describe('a request to change the membership', () => {
-  it('is parsed completely, with a default time limit of five seconds', () => {
+  it('keeps all its fields when parsed, and has a default timeout of five seconds', () => {
     const changes = [
       { type: 'promote', member: 4 },
       { type: 'remove', member: 2 },

@@ -16,7 +16,7 @@ const NAMES = ['a', 'b', 'c'];
 
 type Settings = Omit<MemberOptions, 'name' | 'members'>;
 
-/** Three members, each of which restarts automatically as under `polder serve`. */
+/** A cluster of three members. Each member restarts automatically to rejoin, as it does under `polder serve`. */
 class Cluster {
   readonly root = temporaryDirectory();
   readonly runningMembers = new Map<string, Member>();
@@ -123,7 +123,7 @@ function corruptFile(path: string): void {
 }
 
 describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
-  it('an operator can remove and add a member under its name and address, twice', async () => {
+  it('an operator can remove a member and re-add it with the same name and address, twice', async () => {
     const cluster = await bootstrap({ consensus });
     // Write more than fits into one message, so that the new member sees the old configuration first.
     for (let i = 0; i < 20; i++) await cluster.member('a').put(`large-${i}`, 'x'.repeat(100_000));
@@ -141,7 +141,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
     }
   });
 
-  it('every member can be wiped in turn, and all restart with their initial list', async () => {
+  it('each member can be wiped in turn, and all can then restart with the initial member list', async () => {
     const cluster = await bootstrap({ consensus, autoReplace: true });
     const ids = { a: 1, b: 2, c: 3 };
     for (const [i, name] of ['c', 'b', 'a', 'c'].entries()) {
@@ -175,7 +175,8 @@ describe('a member that may replace itself', () => {
     onTestFinished(() => proposeSpy.mockRestore());
     cluster.start('c');
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
-    // An epoch change of the registers has no result, so awaiting one would be logged as a slow request.
+    // Register epoch changes must not go through `propose`. They produce no result, so waiting for one would be logged
+    // as a slow request.
     const [epochChangeTag] = encodeEpochChange({ epoch: 0, first: [], voting: [] });
     expect(proposeSpy.mock.calls.filter(([command]) => command[0] === epochChangeTag)).toEqual([]);
     expect(
@@ -184,7 +185,7 @@ describe('a member that may replace itself', () => {
     await cluster.expectLog(/replacement: The leader has admitted this member with the new number 4\. The next start/);
   });
 
-  it('quarantines a damaged log or identity, and keeps at most two sets of files', async () => {
+  it('quarantines a damaged log or identity file, and keeps at most two quarantine directories', async () => {
     const cluster = await bootstrap();
     for (const [i, file] of ['log-1.wal', 'identity.json', 'log-1.wal'].entries()) {
       await cluster.stop('c');
@@ -264,7 +265,7 @@ describe('a member that may replace itself', () => {
     const cluster = await bootstrap({ autoReplace: true, peerTls: await tlsFor('127.0.0.1') });
     await cluster.wipe('c');
     cluster.start('c', { replace: true, peerTls: await tlsFor('elsewhere.invalid') });
-    // Startup resolves once the member is admitted, or has waited through several of the leader's probes.
+    // The member's startup completes once it is admitted, or after the leader has had time to probe it several times.
     await expect.poll(() => cluster.runningMembers.has('c'), POLL_OPTIONS).toBe(true);
     await cluster.expectLog(/certificate is for DNS:elsewhere.invalid/);
     expect(cluster.member('a').membership.nextMember).toBe(4);
@@ -296,7 +297,7 @@ describe('a member that may replace itself', () => {
 });
 
 describe('without autoReplace', () => {
-  it('a member stops when its directory is deleted, and one start with replace brings it back', async () => {
+  it('a member stops when its directory is deleted, and rejoins if started once with `replace`', async () => {
     const cluster = await bootstrap({});
     for (const id of [4, 5]) {
       rmSync(cluster.path('c'), { recursive: true });
@@ -312,7 +313,7 @@ describe('without autoReplace', () => {
   });
 });
 
-it('autoReplace leaves the damaged files of a single member where they are', async () => {
+it('autoReplace does not quarantine damaged files in a single-member cluster', async () => {
   const dataDirectory = temporaryDirectory();
   const options = { name: 'a', members: [{ name: 'a', id: 1, peerPort: await freePort() }], dataDirectory };
   const member = await startMember({ ...options, autoReplace: true });

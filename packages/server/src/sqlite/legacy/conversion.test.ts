@@ -1,7 +1,7 @@
 /**
- * The fixture was written by commit ed9b8186, and holds two clusters. In `diverged`, only member b has a row in the
- * table `strays`, and the note "cherry" exists only in the logs. In `stopped`, the members had halted on an update of a
- * primary key with `collate nocase`.
+ * Tests conversion from the legacy format. The fixture was written by commit ed9b8186 and holds the data of two
+ * clusters. In the cluster `diverged`, only member b has a row in the table `strays`, and the note "cherry" exists only
+ * in the logs. In the cluster `stopped`, the members halted while updating a `collate nocase` primary key.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,7 +12,7 @@ import { expect, it } from 'vitest';
 import { NAMES, queryColumn, SHORT_LOG, SqliteCluster } from '../cluster.test-support.ts';
 import { type ReplicatedSqlite, restoreSqlite } from '../index.ts';
 
-/** The migration that the fixture has already run, with different line endings. */
+/** The fixture's databases have already run this migration, but its text had different line endings then. */
 const SCHEMA = `create table notes (id integer primary key autoincrement, text text);
 create table strays (id integer primary key, text text);
 create table users (mail text primary key collate nocase);
@@ -39,7 +39,7 @@ async function expectWritesWork(db: ReplicatedSqlite, nextId: number): Promise<v
   expect(await queryColumn(db, "select rowid from search('apple OR date')")).toEqual([1, nextId]);
 }
 
-it('a cluster is read-only until its last member is upgraded, then converts and reports any differences', async () => {
+it('a cluster is read-only until all members are upgraded, then converts and reports divergence', async () => {
   const cluster = new SqliteCluster({}, unpackFixture('diverged'));
   const [a, b] = await Promise.all([cluster.start('a'), cluster.start('b')]);
   await a.migrate(SCHEMA);

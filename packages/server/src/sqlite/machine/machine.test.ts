@@ -1,6 +1,6 @@
 /**
- * One state machine creates batches on its shadow (a private copy of the database), and others apply them. Plain SQLite
- * is the oracle.
+ * Tests `SqliteMachine` with plain SQLite as the oracle. One machine creates batches by running SQL on its shadow (a
+ * private copy of the database). Other machines then apply those batches.
  */
 import { cpSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -69,7 +69,7 @@ function dumpAfter(...statements: string[]): unknown {
   return dump(plain);
 }
 
-/** Copies the machine's directory as a killed process would leave it, and returns the copy. */
+/** Copies the machine's directory in the state that a crash would leave it in. Returns the path of the copy. */
 function copyAsCrashed(machine: SqliteMachine): string {
   const directory = temporaryDirectory();
   cpSync(join(machine.path, '..'), directory, { recursive: true });
@@ -172,7 +172,7 @@ it('a large batch is invisible until complete; its parts survive a restart or sn
   }
 });
 
-it('a batch based on different pages is reported as corruption (B2)', async () => {
+it('a batch that was built on different database contents is reported as corruption (B2)', async () => {
   const [machine, other] = [await loadMachine(), await loadMachine()];
   await write(machine, CHANGES.few);
   await write(other, insertSql(4));
@@ -186,7 +186,7 @@ it('a commit is durable once sync() resolves, and a snapshot once restore() reso
   const machine = await loadMachine(directory);
   await write(machine, CHANGES.few);
   apply(machine, (await makeBatch(machine, CHANGES.many)).slice(0, 1));
-  // The database file has not changed since it was created.
+  // The main database file needs no sync, because it has not changed since it was created.
   expect(await unsyncedAfter(directory, () => machine.sync(), /shadow|-shm$|sqlite$/)).toEqual([]);
   expect(await unsyncedAfter(copyDirectory, () => restore(machine.copy(), copyDirectory))).toEqual([]);
 });

@@ -105,7 +105,7 @@ it.each<[string, Record<string, string | Uint8Array>, RegExp]>([
   });
 });
 
-it('rejects a missing folder, a file and a URL that is not a file URL', async () => {
+it('rejects a path that does not exist, a path to a regular file, and a non-file URL', async () => {
   const folder = createFolder({ '1.sql': '' });
   for (const path of [join(folder, 'missing'), join(folder, '1.sql'), new URL('data:,migrations')]) {
     await expect(readMigrations(path)).rejects.toMatchObject({ code: 'InvalidMigrationFolder' });

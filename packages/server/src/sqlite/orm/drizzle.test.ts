@@ -104,7 +104,7 @@ const OPERATIONS = {
 } satisfies Record<string, (orm: Orm, values: Values) => PromiseLike<unknown>>;
 type Operation = keyof typeof OPERATIONS;
 
-it('random queries match Drizzle on plain SQLite, including errors, in and outside named transactions', async () => {
+it('random queries give the same results and errors as plain SQLite, also in named transactions', async () => {
   const orms = await startWithTables();
   const namedTransactions = orms.map((orm) =>
     orm.namedTransaction(
@@ -255,7 +255,7 @@ describe('transactions', () => {
 
   it('an unawaited query that fails or runs too late fails the call, without crashing the process', async () => {
     const [a] = await startWithTables();
-    // Code for Drizzle's synchronous drivers looks like this.
+    // Code ported from Drizzle's synchronous drivers omits `await`, like this.
     const insertWithoutAwait = a.namedTransaction('ported', (tx, ...names: string[]) => {
       for (const name of names) void tx.insert(users).values({ name }).run();
     });
@@ -298,7 +298,7 @@ describe('transactions', () => {
 });
 
 describe('migrate', () => {
-  /** Writes a drizzle-kit folder in which each migration logs the time of its journal entry. */
+  /** Writes a drizzle-kit migrations folder. Each migration inserts its journal timestamp into the table `log`. */
   function writeFolder(...times: number[]): { migrationsFolder: string } {
     const migrationsFolder = temporaryDirectory();
     mkdirSync(join(migrationsFolder, 'meta'));
@@ -321,7 +321,7 @@ describe('migrate', () => {
 
   const readLog = async (orm: Orm) => (await orm.values(sql`select time from log`)).flat();
 
-  it('runs each migration once when all members start together, even if a merge reordered it', async () => {
+  it('runs each migration once when all members start together, even with out-of-order timestamps', async () => {
     const orms = await startMembers((db) => drizzle(db, CONFIG));
     for (const times of [
       [10, 30],
@@ -333,7 +333,7 @@ describe('migrate', () => {
       await Promise.all(orms.map((orm) => migrate(orm, folder)));
       expect(await readLog(orms[0])).toEqual(times);
     }
-    // A member that runs the application's previous release restarts during a deployment.
+    // Simulate a member that restarts during a deployment, still with the application's previous release.
     await migrate(orms[1], writeFolder(10, 30));
     expect(await readLog(orms[1])).toEqual([10, 30, 20, 40]);
   });

@@ -95,7 +95,7 @@ const OPERATIONS = {
 } satisfies Record<string, (orm: Orm, values: Values) => Promise<unknown>>;
 type Operation = keyof typeof OPERATIONS;
 
-it('random queries match Kysely on plain SQLite in results and errors, in and outside named transactions', async () => {
+it('random queries give the same results and errors as plain SQLite, also in named transactions', async () => {
   const orms = await startWithTables();
   const namedTransactions = orms.map((orm) =>
     orm.namedTransaction(
@@ -225,7 +225,9 @@ describe('transactions', () => {
 });
 
 describe('migrate', () => {
-  /** Each migration waits for something other than the database, and adds a user named after the migration. */
+  /**
+   * Creates one migration per name. Each migration awaits a non-database promise, then inserts a user with that name.
+   */
   function createProvider(...names: string[]): MigrationProvider {
     const createMigration = (name: string): Migration => ({
       async up(orm: Orm) {
@@ -250,7 +252,7 @@ describe('migrate', () => {
     return names;
   }
 
-  it('runs each migration once, in the order of the names, when all members start together', async () => {
+  it('runs each migration once, in name order, when all members start together', async () => {
     const orms = await startMembers((db) => kysely<Tables>(db, CONFIG));
     for (const names of [
       ['b', 'a'],

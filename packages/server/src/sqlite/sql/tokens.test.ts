@@ -32,7 +32,7 @@ it('splits statements at the same boundaries as SQLite', () => {
   fc.assert(property);
 });
 
-it.each(STATEMENTS)('a statement is a select if SQLite runs it without writing: %s', (text) => {
+it.each(STATEMENTS)('isSelect is true exactly when SQLite runs the statement without writing: %s', (text) => {
   const database = openDatabase();
   database.exec('pragma query_only = on');
   if (isSelect(text)) expect(database.prepare(text).all()).toHaveLength(1);

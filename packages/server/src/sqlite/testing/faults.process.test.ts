@@ -1,7 +1,7 @@
 /**
- * Kills and pauses member processes, and simulates power losses, while the members transfer money between accounts.
- * POLDER_FAULTS=1000 sets the number of faults, and POLDER_SEED sets the seed. power-loss.fixture.ts defines the effect
- * of a power loss.
+ * Injects faults while the members transfer money between accounts: it kills or pauses member processes, and simulates
+ * power losses (see power-loss.fixture.ts). POLDER_FAULTS sets the number of faults, for example 1000. POLDER_SEED sets
+ * the seed.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -30,7 +30,8 @@ const FAULT_CYCLE = [
   { type: 'powerLoss', members: 2 },
 ] as const;
 /**
- * Minimum total size of the blobs that are attached to transfers: twice the size at which a member checkpoints its WAL.
+ * The test runs until the blobs attached to transfers add up to this size. It is twice the WAL size that triggers a
+ * checkpoint.
  */
 const MIN_ATTACHED_BYTES = 32 * 1024 * 1024;
 
@@ -53,7 +54,10 @@ function recordOutput(chunk: Buffer): void {
   output = (output + chunk.toString()).slice(-MAX_OUTPUT_CHARS);
 }
 
-/** One incarnation of a member. It is spawned ahead of time, because its startup takes longer than most faults last. */
+/**
+ * One incarnation of a member. The process is spawned in advance, because most faults are shorter than its startup
+ * time.
+ */
 class MemberProcess {
   readonly child: ChildProcess;
   readonly #lastMessageByType = new Map<FromMember['type'], FromMember>();
@@ -82,8 +86,8 @@ class MemberProcess {
   }
 
   /**
-   * Resolves once the port and files are free. The `close` event also waits for the member's child processes, because
-   * they share its stderr.
+   * Kills the process, and resolves once its port and files are free. The `close` event fires only after the member's
+   * child processes have exited too, because they share its stderr.
    */
   async kill(): Promise<void> {
     this.#isKilled = true;
@@ -126,7 +130,7 @@ function waitUntil<Value>(what: string, probe: () => Value | null | false): Prom
   });
 }
 
-/** Waits until each of these members has had further transfers acknowledged. */
+/** Waits until each of these members has acknowledged five more transfers. */
 async function waitForProgress(members: readonly Member[], phase: string): Promise<void> {
   const goals = members.map(({ process }) => [process, process.acknowledgedCount + 5] as const);
   await waitUntil(`transfers ${phase}`, () => goals.every(([process, goal]) => process.acknowledgedCount >= goal));

@@ -17,14 +17,14 @@ async function startCall() {
   return { calls, result, id };
 }
 
-it('a call ignores the result of an earlier incarnation with the same sequence number', async () => {
+it('a call ignores a result that has its sequence number but belongs to an earlier incarnation', async () => {
   const { calls, result, id } = await startCall();
   calls.settle({ id: { ...id, boot: 1 }, threw: false, value: encodeValue('earlier') });
   calls.settle({ id, threw: false, value: encodeValue('own') });
   expect(await result).toBe('own');
 });
 
-it('a call that was applied inside a snapshot is never reported as not applied (R23)', async () => {
+it('a call whose effect arrived in a snapshot is never reported as not applied (R23)', async () => {
   const { calls, result } = await startCall();
   calls.retransmitAll();
   await expect(result).rejects.toMatchObject({ code: 'ResultLost', outcome: 'unknown' });

@@ -49,7 +49,7 @@ describe('a transaction that fails changes nothing, and does not affect the rest
       throwValue(new Error('wrapped', { cause: { errcode: 2067 } })),
       { code: 'TransactionFailed', errcode: 2067 },
     ],
-    ['an error without a string form', throwValue(Object.create(null)), { code: 'TransactionFailed' }],
+    ['an error that cannot be stringified', throwValue(Object.create(null)), { code: 'TransactionFailed' }],
     ['a result that cannot be sent', () => () => 1, { code: 'TransactionFailed' }],
     ['a result above the limit', () => new Uint8Array(65 * 2 ** 20), { code: 'ResultTooLarge' }],
     ['awaiting a timer', () => sleep(0), { code: 'NotSynchronous' }],
@@ -114,7 +114,7 @@ it('a transaction that calls another one fails, and neither has an effect', asyn
   expect(await readTexts()).toEqual(['after']);
 });
 
-it('a statement throws after its transaction has ended, even inside the next transaction', async () => {
+it('a prepared statement throws if used after its transaction ends, even inside a later one', async () => {
   const { db, readTexts } = await startWithSchema();
   let leakedStatement: Statement | undefined;
   const reuseStatement = db.transaction('keep', (sql) => {
@@ -236,7 +236,7 @@ it('a query treats only a plain object as named parameters', async () => {
   expect(await db.query('select :id as id, ? as name', [{ id: 1 } as never, 'ann'])).toEqual([{ id: 1, name: 'ann' }]);
 });
 
-it('reads copy their byte values when they are called', async () => {
+it('a query copies its Buffer parameters at call time', async () => {
   const [db, bytes] = [await startSingleMember(), Buffer.from('a')];
   const reads = Promise.all([db.execute('select hex(?)', [bytes]), db.query('select hex(?) as hex', [bytes])]);
   bytes.write('b');

@@ -13,7 +13,10 @@ import { type OpenFile, realFileSystem } from './file-system.ts';
 const EIO = Object.assign(new Error('I/O error'), { code: 'EIO' });
 const append = (file: string, length = 1): DiskOperation => ({ type: 'append', file, bytes: new Uint8Array(length) });
 
-/** `onOpen` may replace methods of each file that the disk opens. */
+/**
+ * Opens a disk in a temporary directory. `onOpen` is called for each file that the disk opens, and may replace the
+ * file's methods.
+ */
 async function openDisk(onOpen: (name: string, file: OpenFile, mode: string) => void = () => undefined) {
   const open: typeof realFileSystem.open = async (path, mode) => {
     const file = await realFileSystem.open(path, mode);
@@ -71,7 +74,7 @@ test('a write that makes no progress fails instead of looping', async () => {
   expect(await run(append('stuck'))).toMatchObject({ type: 'error', code: 'EIO' });
 });
 
-test('the measured size follows truncations, renames over other files, and removals', async () => {
+test('the measured size is updated when a file is truncated, replaced by a rename, or removed', async () => {
   const { disk, run } = await openDisk();
   const operations: DiskOperation[] = [
     append('a', 10),

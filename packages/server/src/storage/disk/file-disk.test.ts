@@ -123,7 +123,7 @@ class RecordingFileSystem implements FileSystem {
   onFull: () => void = () => {};
   onSynced: () => void = () => {};
   syncGate: Promise<void> = Promise.resolve();
-  /** Maximum bytes that one `writeNow` call writes. With 0, files do not have that method. */
+  /** Maximum bytes written by one `writeNow` call. If this is 0, opened files have no `writeNow` method. */
   maxWriteNowBytes = 0;
 
   async open(path: string, mode: Parameters<FileSystem['open']>[1]): Promise<OpenFile> {
@@ -172,7 +172,7 @@ class RecordingFileSystem implements FileSystem {
   stat = realFileSystem.stat;
 }
 
-test('a sync completes only after an fdatasync that started after all bytes were written (R2, R24)', async () => {
+test('a sync waits for an fdatasync that began after all earlier writes had finished (R2, R24)', async () => {
   const fileSystem = new RecordingFileSystem();
   const disk = await openDisk(undefined, fileSystem);
   fileSystem.events.splice(0);
@@ -204,7 +204,7 @@ test('a sync completes only after an fdatasync that started after all bytes were
   expect(fileSystem.events.indexOf('completed 3 done')).toBeLessThan(fileSystem.events.indexOf('sync ends log'));
 });
 
-test('an append to an open file and its sync start synchronously', async () => {
+test('if the file is already open, submit() starts an append and its fdatasync immediately', async () => {
   const fileSystem = new RecordingFileSystem();
   fileSystem.maxWriteNowBytes = 100;
   const disk = await openDisk(undefined, fileSystem);
@@ -428,7 +428,8 @@ test('a second process cannot lock the directory until the first process dies', 
     code: 'DirectoryLocked',
     message: expect.stringContaining(`in use by process ${child.pid}.`),
   });
-  // Containers that share a volume have separate network and PID namespaces, and see only the socket.
+  // Check the socket lock too. It is the only lock visible to another container on the same volume, because containers
+  // have separate network and PID namespaces.
   if (process.platform === 'linux') expect(await acquireSocketLock(path)).toBeNull();
   child.kill('SIGKILL');
   await once(child, 'exit');

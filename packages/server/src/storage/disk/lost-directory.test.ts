@@ -48,7 +48,7 @@ test.each<[string, (path: string) => void]>([
   await disk.close();
 });
 
-test('the identity is never written into a directory that has replaced the original directory', async () => {
+test('the identity file is never written if the directory has been swapped for another', async () => {
   const { path, disk } = await openWithLog();
   renameSync(path, `${path}.old`);
   mkdirSync(path);

@@ -1,5 +1,6 @@
 /**
- * Detects the state kind from a snapshot alone, as needed when the identity records no kind and the log has no command.
+ * Tests detecting the kind of state (store or state machine) from a snapshot alone. This is needed when the identity
+ * file records no kind and the log contains no command.
  */
 import { copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -38,8 +38,8 @@ async function removeRecordedKind(): Promise<void> {
   const file = join(dataDirectory, 'identity.json');
   const { state: _, ...identity } = JSON.parse(await readFile(file, 'utf8'));
   await writeFile(file, JSON.stringify(identity));
-  // Only a member with a store creates this folder. The folder can be missing if its creation failed, or if the member
-  // joined later.
+  // Also remove the `registers` folder, which would reveal that the directory holds a store. A real store can lack this
+  // folder if creating it failed, or if the member joined later.
   await rm(join(dataDirectory, 'registers'), { recursive: true, force: true });
 }
 
@@ -71,7 +71,7 @@ describe('a data directory', () => {
     await writeMachine(1);
   });
 
-  it('the directory records a state machine’s name once it is given one', async () => {
+  it('records the state machine’s name the first time one is given', async () => {
     const open = async (state: 'machine' | 'machine a' | 'machine b'): Promise<void> => {
       await (await FileDisk.open(dataDirectory, { cluster: 'c', member: 'm', state })).close();
     };
@@ -82,7 +82,7 @@ describe('a data directory', () => {
   });
 });
 
-it('a member that runs a state machine is rejected by its store peers, which keep working', async () => {
+it('key-value store members reject a peer that runs a custom state machine, and keep working', async () => {
   const network = new LocalNetwork();
   const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
   const timing = { electionTimeoutUs: 100_000, heartbeatUs: 10_000 };

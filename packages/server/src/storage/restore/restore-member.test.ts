@@ -25,7 +25,9 @@ afterEach(async () => {
   runningMembers = [];
 });
 
-/** Creates a backup. Also returns `observedRevision`, a later revision that a client has seen. */
+/**
+ * Creates a backup, then writes once more. `observedRevision` is the revision of that write, which the backup lacks.
+ */
 async function createBackup(): Promise<{ file: string; observedRevision: number }> {
   const members = [{ name: 'm1', id: 1, clientHost: '127.0.0.1', clientPort: 0 }];
   const dataDirectory = join(directory, 'old');
@@ -60,7 +62,7 @@ async function restoreCluster(file: string, revisionBumps: readonly (number | un
   return Promise.all(members);
 }
 
-it('after a restore, a watch from a revision later than the backup fails with Compacted on every member', async () => {
+it('after a restore, watching from a post-backup revision fails with Compacted on every member', async () => {
   const { file, observedRevision } = await createBackup();
   const members = await restoreCluster(file, []);
   const { revision } = await (members[0] as Member).put('lock', 'shut', CALL_OPTIONS);

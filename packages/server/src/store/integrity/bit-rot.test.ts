@@ -1,4 +1,4 @@
-/** End-to-end tests of detection, repair, alarms and replacement, with real corruption in real files. */
+/** End-to-end tests that corrupt real files. They cover corruption detection, repair, alarms and member replacement. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -76,7 +76,7 @@ async function expectRepaired(member: Member, repairCount: number, peers: readon
 test("a bit flip in a running member's store is repaired, and so is a second bit flip", async () => {
   const { m1, m2, m3, findStoreFile } = await startCluster({ autoReplace: true });
   for (const repairCount of [1, 2]) {
-    // Defragment waits for a checkpoint, so the value is then read from the file.
+    // The Defragment call waits for a checkpoint, so later reads get the value from the file, not from memory.
     expect((await post(m3, 'maintenance/defragment')).status).toBe(200);
     corruptBalance(findStoreFile());
     await expectRepaired(m3, repairCount, [m1, m2]);
@@ -107,7 +107,7 @@ test('a damaged snapshot is repaired without replacing the member', async () => 
   await expectRepaired(await start('m3'), 1, [m1, m2]);
 });
 
-test('a member under repair rejects Defragment, and caches the users from its snapshot', async () => {
+test('a member rejects Defragment during a repair, and caches the users from the repair snapshot', async () => {
   const { m1, m2, m3, start, findStoreFile, directory } = await startCluster({});
   await post(m3, 'maintenance/defragment');
   await Promise.all([m1, m2, m3].map((member) => member.close({ handOver: false })));
@@ -133,8 +133,8 @@ test('a damaged log raises CORRUPT on the other members until the damaged member
   const logPath = findFile(/^log-/);
   writeFileSync(logPath, readFileSync(logPath).fill(0x55, 20, 60));
   writeFileSync(join(directory, 'page-check'), 'store-0-0 closed\n');
-  // Retry, because the damaged member waits only briefly for its peers to be notified. On a busy machine that wait may
-  // be too short.
+  // The damaged member waits only briefly to notify its peers before it stops. On a busy machine they may miss the
+  // notification, so retry the start.
   const startAndFetchAlarms = async (): Promise<object[][]> => {
     await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptLog' });
     return Promise.all([m1, m2].map(fetchAlarms));
@@ -147,12 +147,12 @@ test('a damaged log raises CORRUPT on the other members until the damaged member
   expect(readdirSync(join(directory, 'replaced-1'))).toContain('page-check');
 });
 
-test('the last member of a cluster that has shrunk keeps a damaged snapshot in place', async () => {
+test('after a cluster shrinks to one member, that member does not quarantine a damaged snapshot', async () => {
   const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
   await triggerSnapshot(m3);
   await m3.close();
-  // Restart m3 with the default sizes, so that it takes no further snapshot and its log shows that it is the only
-  // member.
+  // Restart m3 with the default sizes, so that it takes no further snapshot. Its log will then keep the entries that
+  // remove the other members.
   const lastMember = await start('m3', {}, {});
   for (const { name } of [m1, m2]) {
     const removeAndList = async (): Promise<string[]> => {

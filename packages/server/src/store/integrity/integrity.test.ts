@@ -80,7 +80,10 @@ function corruptBalance(name: string): void {
 }
 
 describe('a cluster from a release without checksums', () => {
-  /** Unpacks the directories of three members, with 200 keys, a large value, a long key, a lease and history. */
+  /**
+   * Unpacks the data directories of three members. Each holds 200 keys, a large value, a long key, a lease and older
+   * revisions.
+   */
   beforeEach(() => {
     const archive = readFileSync(join(import.meta.dirname, 'rules-3-cluster.fixture.json.gz'));
     for (const [path, base64] of Object.entries(JSON.parse(gunzipSync(archive).toString()) as Record<string, string>)) {
@@ -135,7 +138,7 @@ test('a new cluster has checksums from its first checkpoint, and a flipped bit r
   const [m1, m2, m3] = await startAll();
   await m1.put('balance', 'amount=1000');
   await m3.get('balance');
-  // Defragment waits for a checkpoint.
+  // Call Defragment only because it waits for a checkpoint.
   await post(m3, 'maintenance/defragment');
   expect(await fetchMetric(m3, 'polder_store_checksums_complete')).toBe(1);
   await m3.close();

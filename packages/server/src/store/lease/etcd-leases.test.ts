@@ -85,7 +85,7 @@ describe('etcd’s Lease service', () => {
     await expect(revoke(ID)).rejects.toMatchObject({ code: 5, message: 'etcdserver: requested lease not found' });
   });
 
-  it('reports missing leases without an error: 0 seconds when renewed, -1 when queried', async () => {
+  it('a missing lease is not an error: a keep-alive returns TTL 0, and a TTL query returns -1', async () => {
     expect(await keepAlive(ID)).toMatchObject({ ID, TTL: 0n });
     expect(await timeToLive(ID, true)).toMatchObject({ ID, TTL: -1n, grantedTTL: 0n, keys: [] });
   });

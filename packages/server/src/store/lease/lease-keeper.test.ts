@@ -1,4 +1,4 @@
-/** Tests the leader's lease keeper without a member. */
+/** Tests the leader's `LeaseKeeper` against a fake host instead of a real member. */
 import { encodeKvRequest, type KvRequest, KvStateMachine, Lessor } from '@polder/core/kv';
 import { expect, it } from 'vitest';
 import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';

@@ -40,7 +40,7 @@ function rejectionCode(certificates: Certificates, { certFile }: IssuedFiles): s
   return certificates.findRejectionCode(new X509Certificate(readFileSync(certFile)).raw);
 }
 
-test('a list in PEM or DER is used as soon as the file is replaced', async () => {
+test('a new revocation list, in PEM or DER, takes effect as soon as the file is replaced', async () => {
   await authority.revoke(crlFile, []);
   const certificates = loadCertificates();
   expect([rejectionCode(certificates, validCert), rejectionCode(certificates, revokedCert)]).toEqual([null, null]);
@@ -83,7 +83,7 @@ test('a certificate from an untrusted CA is rejected, because its revocation sta
   expect(rejectionCode(loadCertificates(), await otherAuthority.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
 });
 
-test('an unusable list is rejected at startup, and at runtime the previous list stays in use', async () => {
+test('an invalid list fails startup, but at runtime the previous list stays in use', async () => {
   await authority.revoke(crlFile, [revokedCert]);
   const validList = readFileSync(crlFile);
   const certificates = loadCertificates();

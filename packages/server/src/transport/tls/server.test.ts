@@ -1,4 +1,6 @@
-/** Checks what a TLS server refuses to negotiate, with its first certificate and after a rotation. */
+/**
+ * Checks that a TLS server rejects renegotiation and old TLS versions, both before and after a certificate rotation.
+ */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';

@@ -1,7 +1,7 @@
 /**
- * Random transactions run concurrently in the simulator. Debian's PostgreSQL then runs their statements in the order in
- * which the simulated server ran them. Each statement must have the same result there, without waiting for a lock.
- * `POSTGRES_SEEDS=1000` runs more seeds.
+ * Runs random transactions concurrently in the simulator, then replays their statements in the same order on a real
+ * PostgreSQL server (Debian's). On the real server, each statement must give the same result and must not wait for a
+ * lock. `POSTGRES_SEEDS=1000` runs more seeds.
  */
 import { scenario, seconds } from '@polder/core/simulation';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -32,7 +32,8 @@ const { connect, outcomeOf } = (await import(FIXTURE.href)) as {
 };
 const SEED_COUNT = Number(process.env['POSTGRES_SEEDS'] ?? 25);
 /**
- * Seeds in which `LOCK TABLE` conflicts with the lock of a zero-row statement in a transaction that has a savepoint.
+ * Seeds that hit a rare case: a transaction with a savepoint runs a statement that matches no rows, and that
+ * statement's lock then conflicts with a `LOCK TABLE`.
  */
 const EDGE_CASE_SEEDS = [154, 216];
 const SESSION_COUNT = 3;
@@ -94,7 +95,10 @@ function generatePlan(seed: number): Statement[][] {
   );
 }
 
-/** Returns a function that simulates a plan and returns the statement IDs in execution order, with their results. */
+/**
+ * Creates a function that simulates a plan. Its result has the statement IDs in execution order and each statement's
+ * outcome.
+ */
 async function createSimulator() {
   const db = postgres({ schema: SCHEMA });
   let run = { plan: '', waits: 0, order: new Set<string>(), lines: [] as string[] };
@@ -156,7 +160,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
         const statement = plan.flat().find((each) => each.id === id.replace(' waits', '')) as Statement;
         const client = clients[Number.parseInt(id, 10)] as Client;
         if (id.endsWith('waits')) {
-          // A query takes its snapshot before it waits.
+          // A blocked query takes its snapshot before it waits for the lock. An empty SELECT takes that snapshot here.
           if (!statement.text.includes('lock names')) await client.query('select');
           continue;
         }

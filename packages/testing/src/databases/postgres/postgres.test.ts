@@ -139,7 +139,7 @@ it.each([
   ],
   ['begin; do $$ begin delete from items; end $$', 'deletes different rows'],
   ['begin; declare c cursor for table items', 'it has a cursor'],
-])('rejects %j with a reason if a concurrent write changes its replay', async (firstSql, reason) => {
+])('rejects %j, with a reason, if a concurrent write changes its result on replay', async (firstSql, reason) => {
   const lastLine = (
     await runConversation('statements', { sql: `${firstSql}\ninsert into items values (7)\ntable items` })
   ).at(-1);
@@ -153,7 +153,7 @@ it('rejects a DO block that commits and then waits for a lock, instead of runnin
   expect(lines.at(-1)).toContain('NotSimulated: A procedure or a transaction that may have committed');
 });
 
-it.each([0, 1])('lostCommit hits the commit of a suspended transaction (moment %i)', async (randomValue) => {
+it.each([0, 1])('lostCommit hits the commit of a suspended transaction (random value %i)', async (randomValue) => {
   const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
   const lines = await runConversation('statements', {
     sql: 'select pg_sleep(0.5)\nselect 1\nbegin; select add_item(2)\ntable items\ncommit\ntable items',
@@ -202,7 +202,7 @@ describe('two transactions that book the last seat', () => {
     'begin\ninsert into audit (note) select count(*) from bookings',
     'begin\ninsert into stamped default values returning id',
     'begin\nselect from shows where hall = 1 for share',
-  ])('when both start with %j, seeds 1 to 8 neither interleave nor reject them', async (sql) => {
+  ])('when both start with %j, they run serially and without errors for seeds 1 to 8', async (sql) => {
     expect(await collectOutcomes(sql)).toEqual(['[1],["done"]']);
   });
 });

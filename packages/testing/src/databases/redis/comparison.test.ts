@@ -11,7 +11,7 @@ import {
 } from './real.test-support.ts';
 import { type Change, COMMANDS } from './server.ts';
 
-/** The first letters of keys for strings, hashes, lists, sets, sorted sets and streams. */
+/** Key name prefixes by data type, in this order: strings, hashes, lists, sets, sorted sets and streams. */
 const KEY_PREFIXES = ['s', 'h', 'l', 't', 'z', 'x'];
 
 /**
@@ -101,7 +101,8 @@ async function sendAll(connection: TestConnection, commands: readonly (readonly 
 
 /**
  * Fixed test cases. A step may start with a connection number (default 1). `&` sends a command without reading its
- * reply, and `?` reads one reply. A `PING` in the same write confirms that an `&` command has arrived.
+ * reply, and `?` reads one reply. An `&` command is sent in the same write as a `PING`, whose reply confirms that the
+ * command has arrived.
  */
 const CASES: Readonly<Record<string, string>> = {
   'the handshake': `PING|PING a|PING a b|ECHO a|CLIENT GETNAME|CLIENT SETNAME a|CLIENT GETNAME|CLIENT SETNAME \x01|HELLO 4|HELLO x

@@ -73,7 +73,7 @@ describe('a crash of the server', () => {
   });
 });
 
-test('an unsupported command fails the run with its name, even if the program catches errors', async () => {
+test('an unsupported command fails the run and is named, even if the program catches the error', async () => {
   const source = `${IOREDIS_PRELUDE} await client.geoadd('places', 1, 2, 'a').catch(() => {});`;
   const { report } = await runProgram(source, { hosts: { redis: redis() } });
   expect(report.violation?.sentence).toMatch(/The Redis command GEOADD is not simulated/);

@@ -24,7 +24,10 @@ function createBankProgram(header: string, pragmas: string): string {
     }, 60);`;
 }
 
-/** Crashes and restarts the member repeatedly, each time at the next disk operation within a call. */
+/**
+ * Repeatedly crashes the member in the middle of a SQLite call, and restarts it. Each crash comes one disk operation
+ * later in the call than the previous crash, wrapping around after `steps`.
+ */
 function crashAtEveryStep(isPowerLoss: boolean, steps: number): FaultSource {
   const plan: FaultSource['plan'] = () =>
     Array.from({ length: 24 }, (_, i) => [
@@ -43,7 +46,7 @@ function crashAtEveryStep(isPowerLoss: boolean, steps: number): FaultSource {
   return { name: 'every step', weight: 1, plan: planOnce };
 }
 
-/** Returns, for each restart, the number of recovered transfers minus the number of acknowledged ones. */
+/** Returns `recovered - acknowledged` transfers for each restart. A negative value means that commits were lost. */
 async function measureSurplusCommits(source: string, faults: FaultSource): Promise<number[]> {
   const { lines, report } = await runProgram(source, { faults: [faults], faultPhaseUs: seconds(6) });
   expect(report.violation).toBeNull();

@@ -14,7 +14,7 @@ it.each([1, 2, 3])('behaves like the native sqlite3 addon, with seed %i', async 
   expect(lines.map((line) => `${line.slice('1: '.length)}\n`).join('')).toBe(recorded);
 });
 
-it('lets statements overtake each other outside db.serialize()', async () => {
+it('may run statements out of order outside db.serialize()', async () => {
   const source = `import sqlite3 from ${sqlite3};
     const db = new sqlite3.Database(':memory:');
     db.run('create table t (a)');

@@ -84,7 +84,7 @@ compareWithNode(
   { prelude },
 );
 
-it('takes keys, nonces and salts from the seed', async () => {
+it('derives keys, nonces and salts from the simulation’s seed', async () => {
   const source = `${prelude}
     ${SIGNATURES.replace('signature.byteLength', "Buffer.from(signature).toString('hex')")}
     console.log(nodeCrypto.publicEncrypt(nodeCrypto.generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey, data).toString('hex'));`;

@@ -15,8 +15,8 @@ const prelude = `
 `;
 
 /**
- * Returns a program that makes the call in its synchronous, callback and promise forms. Each form starts in a directory
- * with one file and two subdirectories.
+ * Returns a program that calls the `fs` function `name` through the synchronous, callback and promise APIs. Each call
+ * runs in a new directory that contains one file and two subdirectories.
  */
 function createProgramForAllForms(name: string, args: string, logHelper = 'logError'): string {
   return `
@@ -87,7 +87,7 @@ const createPrograms = (calls: typeof CALLS, logHelper: string) =>
 compareWithNode(
   {
     ...Object.fromEntries([...createPrograms(CALLS, 'logError'), ...createPrograms(CODE_ONLY_CALLS, 'logErrorCode')]),
-    'each flag decides what can be read and where writes land': `
+    'the open flag determines whether reads succeed and where writes go': `
       for (const flag of ['r', 'r+', 'rs+', 'w', 'w+', 'a', 'a+', 'as', 'wx', 'ax+', constants.O_WRONLY, constants.O_RDWR | constants.O_TRUNC]) {
         put('a');
         await logErrorCode(async () => {
@@ -123,7 +123,7 @@ compareWithNode(
         await logErrorCode(() => fs.readSync(fd, Buffer.alloc(4), range[0], range[1] ?? 1, 0));
       }
       fs.closeSync(fd);`,
-    'the caller may reuse the buffer that it wrote, and change what it read': `
+    'modifying a buffer after a write or a read does not change the file': `
       const b = Buffer.from('ab');
       put('a', b);
       b.fill('x');
@@ -134,7 +134,7 @@ compareWithNode(
       log(await file.writev([Buffer.from('ab'), Buffer.from('cd')]), fs.writevSync(file.fd, [Buffer.from('X')], 1));
       log(await file.readv([Buffer.alloc(3), Buffer.alloc(3)], 0));
       await file.close();`,
-    'callbacks of read and write get the buffer, also through promisify': `
+    'read and write pass the buffer to their callbacks, even when promisified': `
       const fd = await promisify(fs.open)('a', 'w+');
       log(await promisify(fs.write)(fd, 'abc'), await promisify(fs.read)(fd, Buffer.alloc(2), 0, 2, 1));
       fs.read(fd, { position: 0 }, (error, count, buffer) => fs.close(fd, (...args) => log(error, count, buffer.length, args)));`,

@@ -177,12 +177,12 @@ compareWithNode(
         await once(server, 'request');
         log(await Promise.all([answered, util.promisify(server.close).call(server)]));
       });`,
-    'a large body travels in both directions': `
+    'a large body is echoed intact': `
       await withServer((request, response) => request.pipe(response), async (url) => {
         const body = Buffer.alloc(1_500_000, 'abc');
         log(body.equals(await buffer(await waitForResponse(http.request(url, { method: 'POST' }).end(body)))));
       });`,
-    'HTTP travels over a Unix socket': `
+    'HTTP works over a Unix socket': `
       const server = http.createServer(hello).listen('http.sock');
       log(await text(await waitForResponse(http.get({ socketPath: 'http.sock', agent: false }))));
       server.close();`,
@@ -241,9 +241,9 @@ compareWithNode(
       });`,
     'fetch reads a large response': `
       await withServer((_, response) => response.end(Buffer.alloc(1_000_000)), async (url) => log((await (await fetch(url)).bytes()).length));`,
-    'fetch follows 302 with GET': createRedirectProgram(302),
-    'fetch follows 303 with GET': createRedirectProgram(303),
-    'fetch follows 307 with the body': createRedirectProgram(307),
+    'fetch follows a 302 redirect with a GET request': createRedirectProgram(302),
+    'fetch follows a 303 redirect with a GET request': createRedirectProgram(303),
+    'fetch resends the body after a 307 redirect': createRedirectProgram(307),
     'fetch honours the redirect modes manual and error': `
       await withServer(redirectHandler(301), async (url) => {
         const response = await fetch(url, { redirect: 'manual' });

@@ -23,7 +23,7 @@ compareWithNode({
     'strict.cjs': `'use strict'; module.exports = ${STRICTNESS_PROBE};`,
     'plain.js': `module.exports = ${STRICTNESS_PROBE};`,
   },
-  'an ES module that CommonJS requires or imports is strict, and runs once': {
+  'an ES module loaded from CommonJS is in strict mode, and runs once': {
     'main.cjs': `console.log(${STRICTNESS_PROBE}, require('./a.mjs').mode); import('./a.mjs').then(({ mode }) => console.log(mode));`,
     'a.mjs': `console.log('runs'); export const mode = ${STRICTNESS_PROBE};`,
   },
@@ -38,7 +38,7 @@ compareWithNode({
     'main.js': `import { a } from './a.js'; console.log(a, ${STRICTNESS_PROBE});`,
     'a.js': 'exports.a = 1;',
   },
-  'CommonJS may declare the names of globals': {
+  'CommonJS variables may shadow globals': {
     'main.cjs': `const process = require('node:process'); const { setTimeout } = require('timers'); const crypto = 1; setTimeout(console.log, 1, typeof process.pid, crypto);`,
   },
   'require accepts computed names, and loads each file once': {
@@ -63,7 +63,7 @@ compareWithNode({
     'main.cjs': `exports.early = 1; require('./a.cjs'); exports.late = 2;`,
     'a.cjs': `console.log(Object.keys(require('./main.cjs')));`,
   },
-  'a file runs again after it has thrown, or has left the cache': {
+  'a file runs again if it threw, or if it was deleted from require.cache': {
     'main.cjs': `${FAILURE_HELPER} for (const _ of [1, 2]) console.log(failure(() => require('./throws.cjs')));
       require('./a.cjs'); delete require.cache[require.resolve('./a.cjs')]; require('./a.cjs');`,
     'throws.cjs': `console.log('tries'); throw new RangeError();`,
@@ -125,7 +125,7 @@ compareWithNode({
     'a.mjs': 'export const a = 1; export default (5)',
     'c.cjs': 'exports.fromCommonJs = 6;',
   },
-  'every form of assignment reaches the importers': {
+  'importers see every form of assignment to an exported variable': {
     'main.mjs': `import { a, b, steps } from './again.mjs'; for (const step of steps) console.log(step(), a, b);`,
     'again.mjs': `export * from './a.mjs';`,
     'a.mjs': `export let a = 1, b
@@ -143,7 +143,7 @@ compareWithNode({
     'slow.mjs': `console.log('slow begins'); for await (const each of [1]) await new Promise((done) => setTimeout(done, each)); console.log('slow ends');`,
     'b.mjs': `console.log('b', this, typeof require, typeof __dirname);`,
   },
-  'an ES module that has failed fails again without running': {
+  'importing a failed ES module again rethrows its error without rerunning it': {
     'main.mjs': `for (const name of ['throws', 'throws', 'lacks', 'missing', 'missing', 'broken']) await import('./' + name + '.mjs').catch((error) => console.log(error.code ?? error.name));`,
     'throws.mjs': `console.log('runs'); throw new RangeError();`,
     'lacks.mjs': `import { none } from './empty.mjs';`,
@@ -151,7 +151,7 @@ compareWithNode({
     'missing.mjs': `import './none.mjs';`,
     'broken.mjs': 'export let',
   },
-  'require marks an ES module for interop, and rejects a top-level await': {
+  'require sets __esModule on an ES module, and rejects a top-level await': {
     'main.cjs': `${FAILURE_HELPER} console.log(require('./a.mjs').__esModule, require('./a.mjs').default, require('./b.mjs'), failure(() => require('./c.mjs')));`,
     'a.mjs': 'export default 1;',
     'b.mjs': `const all = 2; export { all as 'module.exports' };`,

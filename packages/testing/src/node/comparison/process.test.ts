@@ -70,7 +70,7 @@ compareWithNode(
       const response = new Response(wasm, { headers: { 'content-type': 'application/wasm' } });
       log((await WebAssembly.instantiateStreaming(response)).instance.exports.add(5, 6));`,
     'invalid WebAssembly is rejected': `await logOutcome(() => WebAssembly.compile(Buffer.from('no'))); log(WebAssembly.validate(wasm));`,
-    'keys are derived with callbacks': `
+    'key derivation functions work with callbacks': `
       log(await promisify(crypto.pbkdf2)('a', 'b', 2, 4, 'sha256'), await promisify(crypto.scrypt)('a', 'b', 4, { N: 2 }));
       log(await promisify(crypto.hkdf)('sha256', 'a', 'b', 'c', 4), crypto.createSecretKey('a') instanceof crypto.KeyObject);`,
     'digests are computed': `

@@ -13,8 +13,8 @@ const prelude = `
 `;
 
 /**
- * Returns the files of a parent and a child program. The parent has the child's path in `other`. Only the parent
- * prints.
+ * Returns the source files of a parent program and a child program. In the parent's code, the variable `other` is the
+ * path of the child's file. Only the parent prints output.
  */
 function parentAndChild(parent: string, child: string): Record<string, string> {
   return {

@@ -175,7 +175,7 @@ compareWithNode(
         log(Object.keys(headers), Math.abs(Date.parse(headers.date) - Date.now()) < 60_000, await text(stream));
         session.close();
       });`,
-    'HTTP/2 knows the address of its peer': `
+    'an HTTP/2 socket reports the address of its peer': `
       await withServer(http2.createServer(({ socket }, response) => response.end(socket.remoteAddress)), async (port) => {
         const session = http2.connect('http://127.0.0.1:' + port);
         log(await text(session.request()), session.socket.remotePort === port, session.encrypted);

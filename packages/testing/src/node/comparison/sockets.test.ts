@@ -160,7 +160,7 @@ compareWithNode(
       accepted.resetAndDestroy();
       const { message, code, syscall, errno } = await waitForError(client);
       log(message, code, syscall, errno);`,
-    'destroy reaches the peer as an orderly end': `
+    'the peer sees destroy() as a graceful close': `
       const [client, accepted] = await connectPair();
       accepted.destroy();
       log(await waitForClose(client.on('end', () => log('end'))));`,
@@ -175,7 +175,7 @@ compareWithNode(
       const [client] = await connectPair();
       client.on('error', ({ message }) => log(message)).destroy(new Error('mine'));
       log(await waitForClose(client));`,
-    'destroySoon sends what was written': `
+    'destroySoon flushes pending writes first': `
       const [client, accepted] = await connectPair();
       client.write('last words');
       client.destroySoon();
@@ -235,7 +235,7 @@ compareWithNode(
         log({ ...server.address(), port: typeof server.address().port }, server.listening);
         log(server.close().address(), server.listening);
       }`,
-    'a server is unreachable at another address': `
+    'a server is reachable only at the address that it is bound to': `
       const server = await listenOn(net.createServer());
       log((await waitForError(net.connect(server.address().port, '127.0.0.2'))).code);
       server.close();`,

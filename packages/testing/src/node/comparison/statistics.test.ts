@@ -9,7 +9,7 @@ const prelude = `
 
 compareWithNode(
   {
-    'performance keeps marks and measures, and notifies observers asynchronously': `
+    'the performance API stores mark and measure entries, and notifies observers asynchronously': `
       const summarize = (entries) => entries.map(({ entryType, name, startTime, duration, detail }) => [entryType, name, startTime, duration, detail].join()).join(' ');
       performance.mark('b', { startTime: 9, detail: 'late' });
       const observer = new PerformanceObserver((list, self) => console.log(summarize(list.getEntries()), self === observer));

@@ -33,7 +33,7 @@ compareWithNode(
   {
     ...Object.fromEntries(
       Object.entries(ASYNC_APIS).map(([name, start]) => [
-        `AsyncLocalStorage keeps the store of each caller through ${name}`,
+        `AsyncLocalStorage preserves the store of each caller across ${name}`,
         `const readStore = (id) => new Promise((resolve) => storage.run(id, (done) => ${start}, () => resolve(storage.getStore())));
          log(await Promise.all([readStore(1), readStore(2)]), storage.getStore());`,
       ]),
@@ -75,7 +75,7 @@ compareWithNode(
     'a timer can clear another timer that is due at the same time': `
       setTimeout(() => log(clearTimeout(second)), 1);
       const second = setTimeout(log, 1, 'second');`,
-    'the callback gets its timer as this': `
+    'a callback is called with `this` set to its timer': `
       let count = 0;
       const timer = setInterval(function () { log(this === timer); if (++count === 2) clearInterval(this); }, 1);`,
     'refresh starts an expired timer again, but not a cleared one': `
@@ -92,7 +92,7 @@ compareWithNode(
       setImmediate(log, 'immediate')[Symbol.dispose]();
       log('done');`,
     'a timer needs a function': `for (const set of [setTimeout, setInterval, setImmediate]) await logOutcome(() => set('text', 1));`,
-    'the module has the same timers as the globals': `
+    'node:timers exports the same functions as the globals': `
       log(timers.setTimeout === setTimeout, timers.promises.setTimeout === sleep, promisify(setTimeout) === sleep);`,
     'timers/promises resolves with the given value': `log(await sleep(1, 'a'), await timersPromises.setImmediate('b'), await timersPromises.scheduler.wait(1));`,
     'timers/promises validates its arguments': `

@@ -20,8 +20,8 @@ const POWER_CUT: Fault = { type: 'crash', member: 1, power: true };
 const KILL: Fault = { ...POWER_CUT, power: false };
 
 /**
- * Returns the distinct outputs over many seeds. The code in `before` runs before the fault, and the expression in
- * `after` is printed after the restart.
+ * Runs the code `before`, injects the fault, restarts the member, and prints the expression `after`. Repeats this for
+ * many seeds, and returns the distinct outputs.
  */
 async function collectOutcomes(before: string, after: string, fault: Fault = POWER_CUT): Promise<string[]> {
   await writeFile(
@@ -99,7 +99,7 @@ describe('a power loss', () => {
     expect(await collectOutcomes(before, after)).toEqual(['d,d/a,d/b', 'e,e/a,e/b']);
   });
 
-  it('leaves either the old or the new content after a rename over a program file', async () => {
+  it('leaves either the old or the new content after a rename replaces one of the program’s files', async () => {
     const before = `fs.writeFileSync('next', 'new', { flush: true }); fs.renameSync('next', 'config');`;
     expect(await collectOutcomes(before, `text('config')`)).toEqual(['new', 'own']);
   });
@@ -139,7 +139,7 @@ describe('the files that ship with a program', () => {
   });
 });
 
-it('creates missing directories where a volume could be mounted, but not in the working directory', async () => {
+it('auto-creates missing directories that could be mount points, but none in the working directory', async () => {
   const { lines } = await runProgram(`
     import { readdir, writeFile } from 'node:fs/promises';
     await writeFile('/var/lib/service/state', '');

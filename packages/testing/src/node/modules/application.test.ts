@@ -9,7 +9,10 @@ import { describe, expect, it } from 'vitest';
 import { play } from '../../runner/run.ts';
 import { type ProgramOptions, program } from '../program.ts';
 
-/** Runs the first file twice and checks that both runs print the same. Returns the output and any violation. */
+/**
+ * Runs a project whose entry point is the first of `files`. Runs it twice, and checks that the output is identical.
+ * Returns the output, followed by the violation if there is one.
+ */
 async function runProject(files: Record<string, string>, options = (_folder: string): Partial<ProgramOptions> => ({})) {
   const folder = realpathSync(temporaryDirectory());
   for (const [name, text] of Object.entries({ 'package.json': '{}', ...files })) {
@@ -75,7 +78,7 @@ describe('the source location of a crash', () => {
     createMap({ sources: ['gone.ts'] }),
     createMap({ sources: ['http://['] }),
     createMap({ sources: 1 }),
-  ])('stays in the compiled file if the map is `%s`', async (text) => {
+  ])('refers to the compiled file if the source map is `%s`', async (text) => {
     const code = 'throw new Error();\n//# sourceMappingURL=main.map';
     expect(await runProject({ 'main.cjs': code, 'main.map': text })).toMatch(/main\.cjs:1\)/);
   });

@@ -1,6 +1,6 @@
 /**
- * Tests that simulated processes share no state, that runs leave none behind, and that no API reveals the real time or
- * real randomness.
+ * Tests the isolation of simulated processes. They must share no state, and a run must leave no state behind. No API
+ * may expose the real clock or real randomness.
  */
 import { writeFileSync } from 'node:fs';
 import { builtinModules } from 'node:module';
@@ -15,8 +15,8 @@ import { runProgram } from '../run-program.test-support.ts';
 const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name));
 
 /**
- * Source code of a function that lists all globals and modules, their members and their prototypes, as `[path,
- * object]`.
+ * Source code of a function that lists built-in objects as `[path, object]` pairs. It covers all globals and modules,
+ * plus their properties and prototypes.
  */
 const LIST_BUILTINS_SOURCE = `
   function everything(globals, modules) {
@@ -40,8 +40,8 @@ const GLOBAL_NAMES = Object.getOwnPropertyNames(globalThis).filter((name) => !/^
 const LIST_BUILTINS_CALL = `everything(${JSON.stringify(GLOBAL_NAMES)}, ${JSON.stringify(MODULES)})`;
 
 /**
- * Runs `change` in the first incarnation of member 1. Returns the value of the expression `probe` there, in member 2,
- * in the next incarnation, and in the next run.
+ * Runs the code `change` in the first incarnation of member 1. Then evaluates the expression `probe` in four places:
+ * that same process (`own`), member 2 (`other`), member 1 after a restart (`next`), and the next run (`nextRun`).
  */
 async function observeChange(change: string, probe: string, { prelude = '', isLate = false } = {}) {
   const source = `${prelude}
@@ -71,7 +71,7 @@ async function observeChange(change: string, probe: string, { prelude = '', isLa
 it.each([
   ['assigns', 'object[key] = true'],
   ['defines as non-configurable', 'Object.defineProperty(object, key, { value: true })'],
-])('a property is private to the process that %s it on a global or module at startup', async (_title, write) => {
+])('other processes do not see properties that a process %s at startup', async (_title, write) => {
   const prelude = `${LIST_BUILTINS_SOURCE} const key = Symbol.for('tainted'); const tainted = () => ${LIST_BUILTINS_CALL}.filter(([, object]) => Object.hasOwn(object, key)).map(([path]) => path);`;
   const change = `for (const [path, object] of ${LIST_BUILTINS_CALL}) if (Object.isExtensible(object) && path !== 'process.env') ${write};`;
   const { own, ...others } = await observeChange(change, 'tainted()', { prelude });
@@ -128,7 +128,7 @@ it.each([
   expect(await observeChange(change, probe)).toEqual({ own: true, other: false, next: false, nextRun: false });
 });
 
-it('keeps a late assignment to a prototype for its process, and removes it after the run', async () => {
+it('a prototype change made after startup is visible to its process, and is undone after the run', async () => {
   const observations = await observeChange('BigInt.prototype.toJSON = () => 77', "'toJSON' in BigInt.prototype", {
     isLate: true,
   });
@@ -136,7 +136,7 @@ it('keeps a late assignment to a prototype for its process, and removes it after
   expect(BigInt.prototype).not.toHaveProperty('toJSON');
 });
 
-it('reads the exposed state with the globals of its process', async () => {
+it('runs a polder.expose callback with the globals of the process that registered it', async () => {
   const seen = new Set<string>();
   const holds = (states: unknown): true => Boolean(seen.add(JSON.stringify(states))) as true;
   await runProgram('globalThis.own = process.env.MEMBER; polder.expose(() => own);', {
@@ -192,7 +192,7 @@ describe('the real time and real randomness', () => {
           console.log(path, inspect(result, { getters: true, showHidden: true, depth: 0 }), Number(result?.timeStamp));
         } catch {}
       };
-      // These end the process, or count what the real process has created.
+      // Skip APIs that end the process, or that expose counters of the real process.
       const skipped = /^globalThis|^async_hooks|^process\\.(exit|kill)|^cluster|^RegExp\\.|prototype|Error|getCallSites|AsyncResource|^console\\.group|^console\\.trace/;
       for (const [path, object] of ${LIST_BUILTINS_CALL}) {
         if (!skipped.test(path)) attempt(path, () => new object());
@@ -201,7 +201,7 @@ describe('the real time and real randomness', () => {
         }
       }
       console.log('done');`;
-    // Strip what always differs: each run has its own folder, and zlib's buffers are uninitialized.
+    // Strip the output that differs between runs: temporary paths, and zlib's uninitialized buffers.
     const run = async () =>
       (await runProgram(source)).lines.map((line) => line.replaceAll(/\/[^\s']+|_outBuffer: .*/g, ''));
     const first = await run();

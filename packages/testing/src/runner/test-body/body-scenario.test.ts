@@ -5,8 +5,8 @@ import { seconds, simulate } from '@polder/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 
 /**
- * Writes `source` to a `node:test` file, simulates the test named `fullName`, and returns the error or "passed". The
- * body passed to `simulate` here is only a placeholder.
+ * Writes `source` to a `node:test` file, and simulates the test named `fullName` in that file. Returns the error, or
+ * "passed". The empty function passed to `simulate` below is a placeholder: the real test body is in `source`.
  */
 async function simulateTestFile(source: string, options: object = {}, fullName = 'it'): Promise<string> {
   const out = temporaryDirectory();
@@ -85,11 +85,11 @@ test.each([
   ['failing work that outlives the body', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
   ['an exit without an error', 'process.exit(0)', /^RuleBroken/],
   ['a rejection that nobody awaits', `Promise.reject(new Error('floating'))`, /floating/],
-])('a body fails with %s', async (_, body, expected) => {
+])('a simulated test fails if it has %s', async (_, body, expected) => {
   expect(await simulateTestFile(`test('it', simulate(async () => { ${body} }));`)).toMatch(expected);
 });
 
-test('only the body of the named test runs, between the hooks of its suites', async () => {
+test('only the named test runs, along with the hooks of its enclosing suites', async () => {
   const source = `const seen = []; const note = (name) => () => void seen.push(name); const db = postgres().lostCommit();
     runner.beforeEach(({ name }, done) => setTimeout(() => done(void seen.push(name)), 5));
     runner.after(() => assert.fail(seen.join()));
@@ -102,7 +102,7 @@ test('only the body of the named test runs, between the hooks of its suites', as
 test.each([
   [`test('it', (t) => simulate(() => {})(t));`, 'no test'],
   [`test('it', simulate(() => {})); test('it', simulate(() => {}));`, 'several tests'],
-])('`%s` is rejected with a remedy', async (source, problem) => {
+])('`%s` is rejected with an error that says how to fix it', async (source, problem) => {
   expect(await simulateTestFile(source)).toMatch(new RegExp(`^InvalidOptions: .* declares ${problem} "it". Give`));
 });
 
@@ -128,7 +128,7 @@ test.each([
   expect(outcome).toMatch(/^RuleBroken: The test fails with seed 1: member 1: Error: teardown/);
 });
 
-test("Vitest's globals are replaced while a body's file runs, and restored afterwards", async () => {
+test("Vitest's globals are replaced while a test file runs in the simulator, and then restored", async () => {
   const out = temporaryDirectory();
   const filepath = join(out, 'globals.test.mjs');
   const source = `import { simulate } from '@polder/testing'; describe('suite', () => test('it', simulate(() => polder.reached('it'))));`;
@@ -139,7 +139,7 @@ test("Vitest's globals are replaced while a body's file runs, and restored after
   vi.unstubAllGlobals();
 });
 
-test('a body sees no singleton that real code has put on the global object', async () => {
+test('a simulated test does not see singletons that the real process has put on globalThis', async () => {
   const [realCache, singletonKey] = [new Map([['real', true]]), Symbol.for('polder.singleton')];
   vi.stubGlobal('cache', realCache).stubGlobal(singletonKey, realCache);
   const source = `globalThis.cache ??= new Map();

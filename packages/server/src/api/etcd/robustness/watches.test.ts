@@ -33,7 +33,7 @@ test('a progress notification never overtakes the events of a watch that is catc
   expect([revisions, Number(response.header.revision)]).toEqual([inclusiveRange(2, last), last]);
 });
 
-test('a watch of a future revision gets no progress notification from before its start', async () => {
+test('a watch that starts at a future revision gets no progress notifications for older revisions', async () => {
   const member = await start({ watchProgressNotifyInterval: '100ms' });
   const stream = await openWatch(member, { ...ALL_KEYS, start_revision: 10, progress_notify: true });
   stream.requestProgress();
@@ -88,7 +88,7 @@ test('a slow watch receives a deletion that happened at the compaction revision'
   const stream = await openWatch(member, ALL_KEYS);
   stream.pause();
   await putLarge(member);
-  // This watch is created while the stream is blocked, so it reads only after the compaction.
+  // The stream is blocked when this watch is created, so the watch reads its events only after the compaction.
   const deletionRevision = member.status().revision + 1;
   stream.create({ key: Buffer.from('deleted'), start_revision: deletionRevision });
   await member.delete('deleted');

@@ -49,8 +49,8 @@ const fieldsWithout = (name: string): Fields =>
   Object.fromEntries(Object.entries(FIELDS).filter(([each]) => each !== name));
 
 /**
- * Protocol violations: the rule, the frames that break it, and the expected error, either for the connection or for
- * stream 1.
+ * Protocol violations. Each row has the rule, the frames that break it, the scope of the expected error (the connection
+ * or stream 1), and the error code.
  */
 const VIOLATIONS: readonly (readonly [
   rule: string,
@@ -149,7 +149,7 @@ const VIOLATIONS: readonly (readonly [
   ],
 ];
 
-/** Two servers: one reads each request and responds when it is complete, the other never responds. */
+/** Two request handlers. The first responds once it has read the whole request. The second never responds. */
 const SERVERS = {
   responds: (stream: ServerStream): void =>
     stream.read(
@@ -164,7 +164,7 @@ const SERVERS = {
 };
 
 describe.each(Object.entries(SERVERS))(
-  'a violation of RFC 9113 gets the specified error from a server that %s',
+  'a server that %s reports each RFC 9113 violation with the specified error',
   (_, handler) => {
     test.each(VIOLATIONS)('%s', async (_rule, frames, scope, code) => {
       serve = handler;

@@ -213,7 +213,7 @@ describe('one client’s flood does not starve another client:', () => {
   const framesPerStream = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
     Array.from({ length: COUNT }, (_, i) => make(2 * i + 1)).flat();
 
-  /** Each flood of frames, and how the server handles it. The `onHandled` callback busy-waits on every call. */
+  /** The floods to test: the frames to send, and the server's request handler. `onHandled` busy-waits on every call. */
   const FLOODS: Readonly<
     Record<
       string,

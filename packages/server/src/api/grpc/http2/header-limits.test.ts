@@ -10,8 +10,8 @@ import { EMPTY, frame, headers, PREFACE, RawClient, settings } from './raw-clien
 const MAX_BLOCK_BYTES = 1024 * 1024;
 
 /**
- * Sends a request whose header block is padded to `blockBytes` with CONTINUATION frames that each contain `field`.
- * Returns the server's reply.
+ * Sends a request, and returns the server's reply. The header block is padded to `blockBytes` with CONTINUATION frames.
+ * Each of these frames contains `field`.
  */
 async function sendHeaderBlock(field: Uint8Array, blockBytes: number): Promise<{ type: number; code?: number }> {
   const server = createServer((socket) => {
@@ -40,7 +40,7 @@ const LARGE_FIELD = encodeHeaders({ large: 'x'.repeat(MAX_FRAME_BYTES - 100) });
 test.each([
   ['large', LARGE_FIELD],
   ['empty', EMPTY],
-])('a header block of %s frames that exceeds 1 MiB ends the connection', async (_, field) => {
+])('a header block over 1 MiB, sent in %s frames, ends the connection', async (_, field) => {
   expect(await sendHeaderBlock(field, MAX_BLOCK_BYTES)).toEqual({
     type: FrameType.goAway,
     code: ErrorCode.enhanceYourCalm,

@@ -7,7 +7,7 @@ import { decodeHuffman } from './huffman.ts';
 /** Decodes a header block, and throws if it is rejected. */
 function decodeOrThrow(decoder: HeaderDecoder, block: Uint8Array): Record<string, unknown> {
   const headers = decoder.decode(block);
-  if (typeof headers === 'number') throw new Error(`refused with ${headers}`);
+  if (typeof headers === 'number') throw new Error(`rejected with error code ${headers}`);
   return { ...headers };
 }
 

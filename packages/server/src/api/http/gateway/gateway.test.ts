@@ -29,7 +29,7 @@ describe('the JSON gateway', () => {
     expect(await withEtcd(recordGatewayTranscript)).toEqual(ETCD_GATEWAY_TRANSCRIPT);
   });
 
-  test('has a path for every method of etcd’s API that a member serves', () => {
+  test('has a route for every etcd method that a member serves', () => {
     const names = etcdMethods(new MemoryStore(), {} as never, {} as never).map(([name]) => name);
     const missing = names.filter((name) => !name.startsWith('/grpc.') && !gatewayMethods().has(name));
     // etcd has no gateway path for RangeStream either.
@@ -111,7 +111,7 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
     socket.destroy();
   });
 
-  test('a request from a web page is rejected, because any visitor’s browser could reach the store', async () => {
+  test('a cross-origin request is rejected, so that web pages cannot reach the store via a browser', async () => {
     const response = await post(
       '/v3/kv/put',
       { key: 'Zg==' },
@@ -121,7 +121,7 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
     expect(store.status().revision).toBe(1);
   });
 
-  test('an expired deadline causes an error, which a stream sends as its last line', async () => {
+  test('an expired deadline fails the call, and a stream reports the error as its last line', async () => {
     const headers = { 'grpc-timeout': '50m' };
     const lines = (await (await post('/v3/watch', { create_request: ALL_KEYS }, headers)).text()).split('\n');
     expect(lines[0]).toContain('"created":true');
@@ -138,7 +138,7 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
     expect([response.status, await response.json()]).toMatchObject([503, { error: 'etcdserver: no leader' }]);
   });
 
-  test('an unread watch stream buffers a bounded amount, and ends with the connection', async () => {
+  test('a watch stream that nobody reads uses bounded memory, and ends when the connection closes', async () => {
     const socket = connect(listener.port, '127.0.0.1');
     const body = JSON.stringify({ create_request: ALL_KEYS });
     socket.write(`POST /v3/watch HTTP/1.1\r\nhost: a\r\ncontent-length: ${body.length}\r\n\r\n${body}`);

@@ -46,7 +46,7 @@ test.each([
   expect(() => parsePut(json)).toThrow(INVALID);
 });
 
-test('the rules hold in nested messages, and unknown fields may occur twice', () => {
+test('the same rules apply to nested messages, but unknown fields may be duplicated', () => {
   const txn = createJsonCodec('/etcdserverpb.KV/Txn');
   expect(() => txn.encodeRequest('{"success":[{"request_put":{"key":"YQ="}}]}')).toThrow(INVALID);
   expect(() => txn.encodeRequest('{"compare":[{"version":1,"version":2}]}')).toThrow(INVALID);

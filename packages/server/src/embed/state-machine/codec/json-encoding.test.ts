@@ -34,7 +34,7 @@ describe('incremental JSON', () => {
     );
   });
 
-  it('does not list the indexes of a large array, which would block the event loop', () => {
+  it('does not enumerate the keys of a large array, because that would block the event loop', () => {
     const numbers = Array.from({ length: 1_000 }, (_, index) => index);
     const array = new Proxy(numbers, { ownKeys: () => expect.unreachable('the indexes were listed') });
     expect(text(encode(array, 50))).toBe(JSON.stringify(numbers));
@@ -73,7 +73,7 @@ describe('incremental JSON', () => {
     expect(text(concatBytes(encodeAll(encoding)))).toBe(before);
   });
 
-  it('encodes copied parts immediately while memory is low', () => {
+  it('encodes each part as soon as it is copied when memory is low', () => {
     const state = Array.from({ length: 5_000 }, (_, id) => ({ id }));
     const encoding = new JsonEncoding(state, 10, () => true);
     const chunks: Uint8Array[] = [];

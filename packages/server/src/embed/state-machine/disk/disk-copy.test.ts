@@ -24,7 +24,7 @@ async function decode(bytes: Uint8Array): Promise<Uint8Array[]> {
 
 describe('the snapshot sender', () => {
   test.each([1, 5, 1_000])(
-    'lets the state machine reuse one buffer for all chunks, in reads of %i bytes',
+    'lets the state machine reuse one buffer for all chunks (read size: %i bytes)',
     async (size) => {
       function* reuseOneBuffer(): Generator<Uint8Array> {
         const buffer = Buffer.alloc(3);

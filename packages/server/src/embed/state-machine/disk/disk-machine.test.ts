@@ -26,8 +26,8 @@ const fail = (): never => {
 };
 
 /**
- * Wraps a state machine in a `DiskMachine`. The returned `run` starts an operation, awaits its outcome and settles it,
- * as the driver would.
+ * Wraps a state machine in a `DiskMachine`. The returned `run` function stands in for the driver: it starts a disk
+ * operation, awaits the result, and calls `machine.settle`.
  */
 function createAdapter(overrides: Partial<UserMachine>) {
   const directory = temporaryDirectory();

@@ -11,7 +11,7 @@ import { startReplicatedOnDisk } from './replicated-on-disk.ts';
 const NO_SPACE = Object.assign(new Error('no space left'), { code: 'ENOSPC' });
 const LONG_TIMEOUT = { timeoutMs: 60_000 };
 
-/** A sum in a file: one byte, followed by the record of the last commit. */
+/** A state machine that stores a sum in a file. The first byte is the sum, and the rest is the last commit record. */
 class Sum implements DiskStateMachine<number, number, number> {
   #file = '';
   #sum = 0;
@@ -54,7 +54,8 @@ test('a failed restore aborts without reading the rest of the backup', async () 
   await member.propose(1);
   await member.backup(file);
   await member.close();
-  // Corrupt the end of the backup. Only a restore that kept reading after its failure would report this.
+  // Corrupt the end of the backup. If the restore kept reading after it failed, it would report the corruption instead
+  // of NO_SPACE.
   writeFileSync(file, Buffer.concat([readFileSync(file).subarray(0, -8), Buffer.alloc(8)]));
   const stateMachine = () => Object.assign(new Sum(), { restore: () => Promise.reject(NO_SPACE) });
   await expect(restoreReplicated({ file, dataDirectory: temporaryDirectory(), stateMachine })).rejects.toBe(NO_SPACE);

@@ -59,7 +59,7 @@ let directory = '';
 let runningMembers: Replicated<string, number, readonly string[]>[] = [];
 const network = new LocalNetwork();
 const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
-/** Short logs, so that a member that was down needs a snapshot. */
+/** Keeps the log short, so that a member needs a snapshot to catch up after downtime. */
 const SHORT_LOG = { snapshotEntries: 10, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
 
 async function start(

@@ -39,8 +39,9 @@ const ERRCODES = {
   unique: 2067,
 };
 
-// Warms Node's compile cache. Each migration starts a child process, which otherwise spends half of its time stripping
-// types. Members kill their children before Node writes the cache, so one child is run here without a job.
+// Warm Node's compile cache. Each migration starts a child process, and without the cache that process spends half its
+// time stripping types. Members kill their child processes before Node can write the cache, so run one here with no job
+// and let it exit normally.
 beforeAll(() => {
   vi.stubEnv('NODE_COMPILE_CACHE', temporaryDirectory());
   const main = fileURLToPath(new URL('../../subprocess/main.ts', import.meta.url));
