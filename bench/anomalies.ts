@@ -109,17 +109,17 @@ function generateTransactions(
 function generateSingleOperations(count: number): RecordedOperation[] {
   let randomCounter = 0;
   const randomInt = (bound: number): number => scaleRandom(randomAt(2, 0, 0, randomCounter++), bound);
-  const sessions = Array.from({ length: 10 }, () => ({ at: 0, state: new Map<string, number>() }));
+  const sessions = Array.from({ length: 10 }, () => ({ appliedCount: 0, state: new Map<string, number>() }));
   const log: (readonly [string, number])[] = [];
   return Array.from({ length: count }, (_, index): RecordedOperation => {
     const process = randomInt(sessions.length);
-    const session = sessions[process] ?? { at: 0, state: new Map<string, number>() };
+    const session = sessions[process] ?? { appliedCount: 0, state: new Map<string, number>() };
     const key = `k${randomInt(10)}`;
     const isWrite = randomInt(3) === 0;
     if (isWrite) log.push([key, index]);
-    const target = isWrite ? log.length : Math.min(log.length, session.at + randomInt(6));
-    for (const [name, value] of log.slice(session.at, target)) session.state.set(name, value);
-    session.at = target;
+    const target = isWrite ? log.length : Math.min(log.length, session.appliedCount + randomInt(6));
+    for (const [name, value] of log.slice(session.appliedCount, target)) session.state.set(name, value);
+    session.appliedCount = target;
     const value = isWrite ? index : (session.state.get(key) ?? null);
     return {
       process,

@@ -178,7 +178,9 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
     for (const { afterMs, published, ours, within: isWithin } of seen) {
       const difference = `${ours >= published ? '+' : ''}${(ours - published).toFixed(1)} points`;
       const verdict = isWithin ? '' : '  OUT OF TOLERANCE';
-      lines.push(`    visible ${afterMs} ms after the ack, R=W=1: ${published} %, ${ours.toFixed(1)} %, ${difference}${verdict}`);
+      lines.push(
+        `    visible ${afterMs} ms after the ack, R=W=1: ${published} %, ${ours.toFixed(1)} %, ${difference}${verdict}`,
+      );
     }
   }
   const quorumSizes = { n: REPLICAS, r: 1, w: 1 };

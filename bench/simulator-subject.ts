@@ -15,7 +15,7 @@ export interface Slice {
   readonly cpuUs: number;
 }
 
-interface Search {
+interface SeedRunner {
   run(seeds: SeedRange): Pick<CampaignReport, 'events' | 'simulatedUs' | 'violations'>;
 }
 
@@ -27,19 +27,19 @@ const { generalRaft, milliseconds, raft, Simulation, seconds } = core;
 const MEMBERS = 5;
 
 /** The benchmarks by name. Each `general…` function creates the default fault scenario of its protocol. */
-const SEARCHES = {
+const RUNNERS = {
   raft: generalRaft,
   paxos: core.generalPaxos,
   pbft: core.generalPbft,
   registers: core.generalRegisters,
-  production: createProductionSearch,
-  idle: createIdleSearch,
-} satisfies Record<string, () => Search>;
+  production: createProductionRunner,
+  idle: createIdleRunner,
+} satisfies Record<string, () => SeedRunner>;
 
-export type Row = keyof typeof SEARCHES;
+export type Row = keyof typeof RUNNERS;
 
 /** Raft with production settings: three clients, election timeouts of 1 to 2 s, and runs of 60 s. */
-function createProductionSearch(): Search {
+function createProductionRunner(): SeedRunner {
   return generalRaft(
     { timing: {} },
     {
@@ -55,7 +55,7 @@ function createProductionSearch(): Search {
 }
 
 /** A single cluster without clients. Each seed advances this cluster by 100 s instead of starting a new run. */
-function createIdleSearch(): Search {
+function createIdleRunner(): SeedRunner {
   const simulation = new Simulation({ protocol: raft(MEMBERS, { timing: {} }), seed: 1 });
   return {
     run: ({ seeds }) => {
@@ -66,11 +66,11 @@ function createIdleSearch(): Search {
   };
 }
 
-const search: Search = SEARCHES[row as Row]();
+const runner: SeedRunner = RUNNERS[row as Row]();
 
 process.on('message', (seeds: SeedRange) => {
   const cpuAtStart = process.cpuUsage();
-  const { events, simulatedUs, violations } = search.run(seeds);
+  const { events, simulatedUs, violations } = runner.run(seeds);
   const { user, system } = process.cpuUsage(cpuAtStart);
   if (violations.length > 0) throw new Error(`seed ${violations[0]?.seed}: ${violations[0]?.sentence}`);
   process.send?.({ events, simulatedUs, cpuUs: user + system } satisfies Slice);

@@ -8,7 +8,7 @@ it('an order stored in two steps loses its item, and the failure report cites th
   if (violation === undefined) expect.unreachable('no seed finds the bug');
   const { story } = await narrateRun(twoSteps as unknown as Scenario<ProtocolTypes>, violation.seed);
   const text = narrateStory(story)
-    .map((moment) => moment.text)
+    .map((entry) => entry.text)
     .join('\n');
   expect(violation.rule).toBe('Complete');
   expect(text).toMatch(

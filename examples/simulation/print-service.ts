@@ -2,7 +2,7 @@
 import { createServer, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-// @ts-expect-error: its types need those of a client of Redis.
+// @ts-expect-error: redlock's types depend on a Redis client's types.
 import Redlock from 'redlock';
 
 interface Command {

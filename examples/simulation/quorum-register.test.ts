@@ -10,11 +10,14 @@ describe('the leaderless register', () => {
     expect(report.operations.ok).toBeGreaterThan(2_000);
   });
 
-  it.each<InjectedBug>(['reads only once', 'confirms early', 'awaits in between'])('violates linearizability with the injected bug "%s"', async (bug) => {
-    const { violations } = await run(quorumScenario(bug), {
-      seeds: 300,
-      onSeed: ({ violation }) => violation === null,
-    });
-    expect(violations).toMatchObject([{ rule: 'Linearizability' }]);
-  });
+  it.each<InjectedBug>(['reads only once', 'confirms early', 'awaits in between'])(
+    'violates linearizability with the injected bug "%s"',
+    async (bug) => {
+      const { violations } = await run(quorumScenario(bug), {
+        seeds: 300,
+        onSeed: ({ violation }) => violation === null,
+      });
+      expect(violations).toMatchObject([{ rule: 'Linearizability' }]);
+    },
+  );
 });

@@ -39,7 +39,7 @@ test('generates the requested number of faults, of every kind, deterministically
 test('heals everything after every ten faults, so that clients make progress', () => {
   const { faults } = generateFaults(7, 5, { faults: 40 });
   const downMembers = new Set<number>();
-  let [faultsSinceHeal, repairs] = [0, 0];
+  let [faultsSinceHeal, fullHeals] = [0, 0];
   for (const { fault } of faults) {
     if (fault.type === 'crash') downMembers.add(fault.member);
     if (fault.type === 'restart') downMembers.delete(fault.member);
@@ -47,11 +47,11 @@ test('heals everything after every ten faults, so that clients make progress', (
     if (fault.type === 'heal' && fault.all === true) {
       expect([...downMembers]).toEqual([]);
       expect(faultsSinceHeal).toBeLessThanOrEqual(10);
-      [faultsSinceHeal, repairs] = [0, repairs + 1];
+      [faultsSinceHeal, fullHeals] = [0, fullHeals + 1];
     }
     faultsSinceHeal += countFaults({ faults: [{ atUs: 0, fault }] });
   }
-  expect(repairs).toBe(3);
+  expect(fullHeals).toBe(3);
 });
 
 test('damages one member’s data between full heals, unless the cluster is too small to recover', () => {

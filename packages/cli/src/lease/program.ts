@@ -42,11 +42,7 @@ export function addLeases(program: Command, terminal: Terminal): void {
 }
 
 function leaseIdCommand(parent: Command, name: string): Command {
-  return leaseCommand(parent, name).argument(
-    '<id>',
-    'lease ID, as printed by "polder lease grant"',
-    parseLeaseId,
-  );
+  return leaseCommand(parent, name).argument('<id>', 'lease ID, as printed by "polder lease grant"', parseLeaseId);
 }
 
 function leaseCommand(parent: Command, name: string): Command {

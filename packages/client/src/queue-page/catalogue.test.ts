@@ -20,29 +20,26 @@ function parseQueueNames(metrics: string): string[] {
 test.each([
   ['numbered', (index: number) => `tenant/${index}`],
   ['scattered', (index: number) => (Math.imul(index + 1, 0x9e3779b1) >>> 0).toString(16)],
-])(
-  'reports thousands of %s queues at a bounded cost per queue (requests and keys counted)',
-  async (_, makeName) => {
-    const names = Array.from({ length: 2_500 }, (_, index) => makeName(index));
-    const store = await createStore(names);
-    let cost = { requests: 0, countedKeys: 0 };
-    const txn: Store['txn'] = async (...input) => {
-      const result = await store.txn(...input);
-      cost.requests += 1 / names.length;
-      for (const { count } of result.read) cost.countedKeys += count / names.length;
-      return result;
-    };
-    const metrics = queueMetrics({ ...store, txn });
-    // The second call uses the cached queue names.
-    for (const maxCountedKeys of [600, 10]) {
-      cost = { requests: 0, countedKeys: 0 };
-      expect(parseQueueNames(await metrics())).toEqual(names.toSorted());
-      expect(cost.requests).toBeLessThan(2);
-      expect(cost.countedKeys).toBeGreaterThanOrEqual(0.99);
-      expect(cost.countedKeys).toBeLessThan(maxCountedKeys);
-    }
-  },
-);
+])('reports thousands of %s queues at a bounded cost per queue (requests and keys counted)', async (_, makeName) => {
+  const names = Array.from({ length: 2_500 }, (_, index) => makeName(index));
+  const store = await createStore(names);
+  let cost = { requests: 0, countedKeys: 0 };
+  const txn: Store['txn'] = async (...input) => {
+    const result = await store.txn(...input);
+    cost.requests += 1 / names.length;
+    for (const { count } of result.read) cost.countedKeys += count / names.length;
+    return result;
+  };
+  const metrics = queueMetrics({ ...store, txn });
+  // The second call uses the cached queue names.
+  for (const maxCountedKeys of [600, 10]) {
+    cost = { requests: 0, countedKeys: 0 };
+    expect(parseQueueNames(await metrics())).toEqual(names.toSorted());
+    expect(cost.requests).toBeLessThan(2);
+    expect(cost.countedKeys).toBeGreaterThanOrEqual(0.99);
+    expect(cost.countedKeys).toBeLessThan(maxCountedKeys);
+  }
+});
 
 test('does not recount the keys of a very large queue for each queue that sorts before it', async () => {
   const names = 'abcdefghijklmnopqrstuvwxyzé'.split('').flatMap((letter) => [`${letter}-jobs`, `shop-${letter}`]);

@@ -48,7 +48,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
   #phase: DriverStatus['phase'] = 'opening';
   #nextToken = 1;
   #nextId = 1;
-  #persistedMark: WriteSequenceNumber = 0;
+  #durableWriteSeq: WriteSequenceNumber = 0;
   #nextGroup: WriteGroup = { records: [], mark: 0, snapshot: null };
   #groupInFlight: WriteGroup | null = null;
   readonly #heldFrames: FramesAwaitingSync;
@@ -206,7 +206,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
       this.#stateKeeper.recordIfRequested();
       this.#step({ type: 'flush' });
       this.#runEffects();
-      this.#heldFrames.release(this.#persistedMark);
+      this.#heldFrames.release(this.#durableWriteSeq);
       // Send and write first, so that peers and the disk can work while this member applies entries.
       this.#options.world.network.flush?.();
       this.#writeNextGroup();
@@ -341,7 +341,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
       case 'send': {
         const acceptsClusterId = this.#options.readsCluster?.(effect.to) !== false;
         const frame = this.#frameWriter.encode(effect.message, acceptsClusterId ? cluster : undefined);
-        return this.#heldFrames.send(effect.to, frame, effect.after, this.#persistedMark);
+        return this.#heldFrames.send(effect.to, frame, effect.after, this.#durableWriteSeq);
       }
       case 'persist':
         if (effect.record.type === 'entry') this.#options.observer?.onAppended(effect.record.entry.index);
@@ -384,7 +384,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
     const { clock } = this.#options.world;
     const nowUs = clock.monotonicUs();
     const isOverBudget = (): boolean => clock.monotonicUs() - nowUs >= APPLY_BUDGET_US;
-    const appliedCount = this.#applier.applyBatch(this.#persistedMark, isOverBudget, (entry, result) => {
+    const appliedCount = this.#applier.applyBatch(this.#durableWriteSeq, isOverBudget, (entry, result) => {
       this.#stateKeeper.onApplied(entry);
       const { origin } = entry;
       if (result !== null) timekeeper?.onApplied(nowUs, result);
@@ -427,8 +427,8 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
 
   #onGroupWritten(group: WriteGroup): void {
     this.#groupInFlight = null;
-    if (group.mark > this.#persistedMark) {
-      this.#persistedMark = group.mark;
+    if (group.mark > this.#durableWriteSeq) {
+      this.#durableWriteSeq = group.mark;
       this.#options.observer?.onDurable();
       this.#step({ type: 'persisted', mark: group.mark });
     }
@@ -456,7 +456,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
     this.#phase = field(oneOf(PHASES), this.#phase);
     this.#nextToken = field(varint, this.#nextToken);
     this.#nextId = field(varint, this.#nextId);
-    this.#persistedMark = field(varint, this.#persistedMark);
+    this.#durableWriteSeq = field(varint, this.#durableWriteSeq);
     this.#malformedFrameCount = field(varint, this.#malformedFrameCount);
     this.#nextGroup = field(writeGroupCodec, this.#nextGroup);
     this.#groupInFlight = field(orNull(writeGroupCodec), this.#groupInFlight);

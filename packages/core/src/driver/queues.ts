@@ -99,7 +99,7 @@ export class Applier<Result> extends Archivable {
    * early if `isOverBudget` returns true, because the cost of a command is not known in advance.
    */
   applyBatch(
-    persistedMark: WriteSequenceNumber,
+    durableWriteSeq: WriteSequenceNumber,
     isOverBudget: () => boolean,
     onApplied: (entry: Entry, result: Result | null) => void,
   ): number {
@@ -107,7 +107,7 @@ export class Applier<Result> extends Archivable {
     let remainingBytes = MAX_BYTES_PER_ITERATION;
     this.hasReadyEntries = false;
     for (const { entry, barrier } of this.#queue) {
-      if (barrier > persistedMark || !this.#mayApply()) break;
+      if (barrier > durableWriteSeq || !this.#mayApply()) break;
       this.hasReadyEntries =
         remainingBytes <= 0 || (appliedCount > 0 && isOverBudget()) || this.#machine.prepare?.(entry) === false;
       if (this.hasReadyEntries) break;

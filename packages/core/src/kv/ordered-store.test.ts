@@ -18,14 +18,14 @@ interface Subject {
   /**
    * Starts a commit, or finishes the commit in progress. That commit fails if `outcome` is 0, and otherwise succeeds.
    */
-  readonly advanceCommit: (choice: number) => void;
+  readonly stepCommit: (outcome: number) => void;
 }
 
-function check({ store, advanceCommit }: Subject, numbers: readonly number[]): void {
-  for (const choice of checkOrderedStore(store, numbers)) advanceCommit(choice);
+function check({ store, stepCommit }: Subject, numbers: readonly number[]): void {
+  for (const outcome of checkOrderedStore(store, numbers)) stepCommit(outcome);
 }
 
-const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>(), advanceCommit: () => undefined });
+const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>(), stepCommit: () => undefined });
 
 /**
  * Creates an overlay whose commits the test drives: first `freeze`, then `onCommitted` on success or `thaw` on failure.
@@ -34,9 +34,9 @@ function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> }
   const engine = new MemoryEngine(() => undefined);
   const store = new OverlayStore(engine.tree('t'), bytesCodec);
   let isFrozen = false;
-  const advanceCommit = (choice: number): void => {
+  const stepCommit = (outcome: number): void => {
     if (!isFrozen) engine.commit(1, { changes: new Map([['t', store.freeze()]]), record: utf8('r') });
-    else if (choice === 0) {
+    else if (outcome === 0) {
       engine.settle('error');
       store.thaw();
     } else {
@@ -45,7 +45,7 @@ function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> }
     }
     isFrozen = !isFrozen;
   };
-  return { store, advanceCommit };
+  return { store, stepCommit };
 }
 
 const SUBJECTS: [string, () => Subject][] = [
@@ -73,11 +73,11 @@ describe('an OrderedStore', () => {
 
 describe('an overlay', () => {
   it('freeze() returns each change with a flag for whether the key existed before (T2)', () => {
-    const { store, advanceCommit } = createOverlay();
+    const { store, stepCommit } = createOverlay();
     store.put(utf8('kept'), utf8('1'));
     store.put(utf8('gone'), utf8('1'));
-    advanceCommit(1);
-    advanceCommit(1);
+    stepCommit(1);
+    stepCommit(1);
     store.put(utf8('kept'), utf8('2'));
     store.delete(utf8('gone'));
     store.put(utf8('new'), utf8('1'));
@@ -91,12 +91,12 @@ describe('an overlay', () => {
   });
 
   it('uses memory only for changes that are not yet committed to the tree (T2)', () => {
-    const { store, advanceCommit } = createOverlay();
+    const { store, stepCommit } = createOverlay();
     store.put(utf8('key'), new Uint8Array(1_000));
     expect(store.overlayBytes).toBeGreaterThan(1_000);
-    advanceCommit(1);
+    stepCommit(1);
     expect(store.activeBytes).toBe(0);
-    advanceCommit(1);
+    stepCommit(1);
     expect(store.overlayBytes).toBe(0);
     expect(store.get(utf8('key'))).toEqual(new Uint8Array(1_000));
   });

@@ -33,10 +33,10 @@ interface HeldFrame {
   readonly to: number;
   readonly frame: Uint8Array;
   /** The write sequence number that must be durable before the frame is sent. */
-  readonly requiredMark: WriteSequenceNumber;
+  readonly requiredSeq: WriteSequenceNumber;
 }
 
-const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, requiredMark: varint });
+const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, requiredSeq: varint });
 
 /**
  * Holds each outgoing message until the records that it depends on are durable. Its owner calls `release` after each
@@ -51,16 +51,16 @@ export class FramesAwaitingSync extends Archivable {
     this.#network = network;
   }
 
-  send(to: number, frame: Uint8Array, requiredMark: WriteSequenceNumber, persistedMark: WriteSequenceNumber): void {
-    if (requiredMark > persistedMark) this.#heldFrames.push({ to, frame, requiredMark });
+  send(to: number, frame: Uint8Array, requiredSeq: WriteSequenceNumber, durableSeq: WriteSequenceNumber): void {
+    if (requiredSeq > durableSeq) this.#heldFrames.push({ to, frame, requiredSeq });
     else this.#network.send(to, frame);
   }
 
-  release(persistedMark: WriteSequenceNumber): void {
+  release(durableSeq: WriteSequenceNumber): void {
     const held = this.#heldFrames;
     if (held.length === 0) return;
-    this.#heldFrames = held.filter(({ requiredMark }) => requiredMark > persistedMark);
-    for (const { to, frame, requiredMark } of held) if (requiredMark <= persistedMark) this.#network.send(to, frame);
+    this.#heldFrames = held.filter(({ requiredSeq }) => requiredSeq > durableSeq);
+    for (const { to, frame, requiredSeq } of held) if (requiredSeq <= durableSeq) this.#network.send(to, frame);
   }
 
   drop(): void {
@@ -81,7 +81,7 @@ export class Journal extends Archivable {
   readonly #log: Log;
   #nextToken = 1;
   #lastIndex = 0;
-  #persistedMark: WriteSequenceNumber = 0;
+  #durableSeq: WriteSequenceNumber = 0;
   #nextBatch: { records: LogRecord[]; mark: WriteSequenceNumber } = { records: [], mark: 0 };
   #hasBatchInFlight = false;
   /** Once the in-flight batch is durable, the log is compacted up to and including this index. */
@@ -108,7 +108,7 @@ export class Journal extends Archivable {
 
   /** The highest write sequence number whose records are durable. */
   get persisted(): WriteSequenceNumber {
-    return this.#persistedMark;
+    return this.#durableSeq;
   }
 
   /** Whether a batch is in flight, from `write` until just before `onDurable`. New records go into the next batch. */
@@ -153,8 +153,8 @@ export class Journal extends Archivable {
   }
 
   /** Sends a frame as soon as all records up to write sequence number `requiredSeq` are durable. */
-  send(to: number, frame: Uint8Array, requiredMark: WriteSequenceNumber): void {
-    this.#frames.send(to, frame, requiredMark, this.#persistedMark);
+  send(to: number, frame: Uint8Array, requiredSeq: WriteSequenceNumber): void {
+    this.#frames.send(to, frame, requiredSeq, this.#durableSeq);
   }
 
   /** Drops all held frames. */
@@ -179,10 +179,10 @@ export class Journal extends Archivable {
     if (!wasOpen) return this.#onRecoveryProgress();
     if (!this.#hasBatchInFlight || this.#log.busy) return;
     this.#hasBatchInFlight = false;
-    this.#persistedMark = this.#log.persisted;
-    this.#frames.release(this.#persistedMark);
+    this.#durableSeq = this.#log.persisted;
+    this.#frames.release(this.#durableSeq);
     if (this.#compactThrough > 0) this.#log.compact(this.#compactThrough);
-    this.#options.onDurable(this.#persistedMark);
+    this.#options.onDurable(this.#durableSeq);
   }
 
   #onRecoveryProgress(): void {
@@ -212,7 +212,7 @@ export class Journal extends Archivable {
     archiveObject(field, this.#log);
     this.#nextToken = field(varint, this.#nextToken);
     this.#lastIndex = field(varint, this.#lastIndex);
-    this.#persistedMark = field(varint, this.#persistedMark);
+    this.#durableSeq = field(varint, this.#durableSeq);
     this.#nextBatch.mark = field(varint, this.#nextBatch.mark);
     this.#compactThrough = field(varint, this.#compactThrough);
     this.#nextBatch.records = field(list(logRecordCodec), this.#nextBatch.records);

@@ -50,10 +50,10 @@ class LogHarness {
     return defined(this.log.recovered ?? undefined, 'an open log has recovered');
   }
 
-  write(mark: number, ...records: LogRecord[]): void {
-    this.log.write(records, mark);
+  write(writeSequence: number, ...records: LogRecord[]): void {
+    this.log.write(records, writeSequence);
     this.runUntilIdle();
-    expect(this.log.persisted).toBe(mark);
+    expect(this.log.persisted).toBe(writeSequence);
   }
 }
 
@@ -454,13 +454,13 @@ function runRandom(seed: number): void {
     expect(recovered.boot, replayHint).toBe(boot);
     expect(formatState(recovered.term, recovered.entries), replayHint).toBe(JSON.stringify(model));
     const states = [model];
-    let pendingMark = 0;
-    for (let mark = 1; mark <= 8; mark++) {
+    let pendingSequence = 0;
+    for (let sequence = 1; sequence <= 8; sequence++) {
       const { records, next } = randomBatch(defined(states.at(-1), 'a state'), random);
-      machine.log.write(records, mark);
+      machine.log.write(records, sequence);
       states.push(next);
-      pendingMark = mark;
-      const steps = mark === 8 || random(10) === 0 ? random(6) : 100;
+      pendingSequence = sequence;
+      const steps = sequence === 8 || random(10) === 0 ? random(6) : 100;
       for (let i = 0; i < steps && !machine.isIdle; i++) machine.step();
       if (machine.log.busy) break;
     }
@@ -469,7 +469,7 @@ function runRandom(seed: number): void {
     // Recovery must yield the state after the last persisted batch, or after the batch that was in flight.
     const after = new LogHarness(clone(disk)).open();
     const recoveredState = formatState(after.term, after.entries);
-    const allowed = states.slice(persisted, pendingMark + 1).map((state) => JSON.stringify(state));
+    const allowed = states.slice(persisted, pendingSequence + 1).map((state) => JSON.stringify(state));
     expect(allowed, replayHint).toContain(recoveredState);
     model = JSON.parse(recoveredState) as typeof model;
   }
@@ -509,9 +509,9 @@ describe('a saved log', () => {
       new LogHarness(disk, 250).open();
       let log = new Log({ submit, segmentBytes: 250 });
       log.open();
-      let mark = 0;
+      let sequence = 0;
       for (let step = 0; step < 40; step++) {
-        if (log.state === 'open' && !log.busy) log.write([entry(++mark)], mark);
+        if (log.state === 'open' && !log.busy) log.write([entry(++sequence)], sequence);
         if (step === reloadStep) {
           const writer = new ByteWriter();
           log.save(writer);

@@ -101,8 +101,8 @@ export class Log extends Archivable {
   /** The segment being created for the current batch. Null if the batch goes into the last existing segment. */
   #pendingSegment: Segment | null = null;
   #lastBatchOrdinal = 0;
-  #persistedMark: WriteSequenceNumber = 0;
-  #pendingMark: WriteSequenceNumber = 0;
+  #durableWriteSequence: WriteSequenceNumber = 0;
+  #pendingWriteSequence: WriteSequenceNumber = 0;
   #durableSnapshotIndex = 0;
   #compactThrough = 0;
   /** The encoding buffer shared by all batches. Null if each batch allocates its own. */
@@ -152,7 +152,7 @@ export class Log extends Archivable {
 
   /** The highest write sequence number whose records are durable. */
   get persisted(): WriteSequenceNumber {
-    return this.#persistedMark;
+    return this.#durableWriteSequence;
   }
 
   /** Starts the recovery, which ends in the state `open` or `failed`. */
@@ -188,8 +188,8 @@ export class Log extends Archivable {
   write(records: readonly LogRecord[], mark: WriteSequenceNumber): void {
     assert(this.#state === 'open' && !this.busy, 'a log writes when open, one batch at a time');
     assert(records.length > 0, 'a batch holds at least one record');
-    assert(mark >= this.#persistedMark, 'write sequence numbers never decrease');
-    this.#pendingMark = mark;
+    assert(mark >= this.#durableWriteSequence, 'write sequence numbers never decrease');
+    this.#pendingWriteSequence = mark;
     this.#begin('write', this.#prepareBatch(records, mark));
   }
 
@@ -217,8 +217,8 @@ export class Log extends Archivable {
     this.#segments = field(list(SEGMENT), this.#segments);
     this.#pendingSegment = field(orNull(SEGMENT), this.#pendingSegment);
     this.#lastBatchOrdinal = field(varint, this.#lastBatchOrdinal);
-    this.#persistedMark = field(varint, this.#persistedMark);
-    this.#pendingMark = field(varint, this.#pendingMark);
+    this.#durableWriteSequence = field(varint, this.#durableWriteSequence);
+    this.#pendingWriteSequence = field(varint, this.#pendingWriteSequence);
     this.#durableSnapshotIndex = field(varint, this.#durableSnapshotIndex);
     this.#compactThrough = field(varint, this.#compactThrough);
     archiveObject(field, this.#recovery);
@@ -355,8 +355,8 @@ export class Log extends Archivable {
   #onWritten(): void {
     this.#finishBatch();
     this.#durableSnapshotIndex = this.#hardState.snapshotIndex;
-    assert(this.#pendingMark >= this.#persistedMark, 'write sequence numbers never decrease');
-    this.#persistedMark = this.#pendingMark;
+    assert(this.#pendingWriteSequence >= this.#durableWriteSequence, 'write sequence numbers never decrease');
+    this.#durableWriteSequence = this.#pendingWriteSequence;
     if (this.#compactThrough > 0) this.#removeOldest();
   }
 

@@ -25,7 +25,7 @@ interface OffsetBounds {
   readonly maxMs: number;
 }
 
-const MOMENT = record<ClockReadings>({ monotonicUs: varint, wallMs: varint });
+const CLOCK_READINGS = record<ClockReadings>({ monotonicUs: varint, wallMs: varint });
 
 /**
  * Measures clock skew. Call `onRequestSent` for each request. The response must echo the request's `wallMs`, so that
@@ -92,7 +92,7 @@ export class ClockSkewMonitor extends Archivable {
   }
 
   archive(field: Archive): void {
-    this.#probeSentAt = field(map(varint, MOMENT), this.#probeSentAt);
+    this.#probeSentAt = field(map(varint, CLOCK_READINGS), this.#probeSentAt);
     this.#offsets = new Map(field(json<[number, OffsetBounds][]>(), [...this.#offsets]));
   }
 }

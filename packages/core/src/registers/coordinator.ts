@@ -209,7 +209,7 @@ export class Coordinator extends Archivable {
   #logAndPush(operation: Operation, version: Version): void {
     operation.stage = 'logging';
     operation.version = version;
-    this.#log(operation, version, (mark) => this.#antiEntropy.push(version, mark));
+    this.#log(operation, version, (writeSeq) => this.#antiEntropy.push(version, writeSeq));
   }
 
   #writeSibling(operation: Operation, request: Extract<RegisterRequest, { type: 'writeSibling' }>): void {
@@ -234,11 +234,11 @@ export class Coordinator extends Archivable {
   }
 
   /** Logs a version. `send` must hold its messages until `writeSeq` is durable (zoo rule G7). */
-  #log(operation: Operation, version: Version, send: (mark: number) => void): void {
+  #log(operation: Operation, version: Version, send: (writeSeq: number) => void): void {
     const { number, round } = operation;
     const record = { type: 'install', versions: [version], vector: null } as const;
-    const mark = this.#context.persist(record, { type: 'logged', operation: number, round }, this.#onDurable);
-    send(mark);
+    const writeSeq = this.#context.persist(record, { type: 'logged', operation: number, round }, this.#onDurable);
+    send(writeSeq);
   }
 
   onLogged(number: number, round: number, version: Version): void {
@@ -281,13 +281,13 @@ export class Coordinator extends Archivable {
   }
 
   /** Sends the current round's request to every peer that has not replied. */
-  #sendRoundRequest(operation: Operation, mark = 0): void {
+  #sendRoundRequest(operation: Operation, writeSeq = 0): void {
     operation.retryAtUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
     const message = this.#buildRequest(operation);
     for (const peer of this.#context.peers) {
       // A reply from a member that has not joined yet does not count, so that member gets the request again.
       const hasReplied = operation.replies.some(({ member, countsInQuorum }) => member === peer && countsInQuorum);
-      if (!hasReplied && this.#context.voters.includes(peer)) this.#context.send(peer, message, mark);
+      if (!hasReplied && this.#context.voters.includes(peer)) this.#context.send(peer, message, writeSeq);
     }
   }
 
@@ -409,7 +409,7 @@ export class Coordinator extends Archivable {
       candidate.dot === null ? this.#context.createVersion(candidate.key, candidate.tag, candidate.value) : candidate;
     operation.version = version;
     if (!store.hasSeen(version))
-      return this.#log(operation, version, (mark) => this.#sendRoundRequest(operation, mark));
+      return this.#log(operation, version, (writeSeq) => this.#sendRoundRequest(operation, writeSeq));
     operation.isLogged = true;
     this.#sendRoundRequest(operation);
     this.#countStoreReplies(operation);

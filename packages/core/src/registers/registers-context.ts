@@ -238,7 +238,7 @@ export class RegistersContext extends Archivable {
   send(
     to: number,
     message: RegisterMessage,
-    requiredMark: WriteSequenceNumber = 0,
+    requiredSeq: WriteSequenceNumber = 0,
     addressee = this.store.boundDirectory(to),
   ): void {
     if (addressee === 0 && message.type !== 'join') return;
@@ -248,7 +248,7 @@ export class RegistersContext extends Archivable {
       epoch: this.membership.epoch,
       addressee,
       message,
-      after: this.rules.logsFirst ? requiredMark : 0,
+      after: this.rules.logsFirst ? requiredSeq : 0,
     });
   }
 

@@ -9,11 +9,11 @@ import {
   latestAt,
   type MemberState,
   type Membership,
-  type Moment,
   NEW_MEMBER,
   type QuorumRule,
   Recording,
   type RecordingPart,
+  type TimelineMarker,
   type Tone,
 } from '../run/recording.ts';
 import type { Watcher } from './watch.ts';
@@ -142,7 +142,7 @@ export class Recorder implements Watcher {
     this.#pendingPart.ending = { violation };
     // A violation ends the run before the members' last states are recorded.
     for (const id of this.#getRun().simulation.ids) this.#recordMember(id);
-    if (violation !== null) this.#addMoment('violation', 0, violation.sentence);
+    if (violation !== null) this.#addMarker('violation', 0, violation.sentence);
   }
 
   /** Discards the recording after the current time, calls `applyChange` to change the run, and records the effects. */
@@ -249,7 +249,7 @@ export class Recorder implements Watcher {
       this.#pendingPart.cuts.push({ atUs, links });
     }
     if (fault.type === 'crash') this.#updateState(member, { up: false, role: 'follower', leader: 0, votes: [] });
-    this.#addMoment('fault', member, fault.type === 'control' ? fault.command.type : fault.type);
+    this.#addMarker('fault', member, fault.type === 'control' ? fault.command.type : fault.type);
   }
 
   /**
@@ -328,8 +328,8 @@ export class Recorder implements Watcher {
       membership,
       ...(stateLines === undefined ? {} : { state: stateLines }),
     });
-    if (isNewElection) this.#addMoment('asks', member, role);
-    if (role === 'leader' && previous.role !== 'leader') this.#addMoment('elected', member, `term ${term}`);
+    if (isNewElection) this.#addMarker('asks', member, role);
+    if (role === 'leader' && previous.role !== 'leader') this.#addMarker('elected', member, `term ${term}`);
     this.#recordCommits(member, commitIndex);
   }
 
@@ -361,7 +361,7 @@ export class Recorder implements Watcher {
     const { log } = this.#states[member] ?? NEW_MEMBER;
     for (const { index, text } of log) {
       if (index > this.#commitIndex && index <= commitIndex && text !== '')
-        this.#addMoment('saved', member, text, index);
+        this.#addMarker('saved', member, text, index);
     }
     this.#commitIndex = commitIndex;
   }
@@ -375,7 +375,7 @@ export class Recorder implements Watcher {
     this.#pendingPart.members.push([member, state]);
   }
 
-  #addMoment(type: Moment['type'], member: number, text: string, index = 0): void {
+  #addMarker(type: TimelineMarker['type'], member: number, text: string, index = 0): void {
     this.#pendingPart.moments.push({ atUs: this.#nowUs, type, member, text, index });
   }
 }

@@ -4,14 +4,14 @@
  */
 import type { Json, StoryStep } from '@polder/core/simulation';
 import {
-  type Cuts,
   type Flight,
   type Link,
   type MemberState,
-  type Moment,
   NEW_MEMBER,
+  type PartitionState,
   type RecordingPart,
   type Role,
+  type TimelineMarker,
   type Tone,
 } from '../run/recording.ts';
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
@@ -37,8 +37,8 @@ export function stepsToRecording({ steps, members, history, violation }: Replaye
     timers: [],
     flights: extractFlights(steps, hasRoles),
     redirected: [],
-    cuts: extractCuts(steps),
-    moments: steps.flatMap(toMoments),
+    cuts: extractPartitions(steps),
+    moments: steps.flatMap(toMarkers),
     faults: steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : [])),
     history,
     ending: { violation },
@@ -92,23 +92,23 @@ function labelMessage(kind: string, content: Json, hasRoles: boolean): readonly 
   return (hasRoles && !hasEntries ? LABELS[kind] : undefined) ?? [kind, 'entry'];
 }
 
-function extractCuts(steps: readonly StoryStep[]): Cuts[] {
-  const cuts: Cuts[] = [];
+function extractPartitions(steps: readonly StoryStep[]): PartitionState[] {
+  const partitions: PartitionState[] = [];
   for (const { atUs, event } of steps) {
     if (event.type !== 'fault') continue;
     const { fault } = event;
-    const previousLinks: readonly Link[] = cuts.at(-1)?.links ?? [];
-    if (fault.type === 'heal') cuts.push({ atUs, links: [] });
-    if (fault.type === 'partition') cuts.push({ atUs, links: [...previousLinks, ...fault.links] });
+    const previousLinks: readonly Link[] = partitions.at(-1)?.links ?? [];
+    if (fault.type === 'heal') partitions.push({ atUs, links: [] });
+    if (fault.type === 'partition') partitions.push({ atUs, links: [...previousLinks, ...fault.links] });
   }
-  return cuts;
+  return partitions;
 }
 
-function toMoments({ atUs, member, event }: StoryStep): Moment[] {
-  const moment = { atUs, member, index: 0 };
-  if (event.type === 'leads' && event.leads) return [{ ...moment, type: 'elected', text: '' }];
-  if (event.type === 'fault') return [{ ...moment, type: 'fault', text: event.fault.type }];
-  return event.type === 'violation' ? [{ ...moment, type: 'violation', text: event.sentence }] : [];
+function toMarkers({ atUs, member, event }: StoryStep): TimelineMarker[] {
+  const marker = { atUs, member, index: 0 };
+  if (event.type === 'leads' && event.leads) return [{ ...marker, type: 'elected', text: '' }];
+  if (event.type === 'fault') return [{ ...marker, type: 'fault', text: event.fault.type }];
+  return event.type === 'violation' ? [{ ...marker, type: 'violation', text: event.sentence }] : [];
 }
 
 // ── States ────────────────────────────────────────────────────────────────────────────────────────────────────────

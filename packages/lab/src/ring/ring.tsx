@@ -60,7 +60,7 @@ export function Ring({
       {shapes !== null && (
         <>
           <Drawing shapes={shapes} sides={sides} actions={actions} />
-          <Messages shapes={shapes} picked={selectedMessageId} />
+          <Messages shapes={shapes} selectedId={selectedMessageId} />
           {isPaused && actions.onMessage !== undefined && (
             <FocusTargets messages={shapes.messages} selectedId={selectedMessageId} onMessage={actions.onMessage} />
           )}
@@ -227,13 +227,7 @@ function FocusTargets({ messages, selectedId, onMessage }: FocusTargetsProps): J
 }
 
 /** The canvas with the moving parts. */
-function Messages({
-  shapes,
-  picked: selectedId,
-}: {
-  readonly shapes: RingShapes;
-  readonly picked: string;
-}): JSX.Element {
+function Messages({ shapes, selectedId }: { readonly shapes: RingShapes; readonly selectedId: string }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const palette = useRef<{ readonly theme: number; readonly colours: Palette } | null>(null);
   const theme = themeVersion.value;

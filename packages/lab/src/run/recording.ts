@@ -118,7 +118,7 @@ export interface Flight {
 export type FieldRow = readonly [name: string, value: string];
 
 /** The directed links that are cut from `atUs` on. */
-export interface Cuts {
+export interface PartitionState {
   readonly atUs: number;
   readonly links: readonly Link[];
 }
@@ -126,7 +126,7 @@ export interface Cuts {
 export type Link = readonly [from: number, to: number];
 
 /** A notable event. Stepping through the run stops at each marker. */
-export interface Moment {
+export interface TimelineMarker {
   readonly atUs: number;
   /** `asks` is the start of an election, and `saved` is a commit. */
   readonly type: 'asks' | 'elected' | 'saved' | 'fault' | 'violation';
@@ -152,8 +152,8 @@ export interface RecordingPart {
   readonly flights: readonly Flight[];
   /** Flights from earlier parts whose arrival times have changed. */
   readonly redirected: readonly Flight[];
-  readonly cuts: readonly Cuts[];
-  readonly moments: readonly Moment[];
+  readonly cuts: readonly PartitionState[];
+  readonly moments: readonly TimelineMarker[];
   readonly faults: readonly { readonly atUs: number; readonly fault: Fault }[];
   readonly history: readonly ClientEvent[];
   /** Set in the last part of a run that has ended. */
@@ -198,8 +198,8 @@ export class Recording {
   readonly members: MemberState[][];
   readonly timers: ElectionTimer[][];
   readonly flights: Flight[] = [];
-  readonly cuts: Cuts[] = [];
-  readonly moments: Moment[] = [];
+  readonly cuts: PartitionState[] = [];
+  readonly moments: TimelineMarker[] = [];
   readonly faults: { readonly atUs: number; readonly fault: Fault }[] = [];
   readonly history: ClientEvent[] = [];
   /** The longest latency of any message. */

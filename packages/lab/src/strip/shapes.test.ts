@@ -34,12 +34,12 @@ describe('the timeline strip', () => {
 
   test('shows the original run above the forked one', async () => {
     const { run, recording, original } = await runPartition();
-    const { forkUs, partedUs } = { forkUs: run.forkUs.value, partedUs: run.divergedUs.value };
+    const { forkUs, partedUs: divergedUs } = { forkUs: run.forkUs.value, partedUs: run.divergedUs.value };
     const shapes = stripShapes({
       recording,
       original,
       forkUs,
-      divergedUs: partedUs,
+      divergedUs,
       fromUs: 0,
       toUs: 1_300_000,
       width: 1_300,

@@ -1,5 +1,5 @@
 /** Converts a recording to the shapes of the timeline strip under the picture. */
-import type { Moment, Recording } from '../run/recording.ts';
+import type { Recording, TimelineMarker } from '../run/recording.ts';
 import { memberName } from '../run/scene.ts';
 import { type Band, computeBands } from './bands.ts';
 
@@ -25,7 +25,7 @@ export interface BandShape {
 
 export interface MarkShape {
   readonly x: number;
-  readonly type: Moment['type'];
+  readonly type: TimelineMarker['type'];
   readonly text: string;
 }
 
@@ -76,7 +76,7 @@ export function stripShapes(input: StripInput): StripShapes {
       x: timeToX(span.fromUs),
       width: timeToX(span.toUs) - timeToX(span.fromUs),
     })),
-    marks: markedMoments(recording.moments)
+    marks: selectMarkers(recording.moments)
       .filter(
         ({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= forkStartUs && isVisible(atUs, atUs + 1),
       )
@@ -91,9 +91,9 @@ export function stripShapes(input: StripInput): StripShapes {
 }
 
 /** Returns the markers to draw. Commits are omitted in a long run, because they would crowd out everything else. */
-function markedMoments(moments: readonly Moment[]): readonly Moment[] {
-  const commitCount = moments.filter(({ type }) => type === 'saved').length;
-  return commitCount > COMMIT_MARKS_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
+function selectMarkers(markers: readonly TimelineMarker[]): readonly TimelineMarker[] {
+  const commitCount = markers.filter(({ type }) => type === 'saved').length;
+  return commitCount > COMMIT_MARKS_MAX ? markers.filter(({ type }) => type !== 'saved') : markers;
 }
 
 /** Assigns a row to each band, so that the bands of simultaneous leaders do not overlap. */

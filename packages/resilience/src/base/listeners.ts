@@ -8,7 +8,7 @@ export interface ReleaseHandle extends Disposable {
   release(): void;
 }
 
-export function createHold(release: () => void): ReleaseHandle {
+export function createReleaseHandle(release: () => void): ReleaseHandle {
   let isHeld = true;
   const releaseOnce = (): void => {
     if (!isHeld) return;
@@ -38,7 +38,7 @@ export class Listeners<Event> {
     // Wrapped, so that subscribing one function twice creates two subscriptions.
     const wrapper = (event: Event): void => listener(event);
     this.#listeners = [...this.#listeners, wrapper];
-    return createHold(() => {
+    return createReleaseHandle(() => {
       this.#listeners = this.#listeners.filter((each) => each !== wrapper);
     });
   }

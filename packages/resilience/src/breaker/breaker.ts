@@ -1,5 +1,5 @@
 import { getVerdict, type Verdict } from '../base/classify.ts';
-import { createHold, Listeners, type ReleaseHandle } from '../base/listeners.ts';
+import { createReleaseHandle, Listeners, type ReleaseHandle } from '../base/listeners.ts';
 import {
   checkCallback,
   checkInteger,
@@ -165,7 +165,7 @@ export class Breaker extends Policy {
   isolate(): ReleaseHandle {
     this.#isolationCount++;
     this.core.setIsolated(true);
-    return createHold(() => {
+    return createReleaseHandle(() => {
       this.#isolationCount--;
       this.core.setIsolated(this.#isolationCount > 0);
     });

@@ -23,17 +23,17 @@ function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
       clock.schedule(Math.abs(durationMs), () => (durationMs < 0 ? reject(anError()) : resolve(`start ${attempt}`)));
       signal.addEventListener('abort', () => abortTimes.push(clock.now()));
     });
-  return { clock, policy, work, started: startTimes, stopped: abortTimes };
+  return { clock, policy, work, startTimes, abortTimes };
 }
 
 describe('a hedge', () => {
   test('hedges slow work, takes the first success and cancels the loser', async () => {
-    const { clock, policy, work, started, stopped } = setUp([1_000, 50]);
+    const { clock, policy, work, startTimes, abortTimes } = setUp([1_000, 50]);
     const call = track(policy.run(work));
     await clock.advance(150);
     expect(call).toMatchObject({ state: 'ok', value: 'start 2' });
-    expect(started).toEqual([0, 100]);
-    expect(stopped).toContain(150);
+    expect(startTimes).toEqual([0, 100]);
+    expect(abortTimes).toContain(150);
   });
 
   test('does not abort the winning attempt, whose response body may still be streaming', async () => {
@@ -53,13 +53,13 @@ describe('a hedge', () => {
     const call = track(fast.policy.run(fast.work));
     await fast.clock.advance(10_000);
     expect(call).toMatchObject({ state: 'ok', value: 'start 1' });
-    expect(fast.started).toEqual([0]);
+    expect(fast.startTimes).toEqual([0]);
 
     const failing = setUp([-50]);
     const failed = track(failing.policy.run(failing.work));
     await failing.clock.advance(10_000);
     expect(failed).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
-    expect(failing.started).toEqual([0]);
+    expect(failing.startTimes).toEqual([0]);
     expect(failing.clock.pending).toBe(0);
   });
 
@@ -86,17 +86,17 @@ describe('a hedge', () => {
       await clock.advance(249);
       const stateBeforeSecondResponse = call.state;
       await clock.advance(1);
-      return { stateBeforeSecondResponse, call, cancelled: cancelledBodies };
+      return { stateBeforeSecondResponse, call, cancelledBodies };
     }
 
     test('a 503 response does not win while another attempt may still succeed', async () => {
-      const { stateBeforeSecondResponse, call, cancelled } = await raceTwoResponses(200, isTransient);
-      expect([stateBeforeSecondResponse, call.value?.status, cancelled]).toEqual(['pending', 200, [1]]);
+      const { stateBeforeSecondResponse, call, cancelledBodies } = await raceTwoResponses(200, isTransient);
+      expect([stateBeforeSecondResponse, call.value?.status, cancelledBodies]).toEqual(['pending', 200, [1]]);
     });
 
     test('a 503 response is returned with a readable body if every attempt failed', async () => {
-      const { stateBeforeSecondResponse, call, cancelled } = await raceTwoResponses(502, isTransient);
-      expect([stateBeforeSecondResponse, call.value?.status, cancelled]).toEqual(['pending', 503, [2]]);
+      const { stateBeforeSecondResponse, call, cancelledBodies } = await raceTwoResponses(502, isTransient);
+      expect([stateBeforeSecondResponse, call.value?.status, cancelledBodies]).toEqual(['pending', 503, [2]]);
     });
 
     test('the call rejects with the classifier’s error if the classifier throws', async () => {
@@ -108,14 +108,14 @@ describe('a hedge', () => {
   });
 
   test('starts at most maxHedges further attempts', async () => {
-    const { clock, policy, work, started } = setUp([5_000, 5_000, 5_000, 5_000], { maxHedges: 2 });
+    const { clock, policy, work, startTimes } = setUp([5_000, 5_000, 5_000, 5_000], { maxHedges: 2 });
     track(policy.run(work));
     await clock.advance(10_000);
-    expect(started).toEqual([0, 100, 200]);
+    expect(startTimes).toEqual([0, 100, 200]);
   });
 
   test('P17: stays within its budget', async () => {
-    const { clock, policy, work, started } = setUp(
+    const { clock, policy, work, startTimes } = setUp(
       Array.from({ length: 1_000 }, () => 500),
       {
         budget: retryBudget({ ratio: 0.1, burst: 5 }),
@@ -125,15 +125,15 @@ describe('a hedge', () => {
       track(policy.run(work));
       await clock.advance(500);
     }
-    expect(started.length).toBeGreaterThan(105);
-    expect(started.length).toBeLessThanOrEqual(115);
+    expect(startTimes.length).toBeGreaterThan(105);
+    expect(startTimes.length).toBeLessThanOrEqual(115);
   });
 
   test('P16: does not hedge a call with idempotent: false', async () => {
-    const { clock, policy, work, started } = setUp([1_000]);
+    const { clock, policy, work, startTimes } = setUp([1_000]);
     track(policy.run(work, { idempotent: false }));
     await clock.advance(1_000);
-    expect(started).toEqual([0]);
+    expect(startTimes).toEqual([0]);
   });
 
   test('derives its delay from a percentile of the latencies', async () => {
@@ -147,20 +147,20 @@ describe('a hedge', () => {
   });
 
   test('P14: an abort stops every attempt and rejects the call immediately', async () => {
-    const { clock, policy, work, stopped } = setUp([5_000, 5_000]);
+    const { clock, policy, work, abortTimes } = setUp([5_000, 5_000]);
     const controller = new AbortController();
     const call = track(policy.run(work, { signal: controller.signal }));
     await clock.advance(200);
     controller.abort(new Error('caller aborted'));
     await clock.settle();
     expect(call).toMatchObject({ state: 'failed', error: { message: 'caller aborted' } });
-    expect(stopped).toEqual([200, 200]);
+    expect(abortTimes).toEqual([200, 200]);
     await clock.advance(10_000);
     expect(clock.pending).toBe(0);
   });
 
   test('composes with outer and inner policies', async () => {
-    const { clock, policy, work, started } = setUp([5_000, 5_000, 5_000, 20]);
+    const { clock, policy, work, startTimes } = setUp([5_000, 5_000, 5_000, 20]);
     const { runtime } = clock;
     const users = pipeline(
       'users',
@@ -171,7 +171,7 @@ describe('a hedge', () => {
     );
     const call = track(users.run(work));
     await clock.advance(420);
-    expect(started).toEqual([0, 100, 300, 400]);
+    expect(startTimes).toEqual([0, 100, 300, 400]);
     expect(call).toMatchObject({ state: 'ok', value: 'start 3' });
     expect(users.counters()).toMatchObject({ calls: 1, succeeded: 1, hedges: 2, timeouts: 1, retries: 1 });
   });

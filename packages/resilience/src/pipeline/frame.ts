@@ -138,9 +138,9 @@ export class Frame {
       }
       isEntering = false;
       while (depth > 0 && !isEntering) {
-        const departure = leaveStage(stages[--depth] as Stage, call);
-        if (departure === PROPAGATE) continue;
-        if (departure === PENDING) await call.settlePending();
+        const leaveResult = leaveStage(stages[--depth] as Stage, call);
+        if (leaveResult === PROPAGATE) continue;
+        if (leaveResult === PENDING) await call.settlePending();
         else isEntering = call.delayMs === 0 || (await call.sleep());
         if (isEntering && call.preparation !== null) isEntering = await call.prepare(call.preparation);
       }

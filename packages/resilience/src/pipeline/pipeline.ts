@@ -1,4 +1,4 @@
-import { createHold, type ReleaseHandle } from '../base/listeners.ts';
+import { createReleaseHandle, type ReleaseHandle } from '../base/listeners.ts';
 import { checkPolicies, misconfigured } from '../base/options.ts';
 import { createRejection, type Outcome } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -73,7 +73,7 @@ export class Pipeline<Adds = never, Needs extends RunOptionName = never> extends
    */
   isolate(): ReleaseHandle {
     this.#isolationCount++;
-    return createHold(() => {
+    return createReleaseHandle(() => {
       this.#isolationCount--;
     });
   }

@@ -27,37 +27,40 @@ function setUp(options: RetryOptions = {}) {
   let polls = 0;
   const getJobStatus = (): string => (++polls < 40 ? 'processing' : 'done');
   const runToEnd = async <T>(call: Promise<T>): Promise<T> => (await Promise.all([call, clock.advance(60_000)]))[0];
-  return { runtime, poll: poller, job: getJobStatus, settle: runToEnd };
+  return { runtime, poller, getJobStatus, runToEnd };
 }
 
 test('the default budget does not limit polling', async () => {
-  const { poll, job, settle } = setUp();
-  expect(await settle(poll.tryRun(job))).toEqual({ ok: true, value: 'done' });
+  const { poller, getJobStatus, runToEnd } = setUp();
+  expect(await runToEnd(poller.tryRun(getJobStatus))).toEqual({ ok: true, value: 'done' });
 });
 
 test.each([
   ['attempts', { maxRetries: 5 }],
   ['deadline', { deadline: 100 }],
 ])('the outcome has the last value and the reason for giving up: %s', async (gaveUp, options) => {
-  const { poll, job, settle } = setUp(options);
-  expect(await settle(poll.tryRun(job))).toEqual({ ok: true, value: 'processing', gaveUp });
+  const { poller, getJobStatus, runToEnd } = setUp(options);
+  expect(await runToEnd(poller.tryRun(getJobStatus))).toEqual({ ok: true, value: 'processing', gaveUp });
 });
 
 test('exhausting an explicit budget ends polling with an error', async () => {
-  const { poll, job, settle } = setUp({ budget: retryBudget() });
-  await expect(settle(poll.run(job))).rejects.toMatchObject({ code: 'BUDGET_EXHAUSTED', cause: 'processing' });
+  const { poller, getJobStatus, runToEnd } = setUp({ budget: retryBudget() });
+  await expect(runToEnd(poller.run(getJobStatus))).rejects.toMatchObject({
+    code: 'BUDGET_EXHAUSTED',
+    cause: 'processing',
+  });
 });
 
 test('the gaveUp reason passes through outer policies, unless they replace the value', async () => {
-  const { runtime, poll, settle } = setUp();
-  const coalescing = pipeline('jobs', coalesce({ runtime }), timeout({ after: 100, runtime }), poll);
-  expect(await settle(coalescing.tryRun(() => 'processing', { key: 'a' }))).toMatchObject({ gaveUp: 'deadline' });
+  const { runtime, poller, runToEnd } = setUp();
+  const coalescing = pipeline('jobs', coalesce({ runtime }), timeout({ after: 100, runtime }), poller);
+  expect(await runToEnd(coalescing.tryRun(() => 'processing', { key: 'a' }))).toMatchObject({ gaveUp: 'deadline' });
   const withFallback = pipeline(
     'jobs',
     fallback(() => 'late', { on: isStillProcessing, runtime }),
-    poll,
+    poller,
   );
-  expect(await settle(withFallback.tryRun(() => 'processing'))).toEqual({
+  expect(await runToEnd(withFallback.tryRun(() => 'processing'))).toEqual({
     ok: true,
     value: 'late',
     degraded: 'fallback',
@@ -65,9 +68,9 @@ test('the gaveUp reason passes through outer policies, unless they replace the v
 });
 
 test('a hedge and a service also set gaveUp when they return a value that counts as a failure', async () => {
-  const { runtime, job, settle } = setUp();
+  const { runtime, getJobStatus, runToEnd } = setUp();
   const hedged = hedge({ after: 10, idempotent: true, on: isStillProcessing, runtime });
-  expect(await settle(hedged.tryRun(job))).toEqual({ ok: true, value: 'processing', gaveUp: 'attempts' });
+  expect(await runToEnd(hedged.tryRun(getJobStatus))).toEqual({ ok: true, value: 'processing', gaveUp: 'attempts' });
   const call = service('jobs', { runtime }).tryRun(() => new Response('', { status: 500 }), { idempotent: true });
-  expect(await settle(call)).toMatchObject({ ok: true, value: { status: 500 }, gaveUp: 'attempts' });
+  expect(await runToEnd(call)).toMatchObject({ ok: true, value: { status: 500 }, gaveUp: 'attempts' });
 });

@@ -10,7 +10,7 @@ import {
   type Tracer,
   trace,
 } from '@opentelemetry/api';
-import { createHold, type ReleaseHandle } from '../base/listeners.ts';
+import { createReleaseHandle, type ReleaseHandle } from '../base/listeners.ts';
 import { checkMethods, withDefaults } from '../base/options.ts';
 import { isResilienceError, type Outcome } from '../base/outcome.ts';
 import type { Call, Work } from '../pipeline/call.ts';
@@ -132,7 +132,7 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
     }
   };
   meter.addBatchObservableCallback(collect, instruments);
-  return createHold(() => meter.removeBatchObservableCallback(collect, instruments));
+  return createReleaseHandle(() => meter.removeBatchObservableCallback(collect, instruments));
 }
 
 function describeOutcome(outcome: Outcome<unknown>): Attributes {

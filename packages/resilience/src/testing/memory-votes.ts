@@ -1,4 +1,4 @@
-import { createHold, type ReleaseHandle } from '../base/listeners.ts';
+import { createReleaseHandle, type ReleaseHandle } from '../base/listeners.ts';
 import { checkUsage } from '../base/options.ts';
 import type { BreakerVote, BreakerVotes } from '../breaker/shared-breaker.ts';
 
@@ -37,7 +37,7 @@ export class MemoryVotes implements BreakerVotes {
     listeners.add(listener);
     this.#listeners.set(target, listeners);
     listener(this.#activeVotes(target));
-    return createHold(() => void listeners.delete(listener));
+    return createReleaseHandle(() => void listeners.delete(listener));
   }
 
   /** Sends the current votes to all listeners again. */

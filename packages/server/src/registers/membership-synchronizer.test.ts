@@ -24,12 +24,12 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
   );
   onTestFinished(() => synchronizer.stop());
   synchronizer.check();
-  return { follower: synchronizer, machine, submit };
+  return { synchronizer, machine, submit };
 }
 
 describe('while the registers have fewer voters than the cluster', () => {
   it('no live voter is removed, so that the registers keep a live majority', () => {
-    const { follower: synchronizer, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    const { synchronizer, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     vi.advanceTimersByTime(10_000);
     expect(synchronizer.findRemovalBlocker([1, 3, 4])).toContain('Nobody was removed yet');
     machine.registers = { ...machine.registers, epoch: 3, voters: [1, 2, 3, 4] };
@@ -37,18 +37,14 @@ describe('while the registers have fewer voters than the cluster', () => {
   });
 
   it('an unresponsive voter can be removed', () => {
-    const { follower: synchronizer } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
+    const { synchronizer } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
     expect(synchronizer.findRemovalBlocker([1, 3])).toContain('Nobody was removed yet');
     vi.advanceTimersByTime(3_000);
     expect(synchronizer.findRemovalBlocker([1, 3])).toBeNull();
   });
 
   it('the leader proposes once per epoch, and again as soon as the next epoch begins', () => {
-    const {
-      follower: synchronizer,
-      machine,
-      submit,
-    } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    const { synchronizer, machine, submit } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     synchronizer.check();
     expect(submit).toHaveBeenCalledTimes(1);
     machine.registers = { ...machine.registers, epoch: 2, voters: [1, 2, 3] };

@@ -60,13 +60,16 @@ describe('a member fetches the database again if its data was damaged while it w
 it.each([
   ['leader', 0],
   ['follower', 1],
-] as const)('a running %s detects and repairs a flipped bit, even in a page that no write touches', async (_, index) => {
-  const { all, isQuarantined } = await startWithData();
-  flipBit(`${all[index].file}-wal`);
-  await expect.poll(() => isQuarantined(all[index])).toBe(true);
-  await all[index].execute('insert into others values (6)');
-  for (const db of all) expect(await queryColumn(db, SELECT_NOTES)).toEqual(['balance=1000']);
-});
+] as const)(
+  'a running %s detects and repairs a flipped bit, even in a page that no write touches',
+  async (_, index) => {
+    const { all, isQuarantined } = await startWithData();
+    flipBit(`${all[index].file}-wal`);
+    await expect.poll(() => isQuarantined(all[index])).toBe(true);
+    await all[index].execute('insert into others values (6)');
+    for (const db of all) expect(await queryColumn(db, SELECT_NOTES)).toEqual(['balance=1000']);
+  },
+);
 
 it('an error in the migrations table fails the call, but does not stop the member', async () => {
   const db = await startSingleMember();

@@ -45,15 +45,15 @@ function formatResponses({ responses = {} }: CampaignReport): readonly string[] 
 }
 
 function formatCoverageGrowth(report: CampaignReport): readonly string[] {
-  const novelty = measureCoverageGrowth(report);
-  if (novelty === null) return [];
-  const percent = Math.ceil(novelty.newInLastHalf * 100);
+  const growth = measureCoverageGrowth(report);
+  if (growth === null) return [];
+  const percent = Math.ceil(growth.newInLastHalf * 100);
   const trend =
     percent === 0
       ? 'none of them new in the last half of the seeds'
       : `${percent} % of them new in the last half of the seeds, so more seeds will show more`;
   return [
-    formatRow('coverage', `${formatCount(novelty.orders)} distinct sequences of four events at a member, ${trend}`),
+    formatRow('coverage', `${formatCount(growth.orders)} distinct sequences of four events at a member, ${trend}`),
   ];
 }
 

@@ -15,39 +15,35 @@ test.each(
     { layout, workers: 1, jobMs: 5, priority: 'low', maxEarly: 0 } as const,
     { layout, workers: 4, jobMs: 50, priority: 'normal', maxEarly: 60 } as const,
   ]),
-)(
-  'legacy jobs ($layout layout) precede newer jobs: $workers workers, $jobMs ms, $priority',
-  async (testCase) => {
-    const { layout, workers, jobMs, priority, maxEarly } = testCase;
-    const clock = new VirtualClock();
-    onTestFinished(() => clock.stop());
-    const server = new VirtualServer(clock);
-    const connect = () => {
-      const store = embeddedStore(server.connect(), { clock });
-      const txn = store.txn.bind(store);
-      store.txn = (...input: Parameters<BasicStore['txn']>) =>
-        clock.sleep(6 * clock.random()).then(() => txn(...input));
-      return withRecipes(store, clock);
-    };
-    const store = connect();
-    const values = Array.from({ length: JOBS }, (_, value) => value);
-    // Register a legacy worker, so that producers write jobs in the second (legacy) key layout.
-    await store.put('queues/a/workers/5ea0', '');
-    for (const value of values.slice(0, LEGACY_JOBS)) {
-      await (layout === 'first' ? store.put(`queues/a/jobs/${value}/value`, `${value}`) : store.queue('a').add(value));
-    }
-    await store.delete('queues/a/workers/5ea0');
-    await clock.sleep(60_000);
-    await store.queue('a').addAll(values.slice(LEGACY_JOBS).map((value) => ({ value, priority })));
-    const started: number[] = [];
-    const stop = new AbortController();
-    const handler = async ({ value }: { readonly value: number }): Promise<void> => {
-      if (started.push(value) === JOBS) stop.abort();
-      await clock.sleep(jobMs);
-    };
-    await Promise.all(
-      Array.from({ length: workers }, () => connect().queue<number>('a').work(handler, { signal: stop.signal })),
-    );
-    expect(Math.max(...started.map((value, index) => value - index))).toBeLessThanOrEqual(maxEarly);
-  },
-);
+)('legacy jobs ($layout layout) precede newer jobs: $workers workers, $jobMs ms, $priority', async (testCase) => {
+  const { layout, workers, jobMs, priority, maxEarly } = testCase;
+  const clock = new VirtualClock();
+  onTestFinished(() => clock.stop());
+  const server = new VirtualServer(clock);
+  const connect = () => {
+    const store = embeddedStore(server.connect(), { clock });
+    const txn = store.txn.bind(store);
+    store.txn = (...input: Parameters<BasicStore['txn']>) => clock.sleep(6 * clock.random()).then(() => txn(...input));
+    return withRecipes(store, clock);
+  };
+  const store = connect();
+  const values = Array.from({ length: JOBS }, (_, value) => value);
+  // Register a legacy worker, so that producers write jobs in the second (legacy) key layout.
+  await store.put('queues/a/workers/5ea0', '');
+  for (const value of values.slice(0, LEGACY_JOBS)) {
+    await (layout === 'first' ? store.put(`queues/a/jobs/${value}/value`, `${value}`) : store.queue('a').add(value));
+  }
+  await store.delete('queues/a/workers/5ea0');
+  await clock.sleep(60_000);
+  await store.queue('a').addAll(values.slice(LEGACY_JOBS).map((value) => ({ value, priority })));
+  const started: number[] = [];
+  const stop = new AbortController();
+  const handler = async ({ value }: { readonly value: number }): Promise<void> => {
+    if (started.push(value) === JOBS) stop.abort();
+    await clock.sleep(jobMs);
+  };
+  await Promise.all(
+    Array.from({ length: workers }, () => connect().queue<number>('a').work(handler, { signal: stop.signal })),
+  );
+  expect(Math.max(...started.map((value, index) => value - index))).toBeLessThanOrEqual(maxEarly);
+});

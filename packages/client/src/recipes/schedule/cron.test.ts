@@ -69,23 +69,20 @@ test.each<ScheduleTimes>([
   { cron: '0 20 * * *' },
   { cron: '0 8 * * *', timeZone: 'Pacific/Honolulu' },
   { every: '1d' },
-])(
-  'changing a schedule from %j triggers no run, but later missed runs are made up',
-  async (oldTimes) => {
-    const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
-    const oldProcess = start(0, oldTimes);
-    await clock.sleep(5 * HOUR);
-    await oldProcess.store.close();
-    runs.length = 0;
-    const newProcess = start();
-    await clock.sleep(HOUR);
-    await newProcess.store.close();
-    await clock.sleep(24 * HOUR);
-    start();
-    await clock.sleep(HOUR);
-    expect(runs).toEqual(['01-02T13:00']);
-  },
-);
+])('changing a schedule from %j triggers no run, but later missed runs are made up', async (oldTimes) => {
+  const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
+  const oldProcess = start(0, oldTimes);
+  await clock.sleep(5 * HOUR);
+  await oldProcess.store.close();
+  runs.length = 0;
+  const newProcess = start();
+  await clock.sleep(HOUR);
+  await newProcess.store.close();
+  await clock.sleep(24 * HOUR);
+  start();
+  await clock.sleep(HOUR);
+  expect(runs).toEqual(['01-02T13:00']);
+});
 
 test('a schedule stored by an older version catches up on its missed run', async () => {
   const { start, runs } = scheduleAt('2030-01-01T09:00Z', { cron: '0 8 * * *' });

@@ -25,29 +25,26 @@ test.each([
   ['Antarctica/Troll', '2030-10-26'],
   ['Pacific/Apia', '2011-12-29'],
   ['Asia/Kathmandu', '2030-01-01'],
-])(
-  '%s from %s: a run is due once the local clock first reaches or passes a matching time',
-  (timeZone, day) => {
-    const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
-    const startMs = Date.parse(day);
-    const instants = Array.from({ length: 3 * 96 }, (_, step) => startMs + step * STEP);
-    const localTimes = instants.map((ms) => Date.parse(`${format.format(ms)}Z`));
-    for (const [pattern, matches] of PATTERNS) {
-      let maxLocalMs = localTimes[0] ?? 0;
-      const dueTimes = instants.filter((_, index) => {
-        let isDue = false;
-        while (maxLocalMs < (localTimes[index] ?? 0)) {
-          maxLocalMs += STEP;
-          isDue ||= matches(new Date(maxLocalMs).getUTCHours(), new Date(maxLocalMs).getUTCMinutes());
-        }
-        return isDue;
-      });
-      const { msUntilNextRun } = cronTimetable(pattern, timeZone);
-      const queryTimes = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (dueTimes.at(-1) ?? 0));
-      expect(
-        queryTimes.map((ms) => ms + msUntilNextRun(ms)),
-        pattern,
-      ).toEqual(queryTimes.map((ms) => dueTimes.find((dueMs) => dueMs > ms)));
-    }
-  },
-);
+])('%s from %s: a run is due once the local clock first reaches or passes a matching time', (timeZone, day) => {
+  const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
+  const startMs = Date.parse(day);
+  const instants = Array.from({ length: 3 * 96 }, (_, step) => startMs + step * STEP);
+  const localTimes = instants.map((ms) => Date.parse(`${format.format(ms)}Z`));
+  for (const [pattern, matches] of PATTERNS) {
+    let maxLocalMs = localTimes[0] ?? 0;
+    const dueTimes = instants.filter((_, index) => {
+      let isDue = false;
+      while (maxLocalMs < (localTimes[index] ?? 0)) {
+        maxLocalMs += STEP;
+        isDue ||= matches(new Date(maxLocalMs).getUTCHours(), new Date(maxLocalMs).getUTCMinutes());
+      }
+      return isDue;
+    });
+    const { msUntilNextRun } = cronTimetable(pattern, timeZone);
+    const queryTimes = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (dueTimes.at(-1) ?? 0));
+    expect(
+      queryTimes.map((ms) => ms + msUntilNextRun(ms)),
+      pattern,
+    ).toEqual(queryTimes.map((ms) => dueTimes.find((dueMs) => dueMs > ms)));
+  }
+});

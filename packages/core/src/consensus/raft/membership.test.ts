@@ -224,7 +224,8 @@ describe('the initial members of a cluster', () => {
     const [initialEntry] = persistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
     );
-    if (initialEntry === undefined || initialEntry === false) throw new Error('expected the new leader to append an entry');
+    if (initialEntry === undefined || initialEntry === false)
+      throw new Error('expected the new leader to append an entry');
     const misconfiguredMember = new RaftBench({ member: 2, members: 5 });
     misconfiguredMember.append(1, { term: initialEntry.term, entries: [initialEntry] });
     expect(formatMembers(misconfiguredMember.status().configuration)).toBe('1v 2v 3v');

@@ -142,7 +142,7 @@ function runRequest(requestKind: RequestKind, machine: KvStateMachine, target: T
 /**
  * Damages `count` entries (about one page), starting at `position`. `olderEntries` is an earlier version of the tree.
  */
-function damage(
+function damageEntries(
   kind: (typeof DAMAGE_KINDS)[number],
   entries: StoredEntry[],
   olderEntries: StoredEntry[],
@@ -202,7 +202,7 @@ describe.each(SEEDS)('seed %i', (seed) => {
       const entries = engine.realEntries(name);
       const nearIndex = entries.findIndex(([each]) => String(each).includes(String(key)));
       const start = Math.max(1, nearIndex < 0 ? randomBelow(entries.length) : nearIndex);
-      return [name, damage(kind, entries, olderEntries.get(name) ?? [], start, 1 + randomBelow(8))] as const;
+      return [name, damageEntries(kind, entries, olderEntries.get(name) ?? [], start, 1 + randomBelow(8))] as const;
     });
     let failures = 0;
     for (const [name, requestKind] of Object.entries(REQUEST_KINDS)) {

@@ -87,32 +87,32 @@ async function watchRun() {
   run.begin(DEFAULT_SETUP);
   await settle();
   const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
-  const told = (): string => text([...buildCaption(scene()).headline, ' ', ...buildCaption(scene()).detail]);
+  const captionText = (): string => text([...buildCaption(scene()).headline, ' ', ...buildCaption(scene()).detail]);
   /** Plays until the caption matches, and returns the playback time in seconds. */
-  const until = async (pattern: RegExp): Promise<number> => {
+  const playUntil = async (pattern: RegExp): Promise<number> => {
     let frames = 0;
-    for (; !pattern.test(told()); frames++) {
-      if (frames > 1_200) expect.fail(`the caption never matches ${pattern}; it is "${told()}"`);
+    for (; !pattern.test(captionText()); frames++) {
+      if (frames > 1_200) expect.fail(`the caption never matches ${pattern}; it is "${captionText()}"`);
       run.tick(1 / 20);
       await settle();
     }
     return frames / 20;
   };
-  return { run, settle, scene, told, until };
+  return { run, settle, scene, told: captionText, until: playUntil };
 }
 
 test('playback pauses while the user reads who has won the election', async () => {
-  const { run, until } = await watchRun();
+  const { run, until: playUntil } = await watchRun();
   run.setNarrator(buildNarration);
-  await until(/^B has three votes/);
+  await playUntil(/^B has three votes/);
   const electedAtUs = run.atUs.value;
   for (let frame = 0; frame < 30; frame++) run.tick(1 / 20);
   expect(run.atUs.value).toBe(electedAtUs);
-  await until(/^B leads/);
+  await playUntil(/^B leads/);
 });
 
 test('captions follow a partition: majority writes commit, and minority writes wait for healing', async () => {
-  const { run, settle, scene, told, until } = await watchRun();
+  const { run, settle, scene, told: captionText, until: playUntil } = await watchRun();
   const press = async (key: string): Promise<void> => {
     const action = listActions(
       scene(),
@@ -121,25 +121,25 @@ test('captions follow a partition: majority writes commit, and minority writes w
     run.change(action?.change ?? expect.fail(`no button has the key ${key}`));
     await settle();
   };
-  await until(/^B leads/);
+  await playUntil(/^B leads/);
   await press('P');
-  await until(/^The network is cut\. [CDE] has a majority and goes on\. A and B are cut off, and no majority/);
+  await playUntil(/^The network is cut\. [CDE] has a majority and goes on\. A and B are cut off, and no majority/);
   const layout = computeLayout(5, { width: 904, height: 724 });
   const sides = sideLabelShapes(scene(), layout, getRiver(layout, scene().cuts) ?? expect.fail('there is no river'));
   expect(sides.flatMap(({ lines }) => lines)).toEqual(['2 of 5 · writes wait', '3 of 5 · goes on']);
   await press('W');
   await press('V');
-  await until(/ copies x = 2 /);
-  await until(/x = 1 waits there until the network heals/);
+  await playUntil(/ copies x = 2 /);
+  await playUntil(/x = 1 waits there until the network heals/);
   expect(findLeader(scene())?.log).toMatchObject([{ text: 'x=2', isSaved: true }]);
   await press('H');
-  expect(told()).toMatch(/^x = 1 has waited at A\. Now it can travel to [CDE]/);
-  await until(/^x = 1 is saved/);
+  expect(captionText()).toMatch(/^x = 1 has waited at A\. Now it can travel to [CDE]/);
+  await playUntil(/^x = 1 is saved/);
 });
 
 test('rapid writes stay in order and do not fork the run, even if the engine lags', async () => {
-  const { run, settle, scene, until } = await watchRun();
-  await until(/^B leads/);
+  const { run, settle, scene, until: playUntil } = await watchRun();
+  await playUntil(/^B leads/);
   for (let value = 1; value <= 6; value++) {
     run.change({ type: 'write', member: 2, value });
     run.tick(0.05);
@@ -148,7 +148,7 @@ test('rapid writes stay in order and do not fork the run, even if the engine lag
     run.tick(0.05);
     if (value % 2 === 0) await settle();
   }
-  await until(/^x = 6 is saved/);
+  await playUntil(/^x = 6 is saved/);
   expect(run.original).toBeNull();
   expect(findLeader(scene())?.log.map((entry) => entry.text)).toEqual(['x=1', 'x=2', 'x=3', 'x=4', 'x=5', 'x=6']);
 });

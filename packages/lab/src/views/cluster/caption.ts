@@ -92,11 +92,11 @@ function describeNoQuorum({ members, quorumSize }: Scene, runningMembers: readon
       ? 'None'
       : capitalize(NUMBER_WORDS[runningMembers.length] ?? String(runningMembers.length));
   if (runningMembers.length * 2 > members.length) {
-    const more = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[quorumSize]} to save anything.`;
-    return { headline: running, detail: [more] };
+    const detail = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[quorumSize]} to save anything.`;
+    return { headline: running, detail: [detail] };
   }
-  const more = `${count} of ${NUMBER_WORDS[members.length]} is no majority. Nothing can be saved until ${NUMBER_WORDS[quorumSize]} run.`;
-  return { headline: running, detail: [more] };
+  const detail = `${count} of ${NUMBER_WORDS[members.length]} is no majority. Nothing can be saved until ${NUMBER_WORDS[quorumSize]} run.`;
+  return { headline: running, detail: [detail] };
 }
 
 function describeIsolatedLeader(scene: Scene, isolatedLeader: SceneMember, leader: SceneMember | null): Caption {

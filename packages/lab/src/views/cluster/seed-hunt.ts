@@ -28,7 +28,7 @@ export class SeedHunt {
 
   constructor(run: RunStore) {
     this.#run = run;
-    const newSearcher = (): SearchWorker => {
+    const createWorker = (): SearchWorker => {
       const worker = new Worker(new URL('./hunt-worker.ts', import.meta.url), { type: 'module' });
       worker.onerror = ({ message }) => {
         this.search.stop();
@@ -43,7 +43,7 @@ export class SeedHunt {
       };
     };
     const workerCount = Math.min(MAX_WORKERS, navigator.hardwareConcurrency);
-    this.search = new Search(newSearcher, workerCount, (shrunk) => void this.#onFound(shrunk));
+    this.search = new Search(createWorker, workerCount, (shrunk) => void this.#onFound(shrunk));
   }
 
   start(): void {

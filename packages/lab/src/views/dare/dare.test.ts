@@ -140,13 +140,13 @@ describe('without the bug', () => {
   });
 });
 
-type Visit = Awaited<ReturnType<typeof openDare>>;
+type DareSession = Awaited<ReturnType<typeof openDare>>;
 
 /**
  * Presses the main button until a write is confirmed. If the button offers to stop the leader, the cluster must already
  * be making progress, so this function waits instead of pressing.
  */
-async function followMainButton({ run, view, moves, wait }: Visit, priorMoves: string): Promise<void> {
+async function followMainButton({ run, view, moves, wait }: DareSession, priorMoves: string): Promise<void> {
   const pressed: string[] = [];
   const describeContext = () => `${priorMoves}, then [${pressed.join('; ')}]: ${run.address('dare')}`;
   for (;;) {
@@ -171,8 +171,8 @@ async function followMainButton({ run, view, moves, wait }: Visit, priorMoves: s
 }
 
 describe.each([false, true])('the main button leads to a confirmed write (bug: %s)', (hasBug) => {
-  const hasBugButton = ({ moves }: Visit): boolean => moves().some(({ shortcut }) => shortcut === 'B');
-  const faultButtons = ({ moves }: Visit) =>
+  const hasBugButton = ({ moves }: DareSession): boolean => moves().some(({ shortcut }) => shortcut === 'B');
+  const faultButtons = ({ moves }: DareSession) =>
     moves().filter(({ extraClasses, shortcut }) => extraClasses !== 'idle' && shortcut !== 'B');
 
   test.each([0, 400_000])('after every sequence of up to three buttons, %i µs apart', async (gapUs) => {

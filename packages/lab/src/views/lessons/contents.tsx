@@ -13,9 +13,7 @@ export function Welcome(): JSX.Element {
   const next = LESSONS.find((lesson) => !isFinished(lesson));
   return (
     <div class="lesson">
-      <h1 class="lead-text">
-        Guess what a cluster does, then watch it. The first lesson assumes no prior knowledge.
-      </h1>
+      <h1 class="lead-text">Guess what a cluster does, then watch it. The first lesson assumes no prior knowledge.</h1>
       <p class="answer">
         {finishedCount === 0
           ? 'Polder’s own code runs in each of them.'

@@ -4,7 +4,7 @@
  */
 import { linksIsolating } from '../../ring/river.ts';
 import type { MemberChanges } from '../../run/changes.ts';
-import type { Flight, Moment, Recording } from '../../run/recording.ts';
+import type { Flight, Recording, TimelineMarker } from '../../run/recording.ts';
 import { memberName, type Scene, type SceneMember, sceneAt } from '../../run/scene.ts';
 import type { Cue, Observation } from './lesson.ts';
 
@@ -35,18 +35,18 @@ export const cutOff = (group: readonly number[], members: number): Cue => ({
 });
 export const heal: Cue = { type: 'change', change: { type: 'cut', links: [] } };
 
-function untilMoment(name: string, predicate: (moment: Moment) => boolean): Cue {
+function untilMarker(name: string, predicate: (moment: TimelineMarker) => boolean): Cue {
   const find: Extract<Cue, { type: 'event' }>['find'] = (recording, afterUs) =>
     recording.moments.find((each) => each.atUs > afterUs && predicate(each))?.atUs ?? null;
   return { type: 'event', name, find };
 }
 
-export const untilElectionStarts = untilMoment('a replica asks for votes', ({ type }) => type === 'asks');
-export const untilAnyElected = untilMoment('a leader is elected', ({ type }) => type === 'elected');
+export const untilElectionStarts = untilMarker('a replica asks for votes', ({ type }) => type === 'asks');
+export const untilAnyElected = untilMarker('a leader is elected', ({ type }) => type === 'elected');
 export const untilElected = (member: number): Cue =>
-  untilMoment(`${memberName(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
+  untilMarker(`${memberName(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
 export const untilSaved = (value: number): Cue =>
-  untilMoment(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
+  untilMarker(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
 
 /** Waits until the scene satisfies `predicate`. `name` describes the condition. */
 export function until(name: string, predicate: (scene: Scene) => boolean): Cue {

@@ -40,8 +40,8 @@ async function rehearseLesson(lesson: Lesson) {
 }
 
 /** The lessons that use the standard cluster diagram. Lessons with a custom picture are tested in pictures/. */
-const ringLessons = LESSONS.filter((lesson) => 'setup' in lesson);
-const rehearsals = new Map(ringLessons.map((lesson) => [lesson, rehearseLesson(lesson)]));
+const clusterLessons = LESSONS.filter((lesson) => 'setup' in lesson);
+const rehearsals = new Map(clusterLessons.map((lesson) => [lesson, rehearseLesson(lesson)]));
 
 /** Returns the playback time of this part of a run, in seconds. */
 function playbackSeconds(recording: Recording, fromUs: number, toUs: number): number {
@@ -88,7 +88,7 @@ function expectDrawn(scene: Scene, size: Size): string[] {
   return [...replicas.flatMap(({ cells }) => cells), ...bubbles].flatMap((each) => each?.text ?? []);
 }
 
-describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
+describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
     'the claims and the answer of step "%s" match the run',
     async (_, step, i) => {
@@ -129,7 +129,9 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
       if (start === undefined || end === undefined) expect.fail('each step has a start and an end');
       for (const size of STAGE_SIZES) {
         const [before, after] = [expectDrawn(start, size), expectDrawn(end, size)];
-        expect(before.join(), 'No read result may be shown before the learner has answered the question').not.toMatch(/I get/);
+        expect(before.join(), 'No read result may be shown before the learner has answered the question').not.toMatch(
+          /I get/,
+        );
         for (const [value] of toPlainText(step.explanation).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
           const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
           if (isInLog) expect(after, `The answer mentions ${value}`).toContain(value);

@@ -1,5 +1,5 @@
 /** The timeline of a lesson. Every step has the same width, whatever its duration. */
-import type { Moment, Recording } from '../../run/recording.ts';
+import type { Recording, TimelineMarker } from '../../run/recording.ts';
 import { memberName } from '../../run/scene.ts';
 import { type Band, computeBands } from '../../strip/bands.ts';
 import type { AnyLesson } from './lesson.ts';
@@ -92,7 +92,7 @@ export function layOutLessonStrip(
   };
 }
 
-function findCrashes({ moments }: Recording, fromUs: number, toUs: number): readonly Moment[] {
+function findCrashes({ moments }: Recording, fromUs: number, toUs: number): readonly TimelineMarker[] {
   return moments.filter(
     ({ type, text, atUs }) => type === 'fault' && text === 'crash' && atUs >= fromUs && atUs <= toUs,
   );

@@ -21,49 +21,51 @@ describe('a register on five replicas', () => {
 
   // Plays the actions. Returns a snapshot (`Moment`) for each time that a replica got a new version.
   const play = (...actions: Action[]): Moment[] => [...world.play(actions)];
-  const lastMoment = (...actions: Action[]): Moment => play(...actions).at(-1) as Moment;
+  const finalSnapshot = (...actions: Action[]): Moment => play(...actions).at(-1) as Moment;
   /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (refused). */
-  const summarizeReads = (moment: Moment): string[] =>
-    LEVELS.map((level) => moment.readResults[level].map(({ type }) => type.charAt(0)).join(''));
+  const summarizeReads = (snapshot: Moment): string[] =>
+    LEVELS.map((level) => snapshot.readResults[level].map(({ type }) => type.charAt(0)).join(''));
 
   test('returns the same value at every level when idle', () => {
-    const moment = lastMoment();
-    expect(summarizeReads(moment)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
-    expect(describeMoment(moment, undefined).headline).toBe('All replicas have x = 1, so all levels answer the same.');
+    const snapshot = finalSnapshot();
+    expect(summarizeReads(snapshot)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
+    expect(describeMoment(snapshot, undefined).headline).toBe(
+      'All replicas have x = 1, so all levels answer the same.',
+    );
   });
 
   test('on the minority side of a partition, weak reads are stale and strong reads are rejected', () => {
-    const moment = lastMoment(cut, write(4, 'strong'));
-    expect(summarizeReads(moment)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
-    expect(describeMoment(moment, write(4, 'strong'))).toEqual({
+    const snapshot = finalSnapshot(cut, write(4, 'strong'));
+    expect(summarizeReads(snapshot)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
+    expect(describeMoment(snapshot, write(4, 'strong'))).toEqual({
       headline: 'A and\u00a0B lack x = 2.',
       detail: 'Weak and\u00a0eventual reads answer something old there. Causal and\u00a0strong reads are refused.',
     });
   });
 
   test('the caption names the lagging replicas if they return different results at the same level', () => {
-    const moment = play(cut, write(4, 'strong')).find(
+    const snapshot = play(cut, write(4, 'strong')).find(
       ({ versions }) => versions.filter(({ isNewest }) => isNewest).length === 2,
     );
-    if (moment === undefined) expect.fail('the write never has two copies');
-    expect(summarizeReads(moment).at(-1)).toBe('rrnnn');
-    expect(describeMoment(moment, write(4, 'strong')).detail).toMatch(
+    if (snapshot === undefined) expect.fail('the write never has two copies');
+    expect(summarizeReads(snapshot).at(-1)).toBe('rrnnn');
+    expect(describeMoment(snapshot, write(4, 'strong')).detail).toMatch(
       /trong reads find it after a wait at [CE], but are refused at A and\sB\.$/,
     );
   });
 
   test('a strong read in the majority misses an eventual write in the minority', () => {
-    const moment = lastMoment(cut, write(1, 'eventual'));
-    expect(summarizeReads(moment)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
-    expect(describeMoment(moment, write(1, 'eventual')).detail).toContain(
+    const snapshot = finalSnapshot(cut, write(1, 'eventual'));
+    expect(summarizeReads(snapshot)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
+    expect(describeMoment(snapshot, write(1, 'eventual')).detail).toContain(
       'Strong reads promise only to find strong writes.',
     );
   });
 
   test('a minority rejects a strong write', () => {
-    const moment = lastMoment(cut, write(2, 'strong'));
-    expect(moment.versions.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
-    expect(describeMoment(moment, write(2, 'strong'))).toEqual({
+    const snapshot = finalSnapshot(cut, write(2, 'strong'));
+    expect(snapshot.versions.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
+    expect(describeMoment(snapshot, write(2, 'strong'))).toEqual({
       headline: 'B refuses the strong write.',
       detail: 'It reaches 2 of 5 replicas and needs 3. Nothing was written.',
     });
@@ -71,12 +73,12 @@ describe('a register on five replicas', () => {
 
   test('propagates a write replica by replica, and converges after a partition heals', () => {
     const copyCounts = play(write(3, 'eventual')).map(
-      (moment) => moment.versions.filter(({ value }) => value === '2').length,
+      (snapshot) => snapshot.versions.filter(({ value }) => value === '2').length,
     );
     expect(copyCounts[0]).toBe(1);
     expect(copyCounts).toEqual(copyCounts.toSorted());
     expect(copyCounts.at(-1)).toBe(5);
-    const afterHeal = lastMoment(cut, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
+    const afterHeal = finalSnapshot(cut, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
     expect(summarizeReads(afterHeal)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
   });
 

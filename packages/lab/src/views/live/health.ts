@@ -20,9 +20,9 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
         headline: ['Nobody leads, so nothing can be written.'],
         detail: [describeNoQuorum(upMembers, quorumSize)],
       };
-    const more =
+    const detailText =
       cuts.length > 0 ? 'No side of the cut has a majority.' : 'The others notice within seconds, and elect a leader.';
-    return { headline: ['Nobody leads at the moment.'], detail: [more] };
+    return { headline: ['Nobody leads at the moment.'], detail: [detailText] };
   }
   const fullDiskIndex = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
   if (fullDiskIndex >= 0)

@@ -96,10 +96,10 @@ describe('the health summary', () => {
       /^No member answers/,
       /./,
     ],
-  ])('%s', (_, state, main, more) => {
+  ])('%s', (_, state, headlinePattern, detailPattern) => {
     const [headline, detail] = summarize(state);
-    expect(headline).toMatch(main);
-    expect(detail).toMatch(more);
+    expect(headline).toMatch(headlinePattern);
+    expect(detail).toMatch(detailPattern);
   });
 });
 

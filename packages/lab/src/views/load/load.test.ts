@@ -17,9 +17,9 @@ describe('the caption of an outage', () => {
     [{ retries: false, load: 1_000 }, 'never comes back', true],
   ])('with %o the service %s', (overrides, expectedText, isBroken) => {
     const settings = { ...DEFAULT_SETTINGS, ...overrides };
-    const story = describeOutage(run(settings), settings);
-    expect(story.headline).toContain(expectedText);
-    expect(story.isFailure).toBe(isBroken);
+    const caption = describeOutage(run(settings), settings);
+    expect(caption.headline).toContain(expectedText);
+    expect(caption.isFailure).toBe(isBroken);
   });
 });
 

@@ -7,7 +7,7 @@ import { describeViolation } from './history-finding.ts';
 import type { Finding, OpenedFile, Step } from './opened.ts';
 import { computeSpans, momentId, responseMarkId, storyText, traceChart } from './trace-chart.ts';
 
-const SHOWN_MOMENTS = 5;
+const SHOWN_EVENTS = 5;
 /**
  * The heading of the list of last events. That list is shown if client operations alone do not explain the violation.
  */
@@ -61,7 +61,7 @@ function describeRun({ violation, unplayed, history, steps, members, broken }: R
     title,
     more: `This breaks "${violation.rule}".`,
     focus: last === undefined ? null : momentId(last),
-    order: describeLastMoments(slice),
+    order: describeLastEvents(slice),
     notes,
   };
 }
@@ -108,7 +108,7 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
   return { ...finding, more, focus: findMarkId(finding.focus), order: remappedOrder };
 }
 
-function describeLastMoments(slice: Steps): Finding['order'] {
+function describeLastEvents(slice: Steps): Finding['order'] {
   const groups: StoryStep[][] = [];
   for (const step of slice) {
     if (step.event.type === 'violation') continue;
@@ -116,7 +116,7 @@ function describeLastMoments(slice: Steps): Finding['order'] {
     if (group !== undefined && group[0]?.atUs === step.atUs && group[0].member === step.member) group.push(step);
     else groups.push([step]);
   }
-  const shownGroups = groups.slice(-SHOWN_MOMENTS);
+  const shownGroups = groups.slice(-SHOWN_EVENTS);
   const steps = shownGroups.map((group): Step => {
     const [first] = group as [StoryStep];
     // Network events have no point on the chart, so link to the next event of a member instead.

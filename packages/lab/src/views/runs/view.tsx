@@ -137,8 +137,8 @@ function FilePanel({ viewer, onWatch }: FilePanelProps): JSX.Element {
           />
         </div>
         <p class="hint">
-          Or drop one here: a saved run, a trace from polder hunt, a client history (Jepsen, JSON lines), or a log
-          with vector clocks. It stays in your browser. Examples:{' '}
+          Or drop one here: a saved run, a trace from polder hunt, a client history (Jepsen, JSON lines), or a log with
+          vector clocks. It stays in your browser. Examples:{' '}
           {EXAMPLES.map(({ id, name }, i) => (
             <>
               {i > 0 && ', '}

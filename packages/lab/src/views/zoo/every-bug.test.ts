@@ -24,13 +24,13 @@ function inputsUntil({ history, faults }: Recording, untilUs: number) {
 
 function expectClientReportsLoss({ seed, recording, story, drawnSceneAt, last }: FailingRun): void {
   const value = last.lostWrite.slice('x='.length);
-  const commitMoment =
+  const commitStep =
     story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never commits the write`);
   const read = recording.history.at(-1);
   expect(read, `seed ${seed}`).toMatchObject({ type: 'ok', f: 'read', key: 'x' });
   expect(String(read?.value), `seed ${seed}`).not.toBe(value);
   expect(recording.history).toContainEqual(expect.objectContaining({ type: 'ok', f: 'write', value: Number(value) }));
-  const writer = drawnSceneAt(commitMoment.atUs).clients?.find(({ bubbleText }) => bubbleText.includes(`x = ${value}`));
+  const writer = drawnSceneAt(commitStep.atUs).clients?.find(({ bubbleText }) => bubbleText.includes(`x = ${value}`));
   expect(drawnSceneAt(last.atUs).clients, `seed ${seed}`).toContainEqual(
     expect.objectContaining({
       name: writer?.name,
@@ -48,12 +48,13 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
     const { seed, recording, story, compare } = await getFirstFailingRun();
     const comparison = await compare();
     const { withRule } = comparison.recordings;
-    const { atUs, words } = comparison.difference ?? expect.fail(`the buggy and correct runs of seed ${seed} do not differ`);
+    const { atUs, words } =
+      comparison.difference ?? expect.fail(`the buggy and correct runs of seed ${seed} do not differ`);
     expect(recording.size).toBeGreaterThanOrEqual(protocol === 'pbft' ? 4 : 3);
     expect(withRule.ending?.violation ?? null, `seed ${seed}`).toBe(null);
     expect(inputsUntil(withRule, atUs), `seed ${seed}`).toEqual(inputsUntil(recording, atUs));
-    const drawnScenesAt = (momentUs: number) => {
-      const scenes = { withRule: sceneAt(withRule, momentUs, 0), withoutRule: sceneAt(recording, momentUs, 0) };
+    const drawnScenesAt = (timeUs: number) => {
+      const scenes = { withRule: sceneAt(withRule, timeUs, 0), withoutRule: sceneAt(recording, timeUs, 0) };
       return decorateWorlds(scenes, story, comparison);
     };
     const scenesAtDifference = drawnScenesAt(atUs);

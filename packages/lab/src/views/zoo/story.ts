@@ -8,7 +8,7 @@ import type { TracedViolation } from '@polder/core/simulation';
 import type { SentenceParts } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
 import { type ClientOperation, formatKeyValue, listOperations } from '../../run/client-operations.ts';
-import { countUntil, latestAt, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
+import { countUntil, latestAt, type MemberState, type Recording, type TimelineMarker } from '../../run/recording.ts';
 import { memberName } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
 
@@ -257,12 +257,12 @@ export function findMomentIndex(story: readonly StoryMoment[], atUs: number): nu
  * Returns the recording's notable events, and adds the commit of the `lost` write if it is missing. It can be missing
  * because the recorder logs only the first commit at each index.
  */
-function momentsWithCommit({ moments, history }: Recording, lost: string): readonly Moment[] {
+function momentsWithCommit({ moments, history }: Recording, lost: string): readonly TimelineMarker[] {
   const acknowledged = history.find(
     ({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost,
   );
   if (acknowledged === undefined || moments.some(({ type, text }) => type === 'saved' && text === lost)) return moments;
-  const saved: Moment = { atUs: acknowledged.time, type: 'saved', member: 0, text: lost, index: 0 };
+  const saved: TimelineMarker = { atUs: acknowledged.time, type: 'saved', member: 0, text: lost, index: 0 };
   return [...moments, saved].sort((a, b) => a.atUs - b.atUs);
 }
 
@@ -475,7 +475,7 @@ function describeWrongAnswer(operations: readonly ClientOperation[], faultWords:
     .sort((a, b) => (a.end?.atUs ?? 0) - (b.end?.atUs ?? 0))
     .at(-1);
   const earlierReadPhrase = precedingOperation?.f === 'read' ? 'another client had read' : '';
-  const more =
+  const contradiction =
     earlierReadPhrase === ''
       ? `But ${formatKeyValue(precedingOperation?.value)} was saved before.`
       : `But ${earlierReadPhrase} ${formatKeyValue(precedingOperation?.value)} before.`;
@@ -483,7 +483,7 @@ function describeWrongAnswer(operations: readonly ClientOperation[], faultWords:
     title: 'An old answer',
     operations: precedingOperation === undefined ? [read] : [precedingOperation, read],
     headline,
-    detail: [`${more} The answer is out of date.`],
+    detail: [`${contradiction} The answer is out of date.`],
   };
 }
 

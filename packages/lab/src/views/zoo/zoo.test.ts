@@ -105,11 +105,11 @@ describe('the step-by-step explanation of a failing run', () => {
 
   test('draws a replica as stopped as soon as it notices a contradiction', async () => {
     const { recording, story, drawnSceneAt } = await findFailingRun('r3-compares-nothing');
-    const stopMoment = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
-    expect(toPlainText(stopMoment.headline)).toMatch(/^A, B and C notice a contradiction, and stop\./);
+    const stopStep = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
+    expect(toPlainText(stopStep.headline)).toMatch(/^A, B and C notice a contradiction, and stop\./);
     expect(recording.faults.filter(({ fault }) => fault.type === 'crash')).toEqual([]);
     expect(
-      buildThumbnail(drawnSceneAt(stopMoment.atUs))
+      buildThumbnail(drawnSceneAt(stopStep.atUs))
         .members.map(({ look }) => look)
         .slice(0, 3),
     ).toEqual(Array(3).fill('stopped'));

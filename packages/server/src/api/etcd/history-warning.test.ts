@@ -20,35 +20,35 @@ function setUp(hasRetention = false) {
     }
     await warning.check();
   };
-  return { store, warnings, put: putAndCheck };
+  return { store, warnings, putAndCheck };
 }
 
 test('warns once at each threshold, with the size of the history and the remedy', async () => {
-  const { warnings, put } = setUp();
-  await put(4_900, (index) => index % 2_100);
+  const { warnings, putAndCheck } = setUp();
+  await putAndCheck(4_900, (index) => index % 2_100);
   expect(warnings).toEqual([]);
-  await put(100, () => 0);
-  await put(1_000, () => 0);
+  await putAndCheck(100, () => 0);
+  await putAndCheck(1_000, () => 0);
   expect(warnings).toMatchObject([{ historyBytes: 290_000 }]);
   expect(warnings[0]?.message).toMatch(/50 % of the quota.*"polder compact 5001".*set --auto-compaction-retention/);
-  await put(1_000, () => 0);
+  await putAndCheck(1_000, () => 0);
   expect(warnings).toHaveLength(2);
 });
 
 test('does not warn if live data, not history, takes up most of the space', async () => {
-  const { store, warnings, put } = setUp();
+  const { store, warnings, putAndCheck } = setUp();
   await store.propose({ type: 'put', key: utf8('large'), value: new Uint8Array(500_000) });
-  await put(3_000, () => 0);
+  await putAndCheck(3_000, () => 0);
   expect(warnings).toEqual([]);
 });
 
 test('warns again after a compaction, and suggests shortening the retention if it is configured', async () => {
-  const { store, warnings, put } = setUp(true);
-  await put(5_000, () => 0);
+  const { store, warnings, putAndCheck } = setUp(true);
+  await putAndCheck(5_000, () => 0);
   await store.propose({ type: 'compact', revision: store.machine.revision() });
   while (store.machine.versions.continueCompaction());
-  await put(1, () => 0);
-  await put(5_000, () => 0);
+  await putAndCheck(1, () => 0);
+  await putAndCheck(5_000, () => 0);
   expect(warnings.map(({ message }) => message.includes('shorten'))).toEqual([true, true]);
 });
 

@@ -84,7 +84,7 @@ function openSlowStream(sourceStore: MemoryStore, stallMs?: number) {
   };
   const handler = method.open({ metadata: {}, send, fail: finish, end: () => finish('ok') });
   handler.onMessage(encodeRequest(ALL_KEYS));
-  return { handler, seen: recorded };
+  return { handler, recorded };
 }
 
 test('the merged chunks equal the response of Range, and errors match too', async () => {
@@ -136,26 +136,26 @@ test.each([
 
 test('waits for a slow client, and stays at one revision despite deletions and a compaction', async () => {
   const changingStore = await createFilledStore();
-  const { handler, seen } = openSlowStream(changingStore);
-  await expect.poll(() => seen.chunks.length).toBe(1);
+  const { handler, recorded } = openSlowStream(changingStore);
+  await expect.poll(() => recorded.chunks.length).toBe(1);
   await changingStore.propose({ type: 'deleteRange', ...ALL_KEYS });
   await changingStore.propose({ type: 'compact', revision: KEY_COUNT + 2 });
   await changingStore.read({ type: 'range', ...ALL_KEYS });
-  expect(seen.chunks).toHaveLength(1);
-  await expect.poll(() => handler.onDrain?.() ?? seen.endReason).toBe('ok');
-  const { header, kvs, count } = mergeChunks(seen.chunks);
+  expect(recorded.chunks).toHaveLength(1);
+  await expect.poll(() => handler.onDrain?.() ?? recorded.endReason).toBe('ok');
+  const { header, kvs, count } = mergeChunks(recorded.chunks);
   expect([header?.revision, kvs.length, count]).toEqual([BigInt(KEY_COUNT + 1), KEY_COUNT, BigInt(KEY_COUNT)]);
-  expect(seen.closeView).toHaveBeenCalledOnce();
+  expect(recorded.closeView).toHaveBeenCalledOnce();
 });
 
 test('releases the store’s view when the client disconnects or stops reading', async () => {
   const disconnected = openSlowStream(store);
-  await expect.poll(() => disconnected.seen.chunks.length).toBe(1);
+  await expect.poll(() => disconnected.recorded.chunks.length).toBe(1);
   disconnected.handler.onClose?.();
-  await expect.poll(() => disconnected.seen.closeView).toHaveBeenCalledOnce();
+  await expect.poll(() => disconnected.recorded.closeView).toHaveBeenCalledOnce();
   const stalled = openSlowStream(store, 1);
-  await expect.poll(() => stalled.seen.closeView).toHaveBeenCalledOnce();
-  expect(stalled.seen.endReason).toMatchObject({ code: GrpcCode.deadlineExceeded });
+  await expect.poll(() => stalled.recorded.closeView).toHaveBeenCalledOnce();
+  expect(stalled.recorded.endReason).toMatchObject({ code: GrpcCode.deadlineExceeded });
 });
 
 test('metrics label each stream with its type from the proto files', async () => {

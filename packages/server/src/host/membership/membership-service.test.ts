@@ -64,14 +64,14 @@ function createLeader(
       },
     }),
   });
-  return { service, requested: proposedChanges };
+  return { service, proposedChanges };
 }
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
 describe('a membership change at the leader', () => {
   it('waits until an earlier change is complete', async () => {
-    const { service, requested: proposedChanges } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
+    const { service, proposedChanges } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
     expect(await service.perform(REMOVE, AbortSignal.timeout(5_000))).toBe(3);
     expect(proposedChanges).toHaveLength(3);
   });
@@ -83,7 +83,7 @@ describe('a membership change at the leader', () => {
   });
 
   it('delays removals until the guard allows them, but promotes learners meanwhile', async () => {
-    const { service, requested: proposedChanges } = createLeader(['changed', 'changed'], 'leader', undefined, [4]);
+    const { service, proposedChanges } = createLeader(['changed', 'changed'], 'leader', undefined, [4]);
     const guardResults = ['not yet', null];
     service.setRemovalGuard((remainingIds) =>
       remainingIds.join() === '1,2,4' ? (guardResults.shift() ?? null) : 'wrong members',
@@ -98,7 +98,7 @@ describe('a membership change at the leader', () => {
   });
 
   it('is never retried if its outcome is unknown (R23)', async () => {
-    const { service, requested: proposedChanges } = createLeader(['Unknown', 'changed']);
+    const { service, proposedChanges } = createLeader(['Unknown', 'changed']);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Unknown' });
     expect(proposedChanges).toHaveLength(1);
   });
@@ -121,7 +121,7 @@ describe('a membership change at the leader', () => {
   });
 
   it('has no effect if it times out before it starts', async () => {
-    const { service, requested: proposedChanges } = createLeader(['changed', 'changed']);
+    const { service, proposedChanges } = createLeader(['changed', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
     const controller = new AbortController();
     const abortingLeader = createLeader(['changed'], 'leader', async () => {
@@ -130,7 +130,7 @@ describe('a membership change at the leader', () => {
     });
     const add: MembershipRequest = { type: 'add', host: 'h', port: 4 };
     await expect(abortingLeader.service.perform(add, controller.signal)).rejects.toMatchObject({ code: 'Aborted' });
-    expect([proposedChanges, abortingLeader.requested]).toEqual([[], []]);
+    expect([proposedChanges, abortingLeader.proposedChanges]).toEqual([[], []]);
   });
 
   it('reports which id to use if the new member is not running yet', async () => {
@@ -143,7 +143,7 @@ describe('a membership change at the leader', () => {
   });
 
   it('fails with an error naming the leader if a follower cannot forward the request', async () => {
-    const { service, requested: proposedChanges } = createLeader([], 'follower');
+    const { service, proposedChanges } = createLeader([], 'follower');
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toThrow('member 2, is not connected');
     await expect(service.perform(REMOVE, shortTimeout(), true)).rejects.toThrow('Only the leader (m2)');
     expect(proposedChanges).toEqual([]);

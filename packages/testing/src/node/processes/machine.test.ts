@@ -63,30 +63,33 @@ describe('in a rolling restart', () => {
     });
     expect(report.violation).toBeNull();
     expect(lines.filter((line) => line.endsWith('starts')).length).toBeGreaterThan(2);
-    return { exits: lines.some((line) => line.endsWith('exits with 0')), loses: report.operations.info > 0 };
+    return {
+      exitedCleanly: lines.some((line) => line.endsWith('exits with 0')),
+      lostRequests: report.operations.info > 0,
+    };
   };
 
   it('a program that closes its server loses no request, and ends by itself', async () => {
     expect(await runRollingRestart(`process.on('SIGTERM', () => server.close());`)).toEqual({
-      exits: true,
-      loses: false,
+      exitedCleanly: true,
+      lostRequests: false,
     });
   });
 
   it('a program that exits immediately loses requests', async () => {
     expect(await runRollingRestart(`process.on('SIGTERM', () => process.exit());`)).toEqual({
-      exits: true,
-      loses: true,
+      exitedCleanly: true,
+      lostRequests: true,
     });
   });
 
   it('a program without a handler is terminated by the signal', async () => {
-    expect(await runRollingRestart('')).toEqual({ exits: false, loses: true });
+    expect(await runRollingRestart('')).toEqual({ exitedCleanly: false, lostRequests: true });
   });
 
   it('a program kept alive by a timer is killed after the grace period', async () => {
     const lingeringCode = `setInterval(() => {}, 1000); process.on('SIGTERM', () => server.close());`;
-    expect(await runRollingRestart(lingeringCode)).toEqual({ exits: false, loses: false });
+    expect(await runRollingRestart(lingeringCode)).toEqual({ exitedCleanly: false, lostRequests: false });
   });
 });
 

@@ -64,7 +64,7 @@ const ASCII: Glyphs = {
   arrows: { line: '-', right: '>', left: '<', lost: 'x' },
 };
 
-const DEFAULT_MAX_MOMENTS = { text: 60, svg: 200 } as const;
+const DEFAULT_MAX_EVENTS = { text: 60, svg: 200 } as const;
 
 /**
  * Draws messages for a terminal. Time runs from top to bottom. Each member has a lane, and each arrival, loss or state
@@ -81,7 +81,7 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
     'drawSpaceTimeText({ members, messages, changes, widthColumns: 80 })',
   );
   const toCharset = (text: string): string => (drawing.ascii === true ? toAscii(text) : text);
-  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.text);
+  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_EVENTS.text);
   const laneWidth = Math.max(4, Math.min(10, Math.floor((widthColumns * 0.5) / Math.max(members.length, 1))));
   const columns = members.map(() => laneWidth);
   const { header, rows } = chartText(chart, columns, drawing.ascii === true ? ASCII : UNICODE);
@@ -106,7 +106,7 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
  */
 export function drawSpaceTimeSvg(drawing: SpaceTimeDrawing): string {
   checkDrawing(drawing, 'drawSpaceTimeSvg');
-  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.svg);
+  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_EVENTS.svg);
   const title = `Messages between ${plural(drawing.members.length, 'member')}; time runs down`;
   return chartSvg(chart, {
     title,
@@ -138,10 +138,7 @@ const STATE_STYLES: { readonly [state in MemberState]: readonly [ChartSpan['type
 };
 
 /** Returns a chart of the last `maxEvents` arrivals, losses and state changes, and the time of each row. */
-function layOut(
-  drawing: SpaceTimeDrawing,
-  maxMoments: number,
-): { chart: Chart; times: string[]; omittedCount: number } {
+function layOut(drawing: SpaceTimeDrawing, maxEvents: number): { chart: Chart; times: string[]; omittedCount: number } {
   const toRowEvent = (message: DrawnMessage): RowEvent =>
     message.receivedUs === null
       ? { type: 'loss', atUs: message.sentUs, message }
@@ -151,7 +148,7 @@ function layOut(
     ...drawing.changes.map((change): RowEvent => ({ type: 'change', atUs: change.atUs, change })),
   ];
   events.sort((a, b) => a.atUs - b.atUs || ORDER[a.type] - ORDER[b.type]);
-  const omittedCount = Math.max(0, events.length - maxMoments);
+  const omittedCount = Math.max(0, events.length - maxEvents);
   const rows = new RowBuilder(drawing.members, events[omittedCount - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
   for (const event of events.slice(0, omittedCount)) if (event.type === 'change') rows.setState(event.change, -1);
   const drawnEvents = events.slice(omittedCount);

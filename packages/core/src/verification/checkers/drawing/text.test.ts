@@ -5,7 +5,7 @@ import type { HistoryDrawing } from './history-drawing.ts';
 import { operation, sequentialOperations } from './operations.test-support.ts';
 import { drawText } from './text.ts';
 
-const stale = operation(1, 'read', 1, 8, 9);
+const staleRead = operation(1, 'read', 1, 8, 9);
 
 const STALE_READ: HistoryDrawing = {
   operations: [
@@ -13,10 +13,10 @@ const STALE_READ: HistoryDrawing = {
     operation(1, 'read', null, 1, 3),
     operation(2, 'write', 2, 4, 6),
     operation(0, 'cas', [1, 3], 5, 7, { outcome: 'fail' }),
-    stale,
+    staleRead,
   ],
   violation: {
-    operation: stale,
+    operation: staleRead,
     sentence: 'Process 1 read 1, but the write of 2 had been acknowledged before that began.',
   },
 };

@@ -117,10 +117,10 @@ function partialPermutations(items: readonly number[]): number[][] {
  */
 function* allHistories(): Generator<RecordedOperation[]> {
   for (let shape = 0; shape < 256; shape++) {
-    const steps = [0, 1, 2, 3].map((at) => ({
-      at,
-      key: (shape >> (2 * at)) & 1,
-      append: ((shape >> (2 * at + 1)) & 1) === 1,
+    const steps = [0, 1, 2, 3].map((index) => ({
+      at: index,
+      key: (shape >> (2 * index)) & 1,
+      append: ((shape >> (2 * index + 1)) & 1) === 1,
     }));
     for (const outcome of ['ok', 'info'] as const) {
       let stepLists: unknown[][] = [[]];

@@ -525,14 +525,14 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('keys and values may be any JSON, and long lists are truncated in messages', () => {
-    const elements = Array.from({ length: 40 }, (_, at) => at);
+    const elements = Array.from({ length: 40 }, (_, i) => i);
     const history = txns(
       elements.map((at) => ['append', ['a', 1], { at }]),
       [['r', ['a', 1], elements.map((at) => ({ at }))]],
     );
     expect(checkTransactions(history).result).toBe('valid');
     const partialReadHistory = txns(
-      elements.map((at) => ['append', 7, at]),
+      elements.map((element) => ['append', 7, element]),
       [['r', 7, elements.slice(0, 30)]],
     );
     expect(checkTransactions(partialReadHistory).violations[0]?.sentence).toContain('[(18 more), 18, 19');

@@ -12,15 +12,15 @@ import { createEmptyBugHooks } from './sabotage.ts';
 describe.each([
   ['Raft', raftBadDisks],
   ['Multi-Paxos', paxosBadDisks],
-])('%s on disks that hang, are corrupted or are lost', (_, search) => {
+])('%s on disks that hang, are corrupted or are lost', (_, createScenario) => {
   it('keeps every guarantee, and restores all its members without an operator', () => {
-    const report = search().run({ seeds: 8 });
+    const report = createScenario().run({ seeds: 8 });
     expect(report.violations).toEqual([]);
     expect(unreachedConditions(report)).toEqual([]);
   });
 
   it('resumes a run identically from any saved state', () => {
-    const { spec } = search();
+    const { spec } = createScenario();
     const hasRepairAndReplacement = (candidateSeed: number): boolean => {
       const { replacements = 0, repairs = 0 } = new Run(spec, candidateSeed).play().counts;
       return replacements > 0 && repairs > 0;
@@ -50,10 +50,10 @@ describe('the invariants for bad disks', () => {
   });
 
   it('a store that serves damaged data is caught', () => {
-    const search = raftBadDisks({ sabotage: { ...createEmptyBugHooks(), integrityRules: { isIntact: () => true } } });
+    const scenario = raftBadDisks({ sabotage: { ...createEmptyBugHooks(), integrityRules: { isIntact: () => true } } });
     // This needs many seeds: corruption usually stops the member, or fails the comparison of replica states, before a
     // client reads the damaged data.
-    const { spec } = search.faults(disk.storeRot());
+    const { spec } = scenario.faults(disk.storeRot());
     const seeds = Array.from({ length: 100 }, (_, i) => i + 1);
     expect(seeds.find((seed) => new Run(spec, seed).play().violation?.rule === 'Integrity')).toBeDefined();
   });

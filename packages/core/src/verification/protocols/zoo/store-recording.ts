@@ -30,9 +30,9 @@ export function withRecording<C extends Cluster>(cluster: C, recording: Recordin
   recording.flush = flush;
   // Record an event's effects immediately, because the clock may advance afterwards.
   cluster.trace = flush;
-  const ask = cluster.sendRequest.bind(cluster);
+  const sendRequest = cluster.sendRequest.bind(cluster);
   cluster.sendRequest = (member, request) => {
-    const id = ask(member, request);
+    const id = sendRequest(member, request);
     clients.onRequest(id, member, request);
     flush();
     return id;
@@ -103,7 +103,7 @@ class ScheduleClients {
     const busyClients = new Set([...this.#inFlight.values()].map(({ process }) => process));
     let process = 0;
     while (busyClients.has(process)) process++;
-    const intent = toIntent(request);
+    const intent = toClientOperation(request);
     this.#memberByProcess[process] = member;
     this.#add('invoke', process, intent);
     if (id === 0) this.#add('fail', process, intent);
@@ -131,7 +131,7 @@ class ScheduleClients {
 /** Values longer than this are just filler for messages and snapshots, so reports show only their size. */
 const MAX_SHOWN_VALUE_BYTES = 16;
 
-function toIntent({ request }: StoreRequest): ClientOperation {
+function toClientOperation({ request }: StoreRequest): ClientOperation {
   if (request.type === 'range') return { f: 'read', key: text(request.key), value: null };
   if (request.type === 'leaseGet') return { f: 'keep alive', key: `lease ${request.id}`, value: null };
   if (request.type === 'leaseGrant') return { f: 'grant', key: `lease ${request.id}`, value: null };

@@ -57,10 +57,14 @@ describe('the zoo of injected bugs', () => {
     'replaying $id for its failure report ends in the same violation',
     (bug) => {
       const { seed, violation } = detect(bug, { from: RARE_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 });
-      const story = bug.reproduction?.type === 'schedule' ? bug.reproduction.tell(seed) : [];
-      expect(story.at(-1)?.event).toEqual({ type: 'violation', rule: violation?.rule, sentence: violation?.sentence });
-      expect(story.map(({ event }) => event.type)).toContain('changed');
-      const times = story.map(({ atUs }) => atUs);
+      const reportEvents = bug.reproduction?.type === 'schedule' ? bug.reproduction.tell(seed) : [];
+      expect(reportEvents.at(-1)?.event).toEqual({
+        type: 'violation',
+        rule: violation?.rule,
+        sentence: violation?.sentence,
+      });
+      expect(reportEvents.map(({ event }) => event.type)).toContain('changed');
+      const times = reportEvents.map(({ atUs }) => atUs);
       expect(times).toEqual(times.toSorted((a, b) => a - b));
     },
   );

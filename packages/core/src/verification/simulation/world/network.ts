@@ -316,12 +316,12 @@ export class SimulatedNetwork extends Archivable {
     from: number,
     to: number,
     frame: Uint8Array,
-    concern: number,
+    randomStream: number,
     stream: number,
     nth: number,
   ): number {
     const { latency, spikePerMillion, spikeUs, bytesPerSecond } = this.#conditions;
-    let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.uint32At(concern, stream, nth));
+    let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.uint32At(randomStream, stream, nth));
     if (this.#shouldInject(STREAM_IDS.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
     if (bytesPerSecond === 0) return delayUs;
     const link = this.#linkIndex(from, to);
@@ -336,8 +336,8 @@ export class SimulatedNetwork extends Archivable {
     this.#queue.push(atUs, { type: 'frame', from, member: to, frame });
   }
 
-  #shouldInject(concern: number, stream: number, nth: number, perMillion: number): boolean {
-    return perMillion > 0 && scaleRandom(this.#random.uint32At(concern, stream, nth), 1_000_000) < perMillion;
+  #shouldInject(randomStream: number, stream: number, nth: number, perMillion: number): boolean {
+    return perMillion > 0 && scaleRandom(this.#random.uint32At(randomStream, stream, nth), 1_000_000) < perMillion;
   }
 
   #linkIndex(from: number, to: number): number {

@@ -12,32 +12,32 @@ function createNetwork(members: number, queue: EventQueue, random: RandomStreams
   return new SimulatedNetwork({ members, queue, random, kindOf: () => 0, damage, calm: LOCAL_LATENCY });
 }
 
-function createNetworkHarness(seed = 1): { network: SimulatedNetwork; arrivals: () => number[] } {
+function createNetworkHarness(seed = 1): { network: SimulatedNetwork; drainRecipients: () => number[] } {
   const queue = new EventQueue();
   const network = createNetwork(3, queue, new RandomStreams(seed));
-  const arrivals = (): number[] => {
+  const drainRecipients = (): number[] => {
     const members: number[] = [];
     for (let queued = queue.pop(); queued !== null; queued = queue.pop()) members.push(queued.event.member);
     return members;
   };
-  return { network, arrivals };
+  return { network, drainRecipients };
 }
 
 describe('the simulated network', () => {
   it('can cut a link in one direction and repair it (S2)', () => {
-    const { network, arrivals } = createNetworkHarness();
+    const { network, drainRecipients } = createNetworkHarness();
     network.block(1, 2);
     network.send(0, 1, 2, FRAME);
     network.send(0, 2, 1, FRAME);
     network.send(0, 1, 3, FRAME);
-    expect(arrivals().sort()).toEqual([1, 3]);
+    expect(drainRecipients().sort()).toEqual([1, 3]);
     network.unblockAll();
     network.send(0, 1, 2, FRAME);
-    expect(arrivals()).toEqual([2]);
+    expect(drainRecipients()).toEqual([2]);
   });
 
   it('loses and duplicates about as many frames as the conditions specify', () => {
-    const { network, arrivals } = createNetworkHarness();
+    const { network, drainRecipients } = createNetworkHarness();
     network.setConditions({ ...NORMAL_NETWORK, lossPerMillion: 200_000, duplicatePerMillion: 100_000 });
     for (let i = 0; i < 5_000; i++) network.send(0, 1, 2, FRAME);
     const { lost, duplicated } = network.counts;
@@ -45,18 +45,18 @@ describe('the simulated network', () => {
     expect(lost).toBeLessThan(1_150);
     expect(duplicated).toBeGreaterThan(320);
     expect(duplicated).toBeLessThan(480);
-    expect(arrivals().length).toBe(5_000 - lost + duplicated);
+    expect(drainRecipients().length).toBe(5_000 - lost + duplicated);
   });
 
   it('a filter can hold frames, and releasing them delivers the requested number of copies', () => {
-    const { network, arrivals } = createNetworkHarness();
+    const { network, drainRecipients } = createNetworkHarness();
     network.filter = (_, to) => (to === 2 ? 'hold' : to === 3 ? 'drop' : 'deliver');
     network.send(0, 1, 2, FRAME);
     network.send(0, 1, 3, FRAME);
     network.send(0, 2, 1, FRAME);
-    expect(arrivals()).toEqual([1]);
+    expect(drainRecipients()).toEqual([1]);
     expect(network.releaseHeld(0, 2)).toBe(1);
-    expect(arrivals()).toEqual([2, 2]);
+    expect(drainRecipients()).toEqual([2, 2]);
   });
 });
 

@@ -47,7 +47,7 @@ class RecordingTracer implements RegistersTracer {
   onLost(from: number, to: number, message: RegisterMessage): void {
     // Skip heartbeats and digests: they are lost on every cut link, and say nothing about any key.
     if (summarizeContent(message) === null) return;
-    const sent = { type: 'sent', to, message: toStoryMessage(message), arrivesUs: [], cut: false } as const;
+    const sent = { type: 'sent', to, message: toRecordedMessage(message), arrivesUs: [], cut: false } as const;
     this.#recording.add(this.#cluster.nowUs, from, sent);
   }
 
@@ -81,14 +81,14 @@ class RecordingTracer implements RegistersTracer {
       this.onFault(member, { type: 'control', member, command });
     }
     if (event.type === 'request') {
-      const operation = toIntent(event.request);
+      const operation = toClientOperation(event.request);
       this.#pendingRequests.set(event.id, operation);
       this.#lastVersionSteps.delete(member);
       return this.#recording.add(nowUs, member, { type: 'asked', client: event.id, operation });
     }
     if (event.type === 'persisted') return this.#lastVersionSteps.get(member) ?? -1;
     if (event.type !== 'receive') return -1;
-    const received = { type: 'received', from: event.from, message: toStoryMessage(event.message), sentUs } as const;
+    const received = { type: 'received', from: event.from, message: toRecordedMessage(event.message), sentUs } as const;
     const id = this.#recording.add(nowUs, member, received);
     if (carriesVersions(event.message) && received.message.content !== null) this.#lastVersionSteps.set(member, id);
     return id;
@@ -115,11 +115,11 @@ export function carriesVersions({ type }: RegisterMessage): boolean {
   return type === 'store' || type === 'push' || type === 'delta' || type === 'repair';
 }
 
-function toStoryMessage(message: RegisterMessage): StoryMessage {
+function toRecordedMessage(message: RegisterMessage): StoryMessage {
   return { kind: message.type, content: summarizeContent(message) };
 }
 
-function toIntent(request: RegisterRequest): ClientOperation {
+function toClientOperation(request: RegisterRequest): ClientOperation {
   const key = request.type === 'range' ? request.prefix : request.key;
   if (!('value' in request)) return { f: `${request.level} read`, key, value: null };
   if (request.value === null) return { f: `${request.level} delete`, key, value: null };
