@@ -5,7 +5,7 @@ import { Client, enableAuth } from '../../testing/client.ts';
 
 const INVALID_TOKEN = { code: 16, message: 'etcdserver: invalid auth token' };
 
-async function start(options: { dataDirectory?: string; authTokenTtl?: number }): Promise<Member> {
+async function start(options: { dataDirectory?: string; authTokenTtl?: number | string }): Promise<Member> {
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], ...options });
   onTestFinished(() => member.close());
   return member;
@@ -32,8 +32,8 @@ test('a restarted member rejects tokens from its replayed log, because they may 
   await expect(client.get('a')).rejects.toMatchObject(INVALID_TOKEN);
 });
 
-test('an unused token expires after authTokenTtl', async () => {
-  const member = await start({ authTokenTtl: 1 });
+test.each([1, '1s'])('an unused token expires after an authTokenTtl of %j', async (authTokenTtl) => {
+  const member = await start({ authTokenTtl });
   const client = await connect(member, await issueToken(member));
   const { hrtime } = process;
   using _twoSecondsLater = vi.spyOn(process, 'hrtime').mockImplementation(() => {

@@ -42,7 +42,10 @@ export const MEMBER_OPTIONS: FieldValidators<Omit<MemberOptions, keyof (Embedded
   ),
   // Validated by `parseTokenSetting`.
   authToken: WELL_FORMED_STRING,
-  authTokenTtl: positiveInteger('a number of seconds'),
+  authTokenTtl: createValidator(
+    (value) => isPositiveInteger(toSeconds(value)),
+    'a number of seconds, or a duration such as 5m',
+  ),
   maxConcurrentStreams: createValidator(
     (value) => Number.isSafeInteger(value) && Number(value) > 0 && Number(value) < 2 ** 32,
     'a number of calls',
@@ -61,5 +64,14 @@ export const MEMBER_OPTIONS: FieldValidators<Omit<MemberOptions, keyof (Embedded
 };
 
 function positiveInteger(description: string): Validator {
-  return createValidator((value) => Number.isSafeInteger(value) && Number(value) > 0, description);
+  return createValidator(isPositiveInteger, description);
+}
+
+function isPositiveInteger(value: unknown): boolean {
+  return Number.isSafeInteger(value) && Number(value) > 0;
+}
+
+/** Converts a duration string to seconds, and returns any other value unchanged. */
+export function toSeconds<Other>(value: string | Other): number | Other {
+  return typeof value === 'string' ? Math.round(parseDuration(value)) / 1_000 : value;
 }

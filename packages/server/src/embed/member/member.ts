@@ -51,7 +51,7 @@ import { MemberWatches } from '../../store/member-watches.ts';
 import { StoreClient } from '../../store/store-client.ts';
 import { openStoreSession, type StoreSession } from '../../store/store-session.ts';
 import { writeCertificateMetrics } from './certificate-metrics.ts';
-import { MEMBER_OPTIONS } from './member-options.ts';
+import { MEMBER_OPTIONS, toSeconds } from './member-options.ts';
 
 export type MemberOptions = EmbeddedOptions &
   Placement &
@@ -97,8 +97,8 @@ export type MemberOptions = EmbeddedOptions &
      * `jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m` for signed tokens. It must be the same on all members.
      */
     readonly authToken?: string;
-    /** Idle time after which `simple` tokens expire, in seconds. Default: 300. */
-    readonly authTokenTtl?: number;
+    /** Idle time after which `simple` tokens expire: seconds, or a duration such as `'1h'`. Default: 300. */
+    readonly authTokenTtl?: number | string;
     /** Maximum number of concurrent gRPC calls and streams per client connection. Default: no limit. */
     readonly maxConcurrentStreams?: number;
     /**
@@ -184,7 +184,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
   const webTokens = parseTokenSetting(options.authToken, (message) => resolved.logger.warn(message));
   const limits = new ClientLimits(options, () => host.machine.rules);
   const { logger, certificates } = resolved;
-  const lessor = new LessorWithTokens(options.authTokenTtl);
+  const lessor = new LessorWithTokens(toSeconds(options.authTokenTtl));
   const host: KvHost = await Host.start(
     { ...resolved, state: 'store' },
     (location) => ({ ...createStateMachine(location, options, environment), timekeeper: lessor }),
