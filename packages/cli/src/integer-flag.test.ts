@@ -8,5 +8,5 @@ test('a flag in seconds also accepts durations', () => {
 });
 
 test.each(['2d', '1500ms', '0s', '5x'])('a flag in whole seconds rejects %s', (text) => {
-  expect(() => parseSeconds(text)).toThrow('an integer from 1 to 100000');
+  expect(() => parseSeconds(text)).toThrow('an integer from 1 to 100000. Give it in seconds, or as a duration');
 });

@@ -14,6 +14,11 @@ export function integer(minimum: number, maximum: number): (text: string) => num
 export function orDuration<Seconds>(parseSeconds: (text: string) => Seconds): (text: string) => Seconds {
   return (text) => {
     const durationMs = Math.round(parseDuration(text));
-    return parseSeconds(Number.isNaN(durationMs) ? text : String(durationMs / 1_000));
+    try {
+      return parseSeconds(Number.isNaN(durationMs) ? text : String(durationMs / 1_000));
+    } catch (error) {
+      if (!(error instanceof InvalidArgumentError)) throw error;
+      throw new InvalidArgumentError(`${error.message} Give it in seconds, or as a duration such as 1h30m.`);
+    }
   };
 }

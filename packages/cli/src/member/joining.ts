@@ -55,7 +55,7 @@ export async function joinAsLearner(
       ExitCode.unknown,
       `Member ${id} was added, but is no longer in the cluster. Check: ${polderCommand()} member list`,
     );
-  if (hasStarted(learner)) terminal.progress(`${learner.name} was added as a learner, with ID ${id}.`);
+  if (hasStarted(learner)) terminal.progress(`${learner.name} was added as a learner, with the number ${id}.`);
   return learner;
 }
 

@@ -16,5 +16,7 @@ export function toMilliseconds(duration: Duration, subject: string): number {
   if (Number.isFinite(ms) && ms >= 0) return ms;
   const value =
     typeof duration === 'string' || typeof duration === 'number' ? `"${duration}"` : `(${describeType(duration)})`;
-  throw misuseError(`${subject} has the invalid duration ${value}. Use milliseconds or a string such as "5s".`);
+  throw misuseError(
+    `${subject} has the invalid duration ${value}. Use milliseconds (0 or more), or a string in ms, s, m, h or d, such as "1h30m".`,
+  );
 }

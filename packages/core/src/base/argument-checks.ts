@@ -118,7 +118,7 @@ export function looseFields(
 
 function suggestField(input: string, knownNames: readonly string[]): string {
   const nearest = findClosestName(input, knownNames);
-  return nearest === null ? `there are ${formatList(knownNames)}` : `perhaps ${nearest} is meant`;
+  return nearest === null ? `it accepts ${formatList(knownNames)}` : `you may mean ${nearest}`;
 }
 
 /** Returns the most similar name, or null if none is similar. */

@@ -14,10 +14,10 @@ describe('starting a member', () => {
     const tls = { certFile: 'a', keyFile: 'b', trustedCaFile: 'c' };
     expect(await tryStart({ peerTLS: tls })).toMatchObject({
       code: 'InvalidOptions',
-      message: 'options has no field "peerTLS": perhaps peerTls is meant. The member was not started.',
+      message: 'options has no field "peerTLS": you may mean peerTls. The member was not started.',
     });
     const cases: readonly [object, string][] = [
-      [{ timing: { heartbeatMs: 5 } }, 'options.timing has no field "heartbeatMs": perhaps heartbeatUs is meant'],
+      [{ timing: { heartbeatMs: 5 } }, 'options.timing has no field "heartbeatMs": you may mean heartbeatUs'],
       [{ peerTls: { ...tls, caFile: 'x' } }, 'options.peerTls has no field "caFile"'],
       [{ members: [{ name: 'a', id: 1, port: 5 }], name: 'a' }, 'options.members[0] has no field "port"'],
       [{ quotaBytes: '2GB' }, 'options.quotaBytes must be a number of bytes, but is "2GB"'],
@@ -40,7 +40,7 @@ describe('starting a member', () => {
       number
     >;
     await expect(startReplicated(options)).rejects.toMatchObject({
-      message: expect.stringMatching(/perhaps verifyDeterminism is meant/),
+      message: expect.stringMatching(/you may mean verifyDeterminism/),
     });
     const emptyOptions = {} as unknown as typeof options;
     await expect(startReplicated(emptyOptions)).rejects.toMatchObject({

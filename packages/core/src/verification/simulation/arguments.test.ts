@@ -12,7 +12,7 @@ describe('an invalid argument is rejected with a usage example', () => {
   const calls: [problem: string, call: () => unknown][] = [
     ['members must be a number of members from 1 to 31, but is an object', () => cluster(asInvalid({ members: 3 }))],
     ['options must be an object, but is 7', () => cluster(3, asInvalid(7))],
-    ['options has no field "sead": perhaps seed is meant', () => cluster(3, asInvalid({ sead: 7 }))],
+    ['options has no field "sead": you may mean seed', () => cluster(3, asInvalid({ sead: 7 }))],
     ['options has no field "consensus"', () => cluster(3, asInvalid({ consensus: 'paxos' }))],
     ['members must be a number of members from 1 to 31, but is missing', () => raft(asInvalid())],
     ['but is 32', () => simulation.paxos(32)],
@@ -55,7 +55,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['shape must be one of split', () => partition(asInvalid([1, 2]))],
     ['options must be an object with loseUnsynced, targeted and aimed', () => crash(asInvalid(1))],
     ['ppm must be a whole number', () => simulation.clock.drift(asInvalid())],
-    ['options has no field "key": perhaps keys is meant', () => kv.registers(asInvalid({ key: 1 }))],
+    ['options has no field "key": you may mean keys', () => kv.registers(asInvalid({ key: 1 }))],
     ['count must be a number >= 0', () => seconds(asInvalid('5'))],
     ['name must be a string, but is a function', () => simulation.check(asInvalid(linearizable), asInvalid())],
     ['total must be a number', () => simulation.conserved(asInvalid())],

@@ -44,13 +44,13 @@ function put(n: number): StoreRequest {
 const RAFT_THEORY: TheoreticalCosts = {
   messages: { formula: '2(n − 1)', of: (members) => 2 * (members - 1) },
   delays: 2,
-  tolerates: 'f of 2f + 1 stop',
+  tolerates: 'f crashes among 2f + 1',
 };
 
 const PAXOS_THEORY: TheoreticalCosts = {
   messages: { formula: '3(n − 1)', of: (members) => 3 * (members - 1) },
   delays: 2,
-  tolerates: 'f of 2f + 1 stop',
+  tolerates: 'f crashes among 2f + 1',
 };
 
 const RAFT: ComparedProtocol<{ request: StoreRequest; outcome: unknown; status: object }> = {
@@ -78,7 +78,7 @@ const PBFT: typeof RAFT = {
     // Pre-prepares, prepares, commits and replies: (n − 1) + (n − 1)² + n(n − 1) + (n − 1).
     messages: { formula: '(2n + 1)(n − 1)', of: (members) => (2 * members + 1) * (members - 1) },
     delays: 4,
-    tolerates: 'f of 3f + 1 do anything',
+    tolerates: 'f Byzantine among 3f + 1',
   },
 };
 
@@ -102,7 +102,7 @@ const REGISTERS: ComparedProtocol<RegistersTypes> = {
   theory: {
     messages: { formula: '4(n − 1)', of: (members) => 4 * (members - 1) },
     delays: 4,
-    tolerates: 'f of 2f + 1 stop',
+    tolerates: 'f crashes among 2f + 1',
   },
 };
 
