@@ -120,7 +120,7 @@ describe('the Node service', () => {
 });
 
 test.each([
-  ['Members with promises', /^ {4}await node\.save.*\n.*\n/m],
+  ['Async members', /^ {4}await node\.save.*\n.*\n/m],
   ['Write a protocol', /^ {2}state: [^]*?^ {2}},\n/m],
 ])('the sample under "%s" issues a duplicate ticket until it is fixed', async (heading, buggyCode) => {
   const [program = '', excerpt = '', repair = ''] = extractBlocks(heading);

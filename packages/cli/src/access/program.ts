@@ -16,7 +16,7 @@ export function addResetPassword(program: Command, terminal: Terminal): void {
   addMemberFlags(command)
     .addHelpText(
       'after',
-      '\nStop one member, then run this command with all flags of its "polder serve". The command starts the member, changes the\n' +
+      '\nStop one member, then run this command with the flags that you pass to "polder serve". The command starts the member, changes the\n' +
         'password in the whole cluster, and stops the member. A quorum must be running, counting this member.',
     )
     .action(async ({ user, passwordFile, ...flags }: ServeFlags & { user: string; passwordFile?: string }) => {

@@ -139,7 +139,7 @@ function missingClusterError(): ClientError {
 function mixedPlacementsError(): ClientError {
   const text = 'The clusters of the list belong to different placements.';
   const reason =
-    'They were used separately before, or programs with different lists started for the first time at the same moment.';
+    'They were used separately before, or were initialized concurrently by programs with different cluster lists.';
   return misuseError(
     `${text} ${reason} Delete the key ${PARTITION_KEY} on all clusters that have no data, and give all programs the same list.`,
   );

@@ -14,9 +14,8 @@ export async function traceToSetup(text: string, ownScenario: OwnScenario | null
   if (scenario === ownScenario?.name) return { protocol: 'own', members, seed, course, scenario };
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((id) => id !== 'own' && scenario.split('-')[0] === id);
   if (protocol === undefined) {
-    // "Members with promises" are members written as async functions (see docs/SIMULATION.md).
     throw new Error(
-      `This trace belongs to the scenario "${scenario}", which the page does not have. Open it with: polder lab TRACE --scenario FILE. For Node programs and members with promises, open the page that polder hunt wrote beside the trace.`,
+      `This trace belongs to the scenario "${scenario}", which the page does not have. Open it with: polder lab TRACE --scenario FILE. For Node programs and async members, open the page that polder hunt wrote beside the trace.`,
     );
   }
   return { protocol, members, seed, course };

@@ -5,13 +5,13 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { Call, type Work } from './call.ts';
 import type { Frame } from './frame.ts';
 import {
-  type AddsOf,
   type AnyPolicy,
   buildFrame,
-  type NeedsOf,
+  type RequiredOptionsOf,
   Runner,
   type RunOptionName,
   type RunOptionsArgs,
+  type SubstituteOf,
 } from './policy.ts';
 import { type PipelineCounters, type PipelineEvent, Reporter } from './reporter.ts';
 import { ADMITTED, type Stage } from './stage.ts';
@@ -30,7 +30,10 @@ export interface PipelineInspection {
 }
 
 /** An ordered list of policies around the calls to one target. Create one per target and reuse it. */
-export class Pipeline<Adds = never, Needs extends RunOptionName = never> extends Runner<Adds, Needs> {
+export class Pipeline<Substitute = never, RequiredOptions extends RunOptionName = never> extends Runner<
+  Substitute,
+  RequiredOptions
+> {
   readonly name: string;
   readonly policies: readonly AnyPolicy[];
   readonly #frame: Frame;
@@ -57,12 +60,12 @@ export class Pipeline<Adds = never, Needs extends RunOptionName = never> extends
     this.#admissionStages = collectAdmissionStages(policies);
   }
 
-  override run<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<T | Adds> {
+  override run<T>(work: Work<T>, ...options: RunOptionsArgs<RequiredOptions>): Promise<T | Substitute> {
     if (this.#isolationCount > 0) return Promise.reject(this.#createIsolatedError(true));
     return super.run(work, ...options);
   }
 
-  override tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<Outcome<T | Adds>> {
+  override tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<RequiredOptions>): Promise<Outcome<T | Substitute>> {
     if (this.#isolationCount > 0) return Promise.resolve({ ok: false, error: this.#createIsolatedError(false) });
     return super.tryRun(work, ...options);
   }
@@ -127,7 +130,7 @@ export class Pipeline<Adds = never, Needs extends RunOptionName = never> extends
 export function pipeline<const Policies extends readonly [AnyPolicy, ...AnyPolicy[]]>(
   name: string,
   ...policies: Policies
-): Pipeline<AddsOf<Policies[number]>, NeedsOf<Policies[number]>> {
+): Pipeline<SubstituteOf<Policies[number]>, RequiredOptionsOf<Policies[number]>> {
   return new Pipeline(name, policies);
 }
 

@@ -10,37 +10,41 @@ import type { Stage } from './stage.ts';
 export type RunOptionName = keyof RunOptions;
 
 /** The options argument of `run`. It is optional unless a policy requires an option. */
-export type RunOptionsArgs<Needs extends RunOptionName> = [Needs] extends [never]
+export type RunOptionsArgs<RequiredOptions extends RunOptionName> = [RequiredOptions] extends [never]
   ? [options?: RunOptions]
-  : [options: RunOptions & { readonly [Name in Needs]-?: NonNullable<RunOptions[Name]> }];
+  : [options: RunOptions & { readonly [Name in RequiredOptions]-?: NonNullable<RunOptions[Name]> }];
 
 declare const phantomTypes: unique symbol;
 
 /**
- * Base class of pipelines and standalone policies. `Adds` is the type of substitute results, such as a fallback's
- * value. `Needs` lists the required run options, such as a cache's key.
+ * Base class of pipelines and standalone policies. `Substitute` is the type of substitute results, such as a fallback's
+ * value. `RequiredOptions` lists the required run options, such as a cache's key.
  */
-export abstract class Runner<Adds = never, Needs extends RunOptionName = never> {
+export abstract class Runner<Substitute = never, RequiredOptions extends RunOptionName = never> {
   /** For inference only. */
-  declare readonly [phantomTypes]?: { readonly adds: Adds; readonly needs: Needs };
+  declare readonly [phantomTypes]?: { readonly adds: Substitute; readonly needs: RequiredOptions };
 
   /** Returns the work's value. Throws the work's error, the signal's reason, or a ResilienceError. */
-  run<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<T | Adds> {
-    return this.frame().run(work, options[0], true) as Promise<T | Adds>;
+  run<T>(work: Work<T>, ...options: RunOptionsArgs<RequiredOptions>): Promise<T | Substitute> {
+    return this.frame().run(work, options[0], true) as Promise<T | Substitute>;
   }
 
-  /** Like `run`, but returns the outcome as a value. It never throws, and a rejection captures no stack trace. */
-  tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<Outcome<T | Adds>> {
-    return this.frame().run(work, options[0], false) as Promise<Outcome<T | Adds>>;
+  /** Like `run`, but returns the outcome as a value. It never throws, and a call that a policy rejects captures no stack trace. */
+  tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<RequiredOptions>): Promise<Outcome<T | Substitute>> {
+    return this.frame().run(work, options[0], false) as Promise<Outcome<T | Substitute>>;
   }
 
   /** @internal */
   protected abstract frame(): Frame;
 }
 
-export type AddsOf<R> = R extends { readonly [phantomTypes]?: { readonly adds: infer Adds } } ? Adds : never;
-export type NeedsOf<R> = R extends { readonly [phantomTypes]?: { readonly needs: infer Needs extends RunOptionName } }
-  ? Needs
+export type SubstituteOf<R> = R extends { readonly [phantomTypes]?: { readonly adds: infer Substitute } }
+  ? Substitute
+  : never;
+export type RequiredOptionsOf<R> = R extends {
+  readonly [phantomTypes]?: { readonly needs: infer RequiredOptions extends RunOptionName };
+}
+  ? RequiredOptions
   : never;
 
 /**
@@ -61,7 +65,10 @@ export interface PolicyOptions {
 }
 
 /** Base class of all policies. A policy works standalone or in any number of pipelines, which then share its state. */
-export abstract class Policy<Adds = never, Needs extends RunOptionName = never> extends Runner<Adds, Needs> {
+export abstract class Policy<Substitute = never, RequiredOptions extends RunOptionName = never> extends Runner<
+  Substitute,
+  RequiredOptions
+> {
   readonly kind: string;
   readonly name: string;
   readonly runtime: Runtime;

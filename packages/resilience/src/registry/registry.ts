@@ -1,6 +1,6 @@
 import { misconfigured } from '../base/options.ts';
 import { type Pipeline, type PipelineInspection, pipeline } from '../pipeline/pipeline.ts';
-import type { AddsOf, AnyPolicy, NeedsOf, RunOptionName } from '../pipeline/policy.ts';
+import type { AnyPolicy, RequiredOptionsOf, RunOptionName, SubstituteOf } from '../pipeline/policy.ts';
 
 /** Keeps pipelines by name, for inspection and metrics. */
 export class Registry {
@@ -10,7 +10,7 @@ export class Registry {
   pipeline<const Policies extends readonly [AnyPolicy, ...AnyPolicy[]]>(
     name: string,
     ...policies: Policies
-  ): Pipeline<AddsOf<Policies[number]>, NeedsOf<Policies[number]>> {
+  ): Pipeline<SubstituteOf<Policies[number]>, RequiredOptionsOf<Policies[number]>> {
     if (this.#pipelines.has(name)) {
       throw misconfigured(`A pipeline named "${name}" already exists. Reuse it, or choose another name.`);
     }

@@ -15,7 +15,7 @@ import { adaptiveLimit } from '../limits/adaptive-limit.ts';
 import type { CallOptions, Work } from '../pipeline/call.ts';
 import { FailedResponse } from '../pipeline/context.ts';
 import { Pipeline } from '../pipeline/pipeline.ts';
-import type { AddsOf, AnyPolicy, NeedsOf, RunOptionName, RunOptionsArgs } from '../pipeline/policy.ts';
+import type { AnyPolicy, RequiredOptionsOf, RunOptionName, RunOptionsArgs, SubstituteOf } from '../pipeline/policy.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { timeout } from '../timeout/timeout.ts';
@@ -64,9 +64,9 @@ export interface ServiceInit extends RequestInit {
   readonly key?: string | undefined;
 }
 
-type FetchInitArgs<Needs extends RunOptionName> = [Needs] extends [never]
+type FetchInitArgs<RequiredOptions extends RunOptionName> = [RequiredOptions] extends [never]
   ? [init?: ServiceInit]
-  : [init: ServiceInit & { readonly [Name in Needs & keyof ServiceInit]-?: NonNullable<ServiceInit[Name]> }];
+  : [init: ServiceInit & { readonly [Name in RequiredOptions & keyof ServiceInit]-?: NonNullable<ServiceInit[Name]> }];
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 const ATTEMPT_TIMEOUT_FRACTION = 0.4;
@@ -77,7 +77,10 @@ const ATTEMPT_TIMEOUT_FRACTION = 0.4;
 const QUEUE_TIMEOUT_FRACTION = 0.6;
 
 /** An HTTP-aware pipeline: its policies treat a response with status 429 or 5xx as a failure. */
-export class Service<Adds = never, Needs extends RunOptionName = never> extends Pipeline<Adds, Needs> {
+export class Service<Substitute = never, RequiredOptions extends RunOptionName = never> extends Pipeline<
+  Substitute,
+  RequiredOptions
+> {
   readonly #fetch: Fetch;
 
   constructor(name: string, options: ServiceOptions<readonly AnyPolicy[]> = {}) {
@@ -95,17 +98,20 @@ export class Service<Adds = never, Needs extends RunOptionName = never> extends 
    * marked `idempotent`. Never retries a request whose body cannot be replayed. If all attempts fail, returns the last
    * response.
    */
-  readonly fetch = async (input: string | URL | Request, ...[init]: FetchInitArgs<Needs>): Promise<Response | Adds> => {
+  readonly fetch = async (
+    input: string | URL | Request,
+    ...[init]: FetchInitArgs<RequiredOptions>
+  ): Promise<Response | Substitute> => {
     const request = copyFetchArguments(input, init, ['idempotent', 'key']);
     const { idempotent, key } = (init ?? {}) as ServiceInit;
     const mayRetry = checkOneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
     const once = !mayRetry || !request.isReplayable;
     const options: CallOptions = { signal: request.signal, key, idempotent: !once, once };
     const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...request.init, signal });
-    return await this.run(work, ...([options] as unknown as RunOptionsArgs<Needs>));
+    return await this.run(work, ...([options] as unknown as RunOptionsArgs<RequiredOptions>));
   };
 
-  override async run<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<T | Adds> {
+  override async run<T>(work: Work<T>, ...options: RunOptionsArgs<RequiredOptions>): Promise<T | Substitute> {
     try {
       return await super.run(throwOnFailedResponse(work), ...options);
     } catch (error) {
@@ -114,7 +120,10 @@ export class Service<Adds = never, Needs extends RunOptionName = never> extends 
     }
   }
 
-  override async tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<Needs>): Promise<Outcome<T | Adds>> {
+  override async tryRun<T>(
+    work: Work<T>,
+    ...options: RunOptionsArgs<RequiredOptions>
+  ): Promise<Outcome<T | Substitute>> {
     const outcome = await super.tryRun(throwOnFailedResponse(work), ...options);
     if (outcome.ok || !(outcome.error instanceof FailedResponse)) return outcome;
     const { response, gaveUp } = outcome.error;
@@ -129,7 +138,7 @@ export class Service<Adds = never, Needs extends RunOptionName = never> extends 
 export function service<const PerCall extends readonly AnyPolicy[] = readonly []>(
   name: string,
   options?: ServiceOptions<PerCall>,
-): Service<AddsOf<PerCall[number]>, NeedsOf<PerCall[number]>> {
+): Service<SubstituteOf<PerCall[number]>, RequiredOptionsOf<PerCall[number]>> {
   return new Service(name, options);
 }
 

@@ -39,9 +39,9 @@ interface StartedHost {
 
 interface CatchUpHooks {
   /** Whether the member has been without a leader for longer than an election takes. */
-  readonly isAlone: () => boolean;
+  readonly isLeaderOverdue: () => boolean;
   /** Starts a linearizable read, and returns its id. */
-  readonly ask: () => number;
+  readonly startCatchUpRead: () => number;
 }
 
 export class CatchUp {
@@ -64,7 +64,7 @@ export class CatchUp {
 
   get state(): CatchUpState {
     if (this.#isDone) return 'done';
-    return this.isAlone && this.#hasServableState ? 'alone' : 'underWay';
+    return this.isLeaderOverdue && this.#hasServableState ? 'alone' : 'underWay';
   }
 
   get isDone(): boolean {
@@ -74,8 +74,8 @@ export class CatchUp {
   /**
    * Whether the member has been without a leader for longer than an election takes. Further waiting is then pointless.
    */
-  get isAlone(): boolean {
-    return !this.#isDone && this.#hooks.isAlone();
+  get isLeaderOverdue(): boolean {
+    return !this.#isDone && this.#hooks.isLeaderOverdue();
   }
 
   /**
@@ -100,7 +100,7 @@ export class CatchUp {
   start(): void {
     this.#startedAtMs = performance.now();
     this.#hadEntriesAtStart = this.#host.status().lastIndex > 0;
-    this.#readId = this.#hooks.ask();
+    this.#readId = this.#hooks.startCatchUpRead();
   }
 
   /** Called when the state is found corrupt. The host calls `retryRead` after the repair. */
@@ -118,7 +118,8 @@ export class CatchUp {
    * request to the leader may have been lost.
    */
   retryRead(): void {
-    if (this.#readId !== 0 && !this.#isDone && !this.#host.status().isRepairing) this.#readId = this.#hooks.ask();
+    if (this.#readId !== 0 && !this.#isDone && !this.#host.status().isRepairing)
+      this.#readId = this.#hooks.startCatchUpRead();
   }
 
   /** Called on completion of any read or proposal issued since startup. By then, all earlier commits are applied. */
@@ -140,7 +141,7 @@ export class CatchUp {
       if (this.#isStopped) throw stoppingError();
       if (signal?.aborted === true) throw abortError(signal, false);
       if (performance.now() >= deadlineMs) throw asReadError(timeoutError());
-      if (this.isAlone) throw noQuorumError();
+      if (this.isLeaderOverdue) throw noQuorumError();
       await this.nextPoll();
     }
   }
@@ -159,7 +160,7 @@ export class CatchUp {
   get #canCatchUp(): boolean {
     const { registered, lastIndex, configuration } = this.#host.status();
     // A new member has no state that could be stale.
-    if (this.#isDone || this.#isStopped || !registered || lastIndex === 0 || this.isAlone) return false;
+    if (this.#isDone || this.#isStopped || !registered || lastIndex === 0 || this.isLeaderOverdue) return false;
     if (performance.now() < this.#startedAtMs + CONNECT_GRACE_MS) return true;
     const connected = [this.#host.options.self.id, ...this.#host.reachable().map(({ id }) => id)];
     return votingSets(configuration).every(

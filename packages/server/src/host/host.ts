@@ -73,7 +73,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly tcp: PeerTransport | null;
   /** The members in the newest configuration. */
   readonly clusterMembers: ClusterMembers;
-  readonly changes: MembershipService;
+  readonly membershipService: MembershipService;
   readonly membership: MembershipClient;
   readonly replacement: ReplacementService;
   readonly admission: Admission;
@@ -140,7 +140,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#links = this.#eventLog?.wrapLinks(this.#transport) ?? this.#transport;
     const send = (to: number, frame: Uint8Array): void => this.#links.send(to, frame);
     const network = { send, flush: () => this.tcp?.flush() };
-    this.changes = this.#newMembershipService();
+    this.membershipService = this.#newMembershipService();
     this.membership = new MembershipClient(this);
     this.#world = new RealWorld({ network, disk, onFailure: (error) => this.#fail(asError(error)) });
     this.#driver = newDriver(this.options, {
@@ -157,8 +157,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.replacement = new ReplacementService(this, disk, this.admission, environment);
     this.#quorumMonitor = this.#newQuorumMonitor();
     this.catchUp = new CatchUp(this, {
-      isAlone: () => this.#quorumMonitor.isLeaderOverdue,
-      ask: () => {
+      isLeaderOverdue: () => this.#quorumMonitor.isLeaderOverdue,
+      startCatchUpRead: () => {
         this.#world.scheduleTick();
         return this.#driver.read(null);
       },
@@ -316,7 +316,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /** The last step of startup: waits for the member to catch up, then starts emitting events. */
-  begin(): Promise<void> {
+  finishStartup(): Promise<void> {
     return this.catchUp.waitAtStartup().then(() => {
       this.#recovery.recordIfComplete(this.status());
       this.#emitter.replayLatest();
@@ -486,7 +486,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   onChanged(id: number, outcome: ChangeOutcome): void {
-    this.changes.onChanged(id, outcome);
+    this.membershipService.onChanged(id, outcome);
   }
 
   onStarted(): void {
@@ -578,7 +578,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#quorumMonitor.stop();
     this.catchUp.stop();
     for (const calls of [this.#proposals, this.#reads]) calls.failAll(() => stoppedInFlightError(error));
-    this.changes.end();
+    this.membershipService.end();
     this.#statusWaiters.stop();
     const failure = await this.#release().then(() => null, asError);
     this.#emitter.emitStopped(error ?? failure);

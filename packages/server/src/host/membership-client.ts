@@ -18,7 +18,7 @@ export interface MemberView extends MemberAddresses {
 export type Joiner = { readonly peerHost?: string; readonly peerPort: number } | { readonly name: string };
 
 interface MembershipHost {
-  readonly changes: MembershipService;
+  readonly membershipService: MembershipService;
   readonly clusterMembers: ClusterMembers;
   status(): { readonly configuration: { readonly nextMember: number } };
   leader(): MemberAddresses | null;
@@ -130,7 +130,7 @@ export class MembershipClient {
     const { signal, timeoutMs } = options;
     const timeout = AbortSignal.timeout(clampTimerMs(timeoutMs ?? DEFAULT_TIMEOUT_MS));
     try {
-      return await this.#host.changes.perform(
+      return await this.#host.membershipService.perform(
         request,
         signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
       );

@@ -362,6 +362,6 @@ export async function replicatedSqlite(
   } as MachineOptions;
   const hosted = await startOnDiskHost(machineOptions, environment, { isSelfChecking: true });
   const database = new ReplicatedSqlite(hosted, listener);
-  await hosted.host.begin();
+  await hosted.host.finishStartup();
   return database;
 }

@@ -54,7 +54,7 @@ export const DEFAULT_PBFT_TIMING: PbftTiming = {
   longestTimeoutUs: 60_000_000,
   statusUs: 250_000,
 };
-export const DEFAULT_PBFT_SHAPE: PbftSizes = { checkpointEvery: 64, window: 128, partBytes: 256 * 1_024 };
+export const DEFAULT_PBFT_SIZES: PbftSizes = { checkpointEvery: 64, window: 128, partBytes: 256 * 1_024 };
 export const DEFAULT_PBFT_LIMITS: PbftLimits = { batch: 64, underway: 8 };
 
 /** Maximum number of votes in a NEW-VIEW message. Each takes about 130 bytes. */

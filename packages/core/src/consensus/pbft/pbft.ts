@@ -17,7 +17,7 @@ import type { NewView, PbftMessage, Reply, Request, Status, Suspicion } from './
 import {
   checkOptions,
   DEFAULT_PBFT_LIMITS,
-  DEFAULT_PBFT_SHAPE,
+  DEFAULT_PBFT_SIZES,
   DEFAULT_PBFT_TIMING,
   type PbftLimits,
   type PbftOptions,
@@ -78,7 +78,7 @@ export class Pbft extends Archivable {
     super();
     const { member, seals: signer, service, rules = PBFT_RULES } = options;
     const members = sortMembers(options.members);
-    const shape = { ...DEFAULT_PBFT_SHAPE, ...options.shape };
+    const shape = { ...DEFAULT_PBFT_SIZES, ...options.shape };
     checkOptions(options, shape);
     const { window, partBytes, checkpointEvery } = shape;
     this.#options = options;

@@ -130,7 +130,7 @@ export class StartGuard {
   async #pollUntilReady(path: string): Promise<void> {
     const deadlineMs = Math.max(performance.now() + MAX_WAIT_MS, this.#startedMs + STARTUP_WAIT_MS);
     while (!this.#canServe(path)) {
-      if (performance.now() > deadlineMs || this.#host.catchUp.isAlone)
+      if (performance.now() > deadlineMs || this.#host.catchUp.isLeaderOverdue)
         throw new GrpcError(GrpcCode.unavailable, NO_LEADER_MESSAGE);
       await this.#host.catchUp.nextPoll();
     }
@@ -140,8 +140,10 @@ export class StartGuard {
     const nowMs = performance.now();
     const needsState = path !== LINK_FAULTS_PATH && !REGISTER_PATHS.test(path);
     if (this.isCaughtUp || (!needsState && nowMs < this.#authOffUntilMs)) return true;
-    const { isAlone, state } = this.#host.catchUp;
-    const mayServe = needsState ? state === 'alone' : isAlone || nowMs >= this.#startedMs + SERVE_ALONE_AFTER_MS;
+    const { isLeaderOverdue, state } = this.#host.catchUp;
+    const mayServe = needsState
+      ? state === 'alone'
+      : isLeaderOverdue || nowMs >= this.#startedMs + SERVE_ALONE_AFTER_MS;
     return mayServe && this.#canServeAlone(path);
   }
 

@@ -258,7 +258,7 @@ async function finishStart(host: KvHost, clientUrl: string | null, signal: Abort
     host.notifications.on('leader', ({ leader, term }) =>
       logger.info({ term, leader: leader?.name ?? null }, 'leader changed'),
     );
-    await host.begin();
+    await host.finishStartup();
   } finally {
     signal?.removeEventListener('abort', close);
   }
@@ -287,7 +287,7 @@ async function startRegisters(
     first: initialMembers,
     isFull: () => space.isFull,
   });
-  host.changes.setRemovalGuard((next) => service.findRemovalBlocker(next));
+  host.membershipService.setRemovalGuard((next) => service.findRemovalBlocker(next));
   host.replacement.setRegistersFailureSource(() => service.failure);
   return service;
 }
@@ -405,7 +405,7 @@ async function listen(
     breakable && host.tcp !== null
       ? createLinkFaults(host.clusterMembers, self, host.tcp, (fault) => host.corrupt(fault))
       : null;
-  const services: MemberServices = { ...storeServices, membership: host.changes, faults };
+  const services: MemberServices = { ...storeServices, membership: host.membershipService, faults };
   const listener = await startClientListener({
     ...services,
     host: bindAddress.host,

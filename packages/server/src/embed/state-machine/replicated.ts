@@ -389,7 +389,7 @@ export async function startReplicated<Command, Result, State, View>(
   if (compareStatesMs !== null) new StateComparison(host, machine, compareStatesMs).start();
   heapBudget.start();
   host.onClose(async () => heapBudget.close());
-  await host.begin();
+  await host.finishStartup();
   const encodingOptions = { codec: customCodecs.command, check, isCommandRequired: machine.hasCommandParameter };
   return new Replicated(host, {
     encode: (command) => {

@@ -44,7 +44,8 @@ const REJECTION_MESSAGES: Readonly<Record<ReplacementRejection, string>> = {
     'it was replaced less than an hour ago. Check its disk; to skip the wait, remove the member and add it again',
 };
 
-type ServiceHost = ReplacedHost & Pick<Host<never, never, never, never>, 'changes' | 'nowUs' | 'tcp' | 'until'>;
+type ServiceHost = ReplacedHost &
+  Pick<Host<never, never, never, never>, 'membershipService' | 'nowUs' | 'tcp' | 'until'>;
 
 export class ReplacementService {
   readonly #host: ServiceHost;
@@ -215,7 +216,7 @@ export class ReplacementService {
   async #change(changes: readonly MembershipChange[]): Promise<PolderError | null> {
     const signal = AbortSignal.any([this.#closeController.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
     try {
-      await this.#host.changes.changeInSteps(changes, signal);
+      await this.#host.membershipService.changeInSteps(changes, signal);
       return null;
     } catch (error) {
       if (error instanceof PolderError) return error;

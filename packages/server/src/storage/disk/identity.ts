@@ -14,7 +14,7 @@ export const IDENTITY_FILE = 'identity.json';
 export const IDENTITY_TEMP_FILE = 'identity.json.new';
 export const FORMAT_VERSION = 2;
 export const REPLACE_ADVICE =
-  'If it is lost, start the member once with "polder serve --replace": it then rejoins its cluster as a new member. ' +
+  'If you cannot, start the member once with "polder serve --replace": it then rejoins its cluster as a new member. ' +
   'With an embedded state machine or database, use membership.remove and membership.add instead.';
 
 /** The content of the identity file. The field names are part of the on-disk format. */

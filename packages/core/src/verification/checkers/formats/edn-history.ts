@@ -71,7 +71,8 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
   const f = keywordName(
     fields[':f'] ?? collector.inferFunction(process, type, fields[':value']) ?? getRequiredField(':f'),
   );
-  if (f === '') throw malformedHistoryError(location, 'has no :f: write what the operation does, such as :read');
+  if (f === '')
+    throw malformedHistoryError(location, 'has no :f key. Set it to the name of the operation, such as :read');
   collector.checkIndexOrder(fields[':index'], line);
   const key = fields[':key'] === undefined ? '' : collector.formatKey(fields[':key']);
   const time = toApproximateNumber(fields[':time']);

@@ -54,7 +54,7 @@ export class EdnReader {
   }
 
   /** Whether the last form read is followed by whitespace or the end of the input. */
-  get isAtColumnEnd(): boolean {
+  get isFollowedByWhitespaceOrEnd(): boolean {
     return /^(?:\s|$)/.test(this.#text.slice(this.#position, this.#position + 1));
   }
 

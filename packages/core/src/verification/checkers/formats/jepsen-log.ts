@@ -90,7 +90,7 @@ function parseValue(rest: string, type: string, line: number): unknown {
   try {
     const reader = new EdnReader(rest);
     const value = reader.readForm();
-    if (reader.isAtColumnEnd) return value;
+    if (reader.isFollowedByWhitespaceOrEnd) return value;
     throw new EdnError(line, 'is followed by other characters');
   } catch (error) {
     if (error instanceof EdnError)

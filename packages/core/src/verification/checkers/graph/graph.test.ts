@@ -49,8 +49,8 @@ const graphs = fc
   });
 
 /**
- * Returns the length of the shortest closed walk of this shape, by brute force. A partial walk ends at node `at`, and
- * is `guarded` if its last edge has a label in `nonAdjacentLabels`.
+ * Returns the length of the shortest closed walk of this shape, by brute force. `endsNonAdjacent` is true if the
+ * last edge of a partial walk has a label in `nonAdjacentLabels`.
  */
 function bruteForceShortest(
   edges: readonly EdgeTuple[],
@@ -59,19 +59,28 @@ function bruteForceShortest(
   for (let length = 2; length <= 2 * PLAIN_NODES; length++) {
     for (const first of edges) {
       if ((first[2] & requiredLabels) === 0) continue;
-      let ends: { at: number; guarded: boolean }[] = [{ at: first[1], guarded: (first[2] & nonAdjacentLabels) !== 0 }];
+      let ends: { endNode: number; endsNonAdjacent: boolean }[] = [
+        { endNode: first[1], endsNonAdjacent: (first[2] & nonAdjacentLabels) !== 0 },
+      ];
       for (let step = 1; step < length; step++) {
-        const next = ends.flatMap(({ at, guarded }) =>
+        const next = ends.flatMap(({ endNode, endsNonAdjacent }) =>
           edges
             .filter(
               ([from, , edgeLabel]) =>
-                from === at && (edgeLabel & otherLabels) !== 0 && !(guarded && (edgeLabel & nonAdjacentLabels) !== 0),
+                from === endNode &&
+                (edgeLabel & otherLabels) !== 0 &&
+                !(endsNonAdjacent && (edgeLabel & nonAdjacentLabels) !== 0),
             )
-            .map(([, to, edgeLabel]) => ({ at: to, guarded: (edgeLabel & nonAdjacentLabels) !== 0 })),
+            .map(([, to, edgeLabel]) => ({ endNode: to, endsNonAdjacent: (edgeLabel & nonAdjacentLabels) !== 0 })),
         );
-        ends = [...new Map(next.map((end) => [`${end.at} ${end.guarded}`, end])).values()];
+        ends = [...new Map(next.map((end) => [`${end.endNode} ${end.endsNonAdjacent}`, end])).values()];
       }
-      if (ends.some(({ at, guarded }) => at === first[0] && !(guarded && (first[2] & nonAdjacentLabels) !== 0)))
+      if (
+        ends.some(
+          ({ endNode, endsNonAdjacent }) =>
+            endNode === first[0] && !(endsNonAdjacent && (first[2] & nonAdjacentLabels) !== 0),
+        )
+      )
         return length;
     }
   }

@@ -16,11 +16,11 @@ interface State {
   term: number;
   votedFor: number;
   /** The last ticket number issued. */
-  taken: number;
+  ticket: number;
   /** Votes that are being stored. */
   pendingVotes: { readonly to: number; readonly term: number }[];
   /** Clients whose tickets are being stored. */
-  pendingClients: { readonly id: number; readonly taken: number }[];
+  pendingClients: { readonly id: number; readonly ticket: number }[];
 }
 
 type RemembersPredicate = NonNullable<ParticipantsOptions<Message, State>['remembers']>;
@@ -28,11 +28,11 @@ type Bug = 'none' | 'votes early' | 'answers early';
 
 const remembersVotes: RemembersPredicate = ({ to, message }, { term, votedFor }) =>
   message?.type !== 'vote' || term > message.term || (term === message.term && votedFor === to);
-const remembersTickets: RemembersPredicate = ({ operation, value }, { taken }) =>
-  operation === undefined || taken >= Number(value);
+const remembersTickets: RemembersPredicate = ({ operation, value }, { ticket }) =>
+  operation === undefined || ticket >= Number(value);
 
 class Voter implements Participant<Message> {
-  state: State = { term: 0, votedFor: 0, taken: 0, pendingVotes: [], pendingClients: [] };
+  state: State = { term: 0, votedFor: 0, ticket: 0, pendingVotes: [], pendingClients: [] };
   readonly #self: Self<Message>;
   readonly #bug: Bug;
 
@@ -41,17 +41,17 @@ class Voter implements Participant<Message> {
     this.#bug = bug;
   }
 
-  onStart({ vote, taken }: Parameters<Participant<Message>['onStart']>[0]): void {
-    Object.assign(this.state, vote ?? {}, { taken: taken ?? 0 });
+  onStart({ vote, ticket }: Parameters<Participant<Message>['onStart']>[0]): void {
+    Object.assign(this.state, vote ?? {}, { ticket: ticket ?? 0 });
   }
 
   /** Requests votes, and issues the next ticket number to the client. */
   onOperation(id: number): void {
     this.#self.broadcast({ type: 'ask', term: this.state.term + 1 });
-    const taken = ++this.state.taken;
-    this.#self.store('taken', taken);
-    if (this.#bug === 'answers early') this.#self.ok(id, taken);
-    this.state.pendingClients.push({ id, taken });
+    const ticket = ++this.state.ticket;
+    this.#self.store('ticket', ticket);
+    if (this.#bug === 'answers early') this.#self.ok(id, ticket);
+    this.state.pendingClients.push({ id, ticket });
   }
 
   onMessage(from: number, { type, term }: Message): void {
@@ -66,8 +66,8 @@ class Voter implements Participant<Message> {
   }
 
   onStored(name: string): void {
-    const client = name === 'taken' ? this.state.pendingClients.shift() : undefined;
-    if (client !== undefined) this.#self.ok(client.id, client.taken);
+    const client = name === 'ticket' ? this.state.pendingClients.shift() : undefined;
+    if (client !== undefined) this.#self.ok(client.id, client.ticket);
     const vote = name === 'vote' ? this.state.pendingVotes.shift() : undefined;
     if (vote !== undefined) this.#self.send(vote.to, { type: 'vote', term: vote.term });
   }

@@ -45,7 +45,7 @@ test('a slow network counts as a fault, although it drops no frames', () => {
 
 test('a fault that waits for a crash point is attributed to its source', () => {
   const report = echoScenario
-    .faults(crash({ aimed: true }))
+    .faults(crash({ targeted: true }))
     .check(acceptAll)
     .run({
       seeds: 30,

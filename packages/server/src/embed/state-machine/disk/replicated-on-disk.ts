@@ -86,6 +86,6 @@ export async function startReplicatedOnDisk<Command, Result, View>(
   environment: MemberEnvironment = {},
 ): Promise<Replicated<Command, Result, View>> {
   const { host, member } = await startOnDiskHost(options, environment);
-  await host.begin();
+  await host.finishStartup();
   return member;
 }
