@@ -20,7 +20,7 @@ const rows = tableRows(readRepoFile('docs/CONFIGURATION.md'));
 test.each([
   ['quotaBytes', `${DEFAULT_QUOTA_BYTES / 1024 / MIB} GiB; ${PBFT_QUOTA_BYTES / MIB} MiB with PBFT`],
   ['eventLogBytes', `${MAX_EVENT_LOG_BYTES / MIB} MiB`],
-  ['maxConnections', `${MAX_CONNECTIONS}, or 3/4 of the files that the process may open`],
+  ['maxConnections', `${MAX_CONNECTIONS}, or 3/4 of the open file limit`],
   ['maxWatches', `${MAX_WATCHES}`],
   ['watchProgressNotifyInterval', `${PROGRESS_INTERVAL_MS / 60_000}m`],
   ['authTokenTtl', `${DEFAULT_TOKEN_TTL}`],
