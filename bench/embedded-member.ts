@@ -21,7 +21,7 @@ const KEYS = 10_000;
 export const SCHEMA = `create table bench (id integer primary key, value blob);
   create table scattered (id text not null primary key, rank integer, value blob); create index by_rank on scattered (rank)`;
 
-/** If `checkout` is given, the SQLite implementation is loaded from that built checkout. */
+/** If `checkout` is given, the SQLite implementation is loaded from the build output of that Polder checkout. */
 export async function startEmbedded(
   kind: EmbeddedKind,
   options: EmbeddedOptions & Placement,

@@ -64,7 +64,7 @@ async function pollUntil<Found>(poll: () => Promise<Found | false | null | undef
   }
 }
 
-/** Waits for two processes to hold a lock together. Each group of contenders has its own directory and lock. */
+/** Waits for two processes to hold the same lock at once. Each group of contenders has its own directory and lock. */
 async function findOverlap(file: string, groups: number): Promise<string> {
   const children = Array.from({ length: groups }, (_, index) => start(file, index + 1));
   return pollUntil(async () => (await fetchStates<LockState>(children)).find((state) => state?.overlap)?.overlap);
@@ -189,7 +189,7 @@ async function reproduceTinybase(): Promise<string> {
   });
 }
 
-/** A lock on the job's row makes the worker's `DELETE` wait, and the server then terminates that connection. */
+/** Locks the job's row so that the worker's `DELETE` blocks, and then terminates the blocked connection. */
 async function reproduceGraphileWorker(): Promise<string> {
   const server = await startPostgres(folder);
   runningChildren.add(server);

@@ -34,7 +34,7 @@ export interface LiveMember {
   readonly keys: number;
   /** The members that this member is connected to, including itself. */
   readonly reaches: readonly number[];
-  /** If the member is rejecting writes because it is out of space, the reason. Otherwise null. */
+  /** Why the member is out of space and rejecting writes, or null if it has space. */
   readonly whyNoSpace: string | null;
   /** The round-trip time from the leader; null for the leader itself, and until it is measured. */
   readonly roundTripMs: number | null;

@@ -16,7 +16,7 @@ const IGNORED_FLAGS = new Set([
   '--snapshot-count',
   '--strict-reconfig-check',
 ]);
-/** The tests give each member five ports: the first is for clients, the next for peers. The fourth is free. */
+/** The tests give each member five ports: offset 0 for clients and 1 for peers. Offset 3 is free for health checks. */
 const HEALTH_PORT_OFFSET = 3;
 
 const flags = new Map<string, string>();

@@ -2,6 +2,7 @@ import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 
 const receipts = new Map();
+/** Total cents charged, by order. */
 const charged = {};
 globalThis.polder?.expose(() => ({ charged }));
 

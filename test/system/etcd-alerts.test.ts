@@ -1,7 +1,7 @@
 /**
- * Runs etcd's alert rules and dashboard queries in Prometheus against three members. Needs Linux and root. It also
- * needs iproute2, jsonnet, prometheus and the `Documentation` folder of Debian's etcd source package, all of which
- * `.ci/install` provides.
+ * Evaluates etcd's alert rules and dashboard queries in a Prometheus server that scrapes three members. Needs Linux and
+ * root. It also needs iproute2, jsonnet, prometheus and the `Documentation` folder of Debian's etcd source package, all
+ * of which `.ci/install` provides.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

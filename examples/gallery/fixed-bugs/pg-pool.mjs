@@ -1,4 +1,6 @@
-/** Queries through a pool, with the error listener that its README asks for. The process must not crash. */
+/**
+ * Runs queries through a pool that has the error listener recommended by pg-pool's README. The process must not crash.
+ */
 import pg from 'pg';
 import { subject as Pool, serve } from './service.mjs';
 

@@ -1,4 +1,4 @@
-/** The parts that the commands' help texts share. */
+/** Help text and layout shared by all commands. */
 import { type Command, Help, type HelpConfiguration } from 'commander';
 import type { ExitCode } from './exit-code.ts';
 

@@ -1,6 +1,6 @@
 /** Membership change requests, shared by the client and the server. */
 
-/** A change to one member, identified by its number in the configuration. */
+/** A change to one member, identified by its ID in the configuration. */
 export type MemberChangeById = {
   readonly type: 'promote' | 'demote' | 'remove';
   readonly member: number;
@@ -14,7 +14,7 @@ export type MembershipRequest =
       readonly port: number;
       /**
        * If set, the member is added even if no process responds at the address, and gets this role once it starts. If
-       * unset, the request fails in that case.
+       * unset, the process must already be running.
        */
       readonly keepsPlaceFor?: 'voter' | 'learner';
     }

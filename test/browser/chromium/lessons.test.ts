@@ -33,7 +33,7 @@ describe.skipIf(lacksChromium)('the lessons', () => {
     await page.close();
   });
 
-  test('explains why an option is wrong only after a wrong guess', async () => {
+  test('shows the "why not" explanation after a wrong guess, but not after a correct guess', async () => {
     const page = await open('#lessons/quorums/2');
     await page.getByRole('button', { name: 'Only after B and E return' }).click();
     await waitForSolution(page);

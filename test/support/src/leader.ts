@@ -9,8 +9,8 @@ export interface LeaderView {
 }
 
 /**
- * Resolves with the leader once all members agree on it and on the term. `getView` returns null for a member that is
- * down.
+ * Resolves with the leader once all members report the same leader and term. `getView` returns null for a member that
+ * is down.
  */
 export function waitForLeader<Member>(
   members: readonly Member[],

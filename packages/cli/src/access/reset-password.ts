@@ -10,8 +10,9 @@ const RETRY_MS = 100;
 
 /**
  * Starts the member, changes the password in the whole cluster, and stops the member.
- * `--user a:b` can be ambiguous, because a user name may contain a colon. `alternativeUser` treats the whole value as
- * the name, and takes precedence if such a user exists.
+ *
+ * `--user a:b` is ambiguous, because a user name may contain a colon. `alternativeUser` is the interpretation in which
+ * all of `a:b` is the name. It takes precedence if such a user exists.
  */
 export async function resetLostPassword(
   config: MemberConfig,
@@ -53,8 +54,8 @@ async function userExists(member: Member, user: string, signal: AbortSignal): Pr
 }
 
 /**
- * Checks that the current OS user owns the data directory. The member could not read files written by another user,
- * even root.
+ * Checks that the current OS user owns the data directory. Files created by any other user, including root, would be
+ * unreadable to the member later.
  */
 function checkOwner(directory: string): void {
   const owner = statSync(directory, { throwIfNoEntry: false })?.uid;

@@ -10,7 +10,7 @@ import { polderCommand } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { firstKey, keyValueJson, rangeEnd, textOrBase64, writeLine } from './kv.ts';
 
-/** The timeout for the first response. It is longer than an election. */
+/** The timeout for the first response. It allows enough time for an election. */
 const START_TIMEOUT_MS = 5_000;
 
 export interface WatchOptions {
@@ -100,7 +100,7 @@ function print(change: Change, { json = false }: WatchOptions, terminal: Termina
   }
 }
 
-/** Converts an entry of the client to the form that `keyValueJson` takes. */
+/** Converts the client library's `Entry` to the form that `keyValueJson` takes. */
 export function toStoredKey({
   keyBytes: key,
   bytes: value,

@@ -11,10 +11,7 @@ import type { LocatedCluster } from '../cluster/locate.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/**
- * Maps etcd's error strings to advice. The strings are fixed by etcd's protocol, and do not say how to solve the
- * problem.
- */
+/** Maps etcd's error strings to advice. etcd's protocol dictates these strings, and they suggest no remedy. */
 const ADVICE = new Map([
   [
     'etcdserver: mvcc: database space exceeded',

@@ -13,8 +13,9 @@ import { runGuarded } from './guarded-process.ts';
 import { type Session, WaitInterrupted, withSession } from './session.ts';
 
 /**
- * The fraction of the TTL that a command gets to exit after the lock is lost. The client reports the loss while a tenth
- * of the TTL is still left. The command gets half of that time, so it is dead before the next holder can start.
+ * The child command's grace period after the lock is lost, as a fraction of the TTL. The client reports the loss while
+ * a tenth of the TTL is still left. The grace period is half of that, so the command is dead before the next holder can
+ * start.
  */
 const LOSS_GRACE_FRACTION = 1 / 20;
 /** The timeout of one read, within which the client fails over to other members. */
@@ -98,8 +99,8 @@ export function campaign(
       outcome = runWhileHeld(session, term, { name, subject, terminal }, (holder) =>
         printAndWait(holder, term, stopSignal, options, terminal),
       );
-      // `lead` would campaign again after a lost term. Withdraw instead, so that the consumer of the output learns of
-      // the loss.
+      // `lead` would campaign again after losing leadership. Withdraw instead, so that the consumer of the output
+      // learns of the loss.
       await outcome.then(withdraw, withdraw);
     };
     await store.lead(name, serve, { ttl: options.ttl * 1_000, value: proposal, signal: candidacy.signal });

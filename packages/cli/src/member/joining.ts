@@ -17,8 +17,8 @@ export interface JoinOptions extends ClusterFlags {
   /** The peer address of a process that was started with --join. */
   readonly peerUrl?: string;
   /**
-   * Lets the member be added before its process responds at `peerUrl`. The value is the role that the member gets once
-   * it starts. If omitted, adding such a member fails.
+   * If set, the member can be added before its process responds at `peerUrl`, and gets this role once the process
+   * starts. If unset, the process must already be running.
    */
   readonly keepsPlaceFor?: 'voter' | 'learner';
   /** Time limit for the learner to catch up. */
@@ -73,7 +73,7 @@ async function startJoiner(cluster: LocatedCluster, name: string, view: ClusterV
   }
   const { file, directory } = local;
   const leftoverProcess = file.members.find((member) => member.name === name);
-  // Another member has since taken the leftover process's ID, so that process must start from scratch.
+  // If another member has since taken the leftover process's ID, that process must start from scratch.
   if (leftoverProcess !== undefined && leftoverProcess.id !== view.nextMemberId)
     await sendControlRequest(local, { type: 'forget' }, name);
   await sendControlRequest(local, { type: 'join', id: view.nextMemberId }, name);

@@ -64,8 +64,8 @@ async function serve(
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<void> {
-  // The page requires a secret, because other users of this machine can reach the port. The secret is part of the path,
-  // since the page's links preserve nothing else.
+  // The page requires a secret, because other users of this machine can reach the port. The secret goes in the path,
+  // the only part of the URL that the page's links preserve.
   const secretPath = Buffer.from(`/${randomUUID()}/`);
   const knowsSecret = (url = ''): boolean => {
     const urlPrefix = Buffer.from(url).subarray(0, secretPath.length);

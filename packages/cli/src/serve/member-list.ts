@@ -45,7 +45,7 @@ export function checkMembers(members: readonly unknown[], ownName: string): void
 function checkMember(member: unknown): void {
   if (typeof member !== 'object' || member === null) {
     throw usageError(
-      `members has the invalid entry ${JSON.stringify(member)}. Use a string, ${MEMBER_SYNTAX},..., or objects with ${FIELDS.join(', ')}.`,
+      `"members" has the invalid entry ${JSON.stringify(member)}. Use a string, ${MEMBER_SYNTAX},..., or objects with ${FIELDS.join(', ')}.`,
     );
   }
   const { name, id, peerHost, peerPort, clientHost, clientPort } = member as Partial<MemberEntry>;

@@ -1,4 +1,4 @@
-/** Combines a member's configuration: flags override the environment, which overrides the file. */
+/** Resolves a member's configuration: flags override the environment, which overrides the file. */
 import type { MemberConfig } from '@polder/server';
 import { messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';

@@ -9,9 +9,7 @@ import { collectGarbageOnceStarted, tuneV8 } from './tune-v8.ts';
 /** Hooks for programs that extend `polder serve`. */
 export interface ServeHooks {
   readonly environment?: MemberEnvironment;
-  /**
-   * Called after each start of the member, including the restarts that it needs to rejoin the cluster as a new member.
-   */
+  /** Called each time the member starts, including when it restarts to rejoin the cluster as a new member. */
   readonly onStarted?: (member: Member) => void;
 }
 
@@ -63,7 +61,7 @@ async function startOrAbort(config: MemberConfig, environment: MemberEnvironment
   }
 }
 
-/** Creates the directory. Errors other than ENOENT are left to the member, which explains them. */
+/** Creates the directory. Ignores errors other than ENOENT, because `startMember` reports them with advice. */
 function makeDataDirectory(path: string): void {
   try {
     makeDirectory(path, 0o700);

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 
 /**
- * The shutdown deadline. The deployment examples send SIGKILL after 15 s; this expires sooner, so that the process can
- * log why it is being killed.
+ * The shutdown timeout. It is shorter than the 15 s after which the deployment examples send SIGKILL, so that the
+ * process can still log why its shutdown failed.
  */
 const SHUTDOWN_TIMEOUT_MS = 12_000;
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
@@ -37,7 +37,7 @@ export class StopRequest {
     const problem = 'did not release its files in time (CloseTimeout), so the process kills itself';
     process.stderr.write(`error: ${this.#memberName} ${problem}. No acknowledged write is lost. Check the disk.\n`);
     process.kill(process.pid, 'SIGKILL');
-    // The first process of a container is immune to its own SIGKILL.
+    // In a container, PID 1 is immune to its own SIGKILL.
     return process.abort();
   }
 

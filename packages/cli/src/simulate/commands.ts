@@ -127,12 +127,12 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
     .command('merge <files...>')
     .description('merge the results of all shards of a hunt')
     .option('--json', 'print the summary as JSON')
-    // The parent command "hunt" also has --json, and consumes it.
+    // The parent command "hunt" also defines --json and consumes the flag, so read it with `optsWithGlobals`.
     .action((files: string[]) => setExitCode(mergeParts(files, merge.optsWithGlobals<{ json?: boolean }>(), terminal)));
   withExitCodes(merge, {
     0: 'no violation',
     1: 'violation found, or an event that the scenario expects never occurred',
-    2: 'a part is missing, unfinished or from another campaign; or wrong usage',
+    2: 'a shard is missing, unfinished or from another hunt; or wrong usage',
   });
 }
 

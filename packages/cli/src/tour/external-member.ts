@@ -1,4 +1,6 @@
-/** A member whose process the tour does not own: one started by `polder up`, or one that runs in this process. */
+/**
+ * A member whose process the tour does not manage, because `polder up` started it or it is embedded in this process.
+ */
 import type { ClusterMember, MemberFault } from '../chaos/cluster.ts';
 import { pollUntil } from '../chaos/script.ts';
 import { sendControlRequest } from '../cluster/control.ts';

@@ -1,5 +1,5 @@
 /**
- * Decodes the responses that can hold many key-value pairs, using `decodePair` for the pairs. Each decoder handles only
+ * Decodes the responses that can hold many key-value pairs, using `readPair` for the pairs. Each decoder handles only
  * the common fields. On any other field, it falls back to the generated decoder for the whole message.
  */
 import { BinaryReader } from '@bufbuild/protobuf/wire';

@@ -68,7 +68,7 @@ export class Comparison {
   #compare(inSource: Entry | undefined, inTarget: Entry | undefined): KeyChange | null {
     if (inSource !== undefined && inSource.lease !== NO_LEASE) this.leasedKeyCount++;
     const sourceEntry = inSource?.lease === NO_LEASE && inSource.key !== FENCE_KEY ? inSource : undefined;
-    // Ignore leased keys in the target too: they belong to programs that have already switched to it.
+    // Ignore leased keys in the target too: they belong to programs that have already switched to the target.
     const targetEntry = inTarget?.lease === NO_LEASE && inTarget.key !== FENCE_KEY ? inTarget : undefined;
     if (sourceEntry !== undefined) {
       this.keyCount++;

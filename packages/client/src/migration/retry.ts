@@ -2,7 +2,7 @@ import { isRetryable } from '../recipes/shared/context.ts';
 import { Backoff } from '../support/backoff.ts';
 import { type Clock, Moment } from '../support/clock.ts';
 
-/** How long a store may be unreachable before the copy gives up. */
+/** How long a store may be unreachable before the migration fails. */
 const RETRY_FOR_MS = 60_000;
 
 export interface CallContext {

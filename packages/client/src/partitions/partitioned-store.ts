@@ -36,7 +36,7 @@ const RETRY_DELAY_MS = 1_000;
 export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   readonly #stores: readonly Store[];
   readonly #leases = new Map<bigint, PartitionedLease>();
-  /** Aborted when the store is closed, or when the keys are being moved. */
+  /** Aborted when the store is closed or a repartition starts. */
   readonly #endController = new AbortController();
 
   constructor({ stores, revision }: Placement<Store>) {
@@ -55,7 +55,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     const { revision, limit = Infinity } = options;
     if (revision !== undefined)
       throw misuseError(`A range cannot be read at a revision here. ${CROSS_CLUSTER_REASON}. ${COLOCATION_ADVICE}`);
-    // Read one extra entry, because the hidden partition key may be among them.
+    // Read one extra entry, because the results may include the hidden partition key.
     const perStoreOptions = limit === Infinity ? options : { ...options, limit: limit + 1 };
     const results = await Promise.all(this.#stores.map((each) => each.range(span, perStoreOptions)));
     const entries = results.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
@@ -80,7 +80,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     const store = this.#storeOfSpan(spanOf(keyOrSpan));
     if (store !== null) return store.delete(keyOrSpan, options);
     throw misuseError(
-      `These keys cannot be deleted together. ${CROSS_CLUSTER_REASON}. Delete each first segment on its own.`,
+      `These keys cannot be deleted together. ${CROSS_CLUSTER_REASON}. Use one delete call per top-level prefix.`,
     );
   }
 

@@ -121,7 +121,7 @@ describe('calls', () => {
     await expect(store.transact(() => Promise.reject(new Error('mine')))).rejects.toThrow('mine');
   });
 
-  test('a lease deletes its keys on all clusters', async () => {
+  test('closing a lease deletes its keys on all clusters', async () => {
     const store = await partitioned(openClients(0, 1));
     const lease = await store.lease({ ttl: '10s' });
     await store.put(`${A}/1`, '', { lease });
@@ -154,7 +154,7 @@ describe('watch and follow', () => {
     }
   });
 
-  test('follow yields the entries of all clusters, then each change', async () => {
+  test('follow() yields the entries of all clusters, then an update after each change', async () => {
     const store = await partitioned(openClients(0, 1));
     await store.put(`${A}/1`, 'x');
     await store.put(`${B}/1`, 'y');

@@ -117,7 +117,7 @@ describe('cross-site requests', () => {
     expect(await pressPause(options, SAME_ORIGIN_HEADERS, 'PUT')).toEqual([405, false]);
   });
 
-  test('blocks DNS rebinding and framing', async () => {
+  test('blocks DNS rebinding and embedding in an iframe', async () => {
     const send = await serve(queuePage(store, options));
     const rebindingResponse = await send('?queue=mail', 'GET', { host: 'other.example' });
     expect([rebindingResponse.status, visibleText(rebindingResponse)]).toEqual([

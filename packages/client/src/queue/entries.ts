@@ -11,8 +11,8 @@ const MAX_NAME_LENGTH = 512;
 /** An entry records its payload's size only if the payload has at least this length. */
 export const SMALL_PAYLOAD_BYTES = 10_000;
 /**
- * Payloads of at least this length are padded to reserve space for an error. `add` thus rejects up front any job that
- * would later be too large to dead-letter.
+ * Payloads of at least this length are padded to reserve space for an error message. As a result, `add` immediately
+ * rejects a job that would later be too large to dead-letter.
  */
 const LARGE_PAYLOAD_BYTES = 200_000;
 const PADDING_BYTES = 14 * MAX_ERROR_LENGTH;
@@ -40,7 +40,7 @@ export interface NewJob extends Omit<Payload, 'value'> {
   /** The value as JSON. */
   readonly json: string;
   /**
-   * For a job converted from a legacy layout, the name of the group slot that it holds. The legacy rescuer searches
+   * For a job converted from a legacy layout, the name of the group slot the job holds. The legacy rescuer searches
    * payloads for this name. `turn` is the stored field name.
    */
   readonly turn?: string | undefined;
@@ -58,7 +58,7 @@ export interface JobEntry {
   readonly limit?: number | undefined;
   /** Whether the job holds one of its group's concurrency slots. */
   readonly isAdmitted?: true | undefined;
-  /** When the job joined its group's backlog. Set on admission, and cleared if the job later gets another sort key. */
+  /** When the job joined its group's backlog. Set when the job gets a slot, and cleared if its sort key changes. */
   readonly joinedMs?: number | undefined;
   /**
    * The name of the job's group slot, if it was admitted in the second legacy layout. `turn` is the stored field name.

@@ -1,4 +1,4 @@
-/** Implements `add` with `replace`. Each call needs several requests. */
+/** Implements the `replace` option of a queue's `add`. Each such call needs several requests. */
 import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
 import { QueueControl } from './control.ts';
 import { MAX_REMOVALS_PER_TXN, mergeRemovals } from './lookup.ts';
@@ -62,7 +62,7 @@ export class Replacements {
     const control = new QueueControl(context, job.keys, this.#sortKeys);
     const idKey = job.idKey as string;
     for (;;) {
-      // Every add with this id writes its dedup key, and the commit requires that key to be unchanged. So two
+      // Every `add` with this id writes its dedup key, and the commit requires that key to be unchanged. So two
       // concurrent calls cannot both conclude that no job is waiting.
       const { entry } = await retryUntilAnswered(context, signal, () => context.store.get(idKey, { signal }));
       const { waiting } = await retryUntilAnswered(context, signal, () =>

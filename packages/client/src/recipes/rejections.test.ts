@@ -39,7 +39,7 @@ function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void
 }
 
 describe('a waiter for a lock', () => {
-  test('a waiter gets the lock although its first watches fail with NoLeader', async () => {
+  test('a waiter gets the lock even if its first watch attempts fail with NoLeader', async () => {
     const lock = await connectOtherProcess().lock('a');
     failWatches(NO_LEADER, 2);
     const pendingLock = store.lock('a');
@@ -66,7 +66,7 @@ test('a candidate for `a/b` is not reported as the leader of `a`', async () => {
 });
 
 describe('a transaction', () => {
-  test('a transaction is retried after a compacted read, even if the callback caught the error', async () => {
+  test('a transaction that reads a compacted revision is retried, even if it catches the error', async () => {
     await store.put('b', 'old');
     let attempts = 0;
     const observed = await store.transact(async (transaction) => {
@@ -118,7 +118,7 @@ describe('a transaction', () => {
 });
 
 describe('a registration', () => {
-  test('registering fails with Taken while another process holds the id, and leaves its entry intact', async () => {
+  test('registering fails with Taken if another process holds the id, and keeps the existing entry', async () => {
     await connectOtherProcess().register('api', '1', 'first');
     expect(await failureOf(store.register('api', '1', 'second'))).toMatchObject({ code: 'Taken' });
     expect((await store.get('services/api/1')).entry?.json()).toBe('first');

@@ -5,8 +5,8 @@
 const linksBySignal = new WeakMap<AbortSignal, SignalLink>();
 
 /**
- * An `AbortController` that also aborts when any of the given signals does. `release()` unlinks it from them.
- * `AbortSignal.any` has no way to unlink, so it would leak memory on long-lived signals.
+ * An `AbortController` that also aborts when any of the given signals does. Call `release()` to stop listening to those
+ * signals. `AbortSignal.any` has no equivalent, so it would leak memory on long-lived signals.
  */
 export class LinkedController extends AbortController {
   readonly #links: readonly SignalLink[];

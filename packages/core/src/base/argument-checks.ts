@@ -7,7 +7,7 @@ import { PolderError } from './error.ts';
 /** A validator: returns an error message that begins with the argument's name, or null if the value is valid. */
 export type Validator = (value: unknown, name: string) => string | null;
 
-/** A validator for each field of `Given`, so that adding a field without a validator fails to compile. */
+/** A validator for each field of `Shape`, so that adding a field without a validator fails to compile. */
 export type FieldValidators<Given> = { readonly [Name in keyof Given]-?: Validator };
 
 /** Creates a validator from a predicate. `description` names the expected value in the error message. */
@@ -49,7 +49,7 @@ export function invalidArgument(problem: string, usage: string): PolderError {
   return new PolderError('InvalidArgument', `${problem}. Usage: ${usage}`);
 }
 
-/** Accepts any object that has these properties. `description` describes it in the error message. */
+/** Accepts any object that has these properties. `description` names the expected value in the error message. */
 export function objectWith(description: string, ...properties: readonly string[]): Validator {
   return createValidator(
     (value) => Object(value) === value && properties.every((name) => name in Object(value)),

@@ -65,7 +65,7 @@ export class HybridClock {
     return this.#last;
   }
 
-  /** Number of rejected local and send events. They are rejected after physical time has jumped back too far. */
+  /** Number of `send` calls that were rejected, which happens after physical time has jumped too far back. */
   get refusedSends(): number {
     return this.#rejectedSends;
   }
@@ -76,8 +76,8 @@ export class HybridClock {
   }
 
   /**
-   * Returns the time of a local or send event, which is later than all previous times of this clock. `physicalMs` is
-   * the current wall time.
+   * Returns the timestamp for a local event or a send event. It is later than all previous timestamps of this clock.
+   * `physicalMs` is the current wall time.
    */
   send(physicalMs: number): HybridReading {
     const reading = this.#advance(this.#last, physicalMs);

@@ -87,7 +87,7 @@ export abstract class Bench<Message extends Typed> {
     return this.effects.slice(previousEffectCount);
   }
 
-  /** `cluster` is the sender's cluster id. Earlier releases send none. */
+  /** Omit `senderClusterId` to imitate an earlier release, which sends none. */
   receive(from: number, message: Message, cluster?: number): Effect<Message>[] {
     return this.step({ type: 'receive', from, directory: directoryOf(from), cluster, message });
   }
@@ -136,7 +136,7 @@ export abstract class Bench<Message extends Typed> {
   }
 
   protected expectLeader(): void {
-    if (this.role !== 'leader') throw new Error(`the bench expected a leader, not a ${this.role}`);
+    if (this.role !== 'leader') throw new Error(`the harness expected a leader, not a ${this.role}`);
   }
 
   saveState(): Uint8Array {

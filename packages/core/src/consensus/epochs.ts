@@ -57,8 +57,8 @@ export function minBlockingSetSize({ length }: readonly number[]): number {
 }
 
 /**
- * Whether the epoch may advance. `voting` lists the voters that have caught up. Enough of them must remain in the next
- * epoch to supply all data to the new voters.
+ * Whether the epoch may advance. Enough caught-up voters must remain in the next epoch to supply all data to the new
+ * voters.
  */
 export function mayAdvanceEpoch(
   { voters }: Membership,

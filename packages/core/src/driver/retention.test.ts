@@ -43,7 +43,7 @@ describe('log retention', () => {
       cluster.run(3_000_000);
       const status = cluster.member(1).status();
       expect(status?.appliedIndex).toBeGreaterThan(60);
-      expect(status?.firstIndex, durable ? 'in a store' : 'in memory').toBeGreaterThan(30);
+      expect(status?.firstIndex, durable ? 'durable store' : 'in memory').toBeGreaterThan(30);
     }
   });
 });

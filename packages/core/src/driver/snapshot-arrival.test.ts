@@ -91,7 +91,7 @@ describe('a snapshot transfer', () => {
     expect(link.isComplete).toBe(true);
   });
 
-  it('continues under a new leader without a timeout (RI31)', () => {
+  it('resumes under a new leader without waiting for a timeout (RI31)', () => {
     const link = new Link();
     link.deliver(100);
     link.changeLeader();

@@ -1,6 +1,7 @@
 /**
- * Removes compacted versions from the store of past versions, in steps of a few milliseconds. These versions are no
- * longer visible, so members may differ in their progress. Progress is not saved, so a restarted member starts over.
+ * Removes compacted versions from the store of past versions, in steps of a few milliseconds. Compacted versions are
+ * already invisible to reads, so members need not remove them in lockstep. Progress is not saved, so a restarted member
+ * starts over.
  */
 import { compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
@@ -9,9 +10,7 @@ import { generationPrefix, revisionToGeneration } from './past-key.ts';
 import { isCompacted, type Version } from './version.ts';
 import { versionSize } from './version-reader.ts';
 
-/**
- * How many bytes one step scans. Each version counts as `VERSION_OVERHEAD_BYTES` plus the size of its key and value.
- */
+/** Bytes scanned per step. Each version counts as `VERSION_OVERHEAD_BYTES` plus the size of its key and value. */
 const STEP_BYTES = 1024 * 1024;
 const VERSION_OVERHEAD_BYTES = 200;
 

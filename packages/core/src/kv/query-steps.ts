@@ -26,7 +26,7 @@ import { DEFAULT_STEP_SIZE } from './step-size.ts';
 import { VersionWalk } from './version-walk.ts';
 import type { OperationCounts, VersionsView } from './versioned-store.ts';
 
-/** Maximum size of a transaction's results. Each key-value pair counts `PAIR_OVERHEAD_BYTES` extra. */
+/** Maximum size of a transaction's results, including `PAIR_OVERHEAD_BYTES` for each key-value pair. */
 const MAX_RESULT_BYTES = 256 * 1024 * 1024;
 const PAIR_OVERHEAD_BYTES = 100;
 const OPERATIONS_PER_STEP = 200;

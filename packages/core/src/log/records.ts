@@ -59,10 +59,11 @@ export function entryIndex(record: StoredRecord): number {
 }
 
 /**
- * The hard state: everything in the log except entries. Each segment starts with a copy, so that older segments can be
- * removed.
+ * The hard state: everything in the log except entries. Each segment starts with a copy of the hard state, so that
+ * older segments can be removed.
  */
 export class HardState extends Archivable {
+  /** The incarnation number, which increases at every startup. */
   boot = 0;
   term = 0;
   votedFor = 0;

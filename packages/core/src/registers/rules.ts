@@ -185,7 +185,7 @@ export const REGISTER_RULES: RegisterRules = {
   boundsSiblings: true,
 };
 
-/** Returns the later version. A durable copy wins over a weak version with the same tag. */
+/** Returns the later version. If the tags are equal, a durable version wins over a weak (memory-only) one. */
 export function laterVersion({ compare }: RegisterRules, a: Version | null, b: Version | null): Version | null {
   const order = compare(a?.tag ?? null, b?.tag ?? null);
   if (order === 0) return a?.dot == null ? b : a;

@@ -1,5 +1,5 @@
 /**
- * Keyboard shortcuts. A key press clicks the visible button with the matching `aria-keyshortcuts`, so every shortcut
+ * Keyboard shortcuts. Pressing a key clicks the visible button with the matching `aria-keyshortcuts`, so every shortcut
  * has a button and no view needs its own key map.
  */
 const KEY_NAMES: Readonly<Record<string, string>> = { ' ': 'Space' };

@@ -61,7 +61,7 @@ function clientShape(
 }
 
 /**
- * Returns the path from a client to a replica. In a wide picture, the path to a distant replica bends inwards, so that
+ * Returns the path from a client to a replica. In the wide layout, the path to a distant replica bends inwards, so that
  * it does not appear to end at a nearer replica.
  */
 function getConnectorPath(from: Point, halfWidth: number, to: Point, { isNarrow, centre, haloRadius }: Layout): string {

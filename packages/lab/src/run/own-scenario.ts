@@ -1,6 +1,7 @@
 /**
- * The user's own scenario, which `polder lab --scenario` serves along with the page. Its code has a secret path, found
- * only in the URL printed by that command. The browser remembers the path, so that links need only the scenario's name.
+ * The user's own scenario, which `polder lab --scenario` serves along with the page. The scenario's script is at a
+ * secret path that appears only in the URL printed by that command. The browser remembers the path, so that links need
+ * only the scenario's name.
  */
 import { signal } from '@preact/signals';
 import { readStored, writeStored } from './local-storage.ts';

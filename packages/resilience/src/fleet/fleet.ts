@@ -10,7 +10,7 @@ export interface BackendOptions {
   /** The number of requests served concurrently. */
   readonly workers: number;
   readonly serviceMs: number;
-  /** The queue length. Further requests are rejected. */
+  /** Maximum queue length. Further requests are rejected. */
   readonly queue: number;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Hides stale state from callers after a restart. A member starts from its stored state, and
- * only a majority knows what else was committed. Until the member catches up, acknowledged keys are missing, and old writes
+ * learns of later commits only from a quorum. Until the member catches up, acknowledged keys are missing, and old writes
  * look new.
  *
  *   catching up ──► done: a majority has confirmed a read, and everything before it is applied
@@ -78,9 +78,7 @@ export class CatchUp {
     return !this.#isDone && this.#hooks.isLeaderOverdue();
   }
 
-  /**
-   * Whether this member has yet to apply writes that predate its start. This is false while a new cluster bootstraps.
-   */
+  /** Whether writes committed before this member started are still unapplied. False while a new cluster bootstraps. */
   get isBehind(): boolean {
     if (this.#isDone) return false;
     const { configuration } = this.#host.status();

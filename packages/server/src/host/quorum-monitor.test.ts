@@ -81,7 +81,7 @@ it('a member that has not been added reports that it is waiting', () => {
   expect(cutOffReason).toContain('waits to be added');
 });
 
-it('a member detects that it and its leader are both cut off from the majority', () => {
+it('a follower detects that it is in a minority partition together with its leader', () => {
   start(5);
   expect(monitor.isCutOff).toBe(false);
   responders = [2];
@@ -91,7 +91,7 @@ it('a member detects that it and its leader are both cut off from the majority',
   expect(cutOffReason).toContain('cut off from the majority');
 });
 
-it('a member is no longer cut off as soon as it has a leader', () => {
+it('a member stops counting as cut off as soon as it has a leader', () => {
   [senders, responders, leader] = [[], [], 0];
   advance(5_000);
   monitor.onFrameFrom(2);

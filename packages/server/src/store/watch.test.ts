@@ -36,7 +36,7 @@ async function take(events: AsyncIterable<WatchEvent>, count: number): Promise<s
   return lines;
 }
 
-describe('a watch', () => {
+describe('member.watch()', () => {
   it('a watch starts immediately, and yields the changes to its keys', async () => {
     const member = await startTestMember();
     const [keyWatch, prefixWatch] = [member.watch('b', { previous: true }), member.watch({ prefix: 'b' })];

@@ -52,7 +52,7 @@ describe('asynchronous members', () => {
     expect((await replay(correctShop, shrunk.trace)).violation).toBeNull();
   });
 
-  test('nondeterminism is reported if runs share a variable', async () => {
+  test('reports nondeterminism if a variable is shared between runs', async () => {
     let sold = 0;
     const sharedStateShop = createBookingScenario((node) => {
       node.on('book', async () => {
@@ -102,7 +102,7 @@ describe('asynchronous members', () => {
     expect(kinds.filter((kind) => kind === 'note').length).toBeGreaterThan(1);
   });
 
-  test('runs that start concurrently execute sequentially', async () => {
+  test('concurrent calls to record() do not affect each other', async () => {
     const [a, b, repeatOfA] = [record(correctShop, 3), record(correctShop, 4), record(correctShop, 3)];
     expect((await a).hash).toBe((await repeatOfA).hash);
     expect((await b).hash).not.toBe((await a).hash);

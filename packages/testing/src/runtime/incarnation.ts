@@ -249,7 +249,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     if (this.#stopError === null) return;
     if (this.#interruption !== null) return run.interrupt(member, this.#interruption.power);
     stop(this.#stopError);
-    // If the machine outlives its process, this is not a power loss, so unsynced writes survive.
+    // With `abandon`, the machine outlives its process. The crash is then not a power loss, so unsynced writes survive.
     simulation.crash(member, this.#program?.abandon === undefined);
   }
 

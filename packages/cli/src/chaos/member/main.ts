@@ -1,5 +1,6 @@
 /**
- * The entry point of a member of `polder chaos`: like `polder serve`, but with fault injection for its disk and clock.
+ * The entry point of each member process in `polder chaos`. It works like `polder serve`, but can inject disk and clock
+ * faults.
  */
 import { once } from 'node:events';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';

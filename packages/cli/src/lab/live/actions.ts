@@ -1,4 +1,4 @@
-/** Stops and starts members, and cuts links between them. Only clusters that were started with --breakable allow it. */
+/** Stops and starts members, and cuts links between them. The cluster must have been started with --breakable. */
 
 import type { LiveAction } from '@polder/lab/live-api.d.ts';
 import { sendControlRequest } from '../../cluster/control.ts';

@@ -129,7 +129,7 @@ describe('other web pages', () => {
       request.once('error', reject).end();
     });
 
-  test('are rejected by their Origin and Host headers', async () => {
+  test('are rejected based on their Origin and Host headers', async () => {
     const { host } = new URL(page.url);
     expect(await statusFor({ host: 'rebound.example' })).toBe(403);
     expect(await statusFor({ origin: 'https://other.example' })).toBe(403);

@@ -84,7 +84,7 @@ function readTrace(path: string): Trace {
   }
 }
 
-/** Returns the scenario that the flags choose, or else the built-in one that the trace names. */
+/** Returns the scenario selected by the flags, or else the built-in scenario named in the trace. */
 function findScenarioSource({ scenario }: Trace, flags: ReplayFlags): ScenarioSource {
   if (flags.scenario !== undefined || flags.export !== undefined) return resolveScenarioSource(flags);
   const name = BUILT_IN_NAMES.find((builtIn) => builtIn === scenario);

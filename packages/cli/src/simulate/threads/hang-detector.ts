@@ -1,4 +1,4 @@
-/** Detects functions of a scenario that never return. */
+/** Detects hangs in a scenario's code. */
 import { setTimeout } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
 import { sampleThread, type ThreadSample } from './inspect-thread.ts';
@@ -9,8 +9,8 @@ const FIRST_SAMPLE_MS = 3_000;
 const SAMPLE_TIMEOUT_MS = 5_000;
 
 /**
- * Watches a thread until the signal aborts. Returns a message if a function has not returned between two samples. The
- * thread writes its current step to `stepCounter`, and is sampled only when the counter stops advancing.
+ * Watches a thread until the signal aborts. Returns a message if two consecutive samples find the thread in the same
+ * call. The thread writes its current step to `stepCounter`, and is sampled only when the counter stops advancing.
  */
 export async function detectHang(worker: Worker, stepCounter: Int32Array, signal: AbortSignal): Promise<string | null> {
   let lastSample: ThreadSample | null = null;

@@ -65,7 +65,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
   #isStarted = false;
   /** The highest chosen index that a leader has announced. This member may still lack entries below it. */
   #leaderChosenIndex = 0;
-  /** The highest index that this member's log records as chosen. */
+  /** The highest index that is marked as chosen in this member's log. */
   #persistedChosenIndex = 0;
   /** The highest term of the applied entries (SPEC.md, "Order"). */
   #appliedTerm = 0;
@@ -467,7 +467,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
     this.#context.sendOnceDurable(from, { type: 'accepted', ...reply });
   }
 
-  /** Whether the entry is neither chosen nor accepted in this ballot already. A ballot has only one proposal per index. */
+  /** Whether the entry is not yet chosen and not yet accepted in this ballot. A ballot has one proposal per index. */
   #isNewProposal(index: number, ballot: number): boolean {
     if (index < this.#slots.firstIndex || !this.#rules.mayReplace(index, this.#context.commitIndex)) return false;
     return this.#slots.get(index)?.ballot !== ballot;

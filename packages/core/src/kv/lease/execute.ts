@@ -73,8 +73,9 @@ export function finishRevocation({ store, leases }: State, { id, expired }: Leas
 }
 
 /**
- * Whether a leader's decision to expire a lease is still valid. It must refer to the same grant, and be logged in that
- * leader's term. A later leader resets the TTL, and may have told a client that the lease is alive.
+ * Whether a leader's decision to expire a lease is still valid. The decision must refer to the current grant and be
+ * logged in that leader's term, because a later leader resets the TTL and may have told a client that the lease is
+ * alive.
  */
 function isExpiryValid(
   { grantedAt, term }: NonNullable<LeaseRevokeRequest['expired']>,

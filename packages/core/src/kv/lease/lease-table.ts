@@ -81,7 +81,7 @@ export class LeaseTable {
     return keys;
   }
 
-  /** Returns up to `maxCount` leases after `last`. If `last` is null, starts at the first lease. */
+  /** Returns up to `maxCount` leases after `afterId`, or from the first lease if `afterId` is null. */
   allAfter(last: LeaseId | null, maxCount: number): Lease[] {
     const leases: Lease[] = [];
     const from = last === null ? EMPTY_BYTES : successor(leaseIdBytes(last));
@@ -89,7 +89,7 @@ export class LeaseTable {
     return leases;
   }
 
-  /** Whether all of the lease's keys lie within `keys`. Needs only one lookup per interval, not one per leased key. */
+  /** Whether all of the lease's keys lie within `intervals`. Needs only one lookup per interval, not one per leased key. */
   hasKeysOnlyIn(keys: KeyIntervals, id: LeaseId): boolean {
     let from: Uint8Array | null = EMPTY_BYTES;
     while (from !== null) {

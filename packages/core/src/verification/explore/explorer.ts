@@ -90,7 +90,7 @@ export class Explorer<State, Action> {
   readonly #model: Model<State, Action>;
   readonly #options: ExploreOptions;
   readonly #visited: VisitedSet;
-  /** The states of the current BFS level, with consecutive ids from `#levelStart`. Each is released once expanded. */
+  /** The states of the current BFS level, with consecutive ids from `#levelFirstId`. Each is released once expanded. */
   #level: (State | undefined)[] = [];
   #levelStart = 0;
   #levelIndex = 0;

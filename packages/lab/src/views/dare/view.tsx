@@ -36,7 +36,7 @@ function Sidebar({ run }: ViewProps): JSX.Element {
   const score = recording === null || scene === null ? null : scoreAt(recording, scene.atUs);
   const [confirmed, lost] = [score?.confirmed.length ?? 0, score?.lost.length ?? 0];
   const hasBug = run.setup.value.bug !== undefined;
-  // Once the visitor has seen the bug, its button remains visible in later runs.
+  // Once the visitor has seen the bug, the button that injects it stays visible in later runs.
   const [hasSeenBug, setHasSeenBug] = useState(false);
   useEffect(() => setHasSeenBug(hasSeenBug || hasBug), [hasBug]);
   useEffect(

@@ -16,8 +16,8 @@ export function Welcome(): JSX.Element {
       <h1 class="lead-text">Guess what a cluster does, then watch it. The first lesson assumes no prior knowledge.</h1>
       <p class="answer">
         {finishedCount === 0
-          ? 'Polder’s own code runs in each of them.'
-          : `You have finished ${finishedCount} of ${LESSONS.length} lessons. Only this browser knows that.`}
+          ? 'Polder’s own code runs in every lesson.'
+          : `You have finished ${finishedCount} of ${LESSONS.length} lessons. Progress is saved only in this browser.`}
       </p>
       {next !== undefined && (
         <a class="act main" href={stepLinkTo(next, 0)}>

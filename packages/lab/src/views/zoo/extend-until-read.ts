@@ -81,8 +81,7 @@ function faultStep(atUs: number, injectedFault: Fault): ScriptStep {
  */
 function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: number): Trace | null {
   const runUntil = (script: Script, endUs: number) => {
-    // Extend the fault phase (`troubleUs`). Otherwise it would end, and the simulator would repair all faults by
-    // itself.
+    // Extend the fault phase (`troubleUs`), because the simulator repairs all faults when that phase ends.
     const troubleUs = endUs + AFTER_HEALING.timeoutUs;
     const trace: Trace = { ...lossyTrace, script, troubleUs, complete: true, hashes: [] };
     const run = new Run(spec, trace.seed, { trace });

@@ -42,7 +42,7 @@ describe('a member with users', () => {
   const getReadStatus = async (headers: Record<string, string>): Promise<number> =>
     (await anonymous.requestHttp('/v3/kv/range', { key: KEY_A }, headers))[0];
 
-  test('accepts tokens in every header that etcd does, and ignores the case of the auth scheme', async () => {
+  test('accepts a token in the same headers as etcd, and treats the auth scheme as case-insensitive', async () => {
     const token = await anonymous.login('ann', 'ann');
     const headerVariants = [
       { authorization: token },
@@ -224,7 +224,7 @@ describe('client certificates', () => {
     await member.close();
   });
 
-  test('an HTTP client’s certificate counts only with a proof header bound to its TLS connection', async () => {
+  test('an HTTP client’s certificate is accepted only with a proof header bound to its connection', async () => {
     const [member, root] = await startWithClients(true, ['root']);
     if (root === undefined) throw new Error('expected one client');
     await enableAuth(root);

@@ -1,11 +1,12 @@
-/** Hashes and checks passwords, one at a time, so that guessing does not slow down the member's other work. */
+/** Hashes and checks passwords, one at a time, so that a brute-force attack does not slow down the member's other work. */
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { FairQueue } from './fair-queue.ts';
 
 /**
- * Parameters of scrypt: 16 MiB, and about as slow as etcd’s bcrypt. Each hash stores them, so they can be raised later.
+ * The scrypt parameters, which need 16 MiB and about as much time as etcd’s bcrypt. They are stored in each hash, so
+ * they can be raised later.
  */
 const COST_LOG2 = 14;
 const BLOCK_SIZE = 8;

@@ -77,7 +77,7 @@ class RevisionSchedule implements Schedule {
 class PeriodicSchedule implements Schedule {
   readonly checkIntervalMs: number;
   readonly #periodMs: number;
-  /** Revisions of the store at the last checks, oldest first. */
+  /** The store's revision at each recent check, oldest first. */
   readonly #revisions: number[];
   #compactionDelayMs: number;
   #lastCompactedRevision = 0;

@@ -108,7 +108,7 @@ describe('a range response that is too long to encode in one step', () => {
     },
   );
 
-  test('does not block other requests while it is read', async () => {
+  test('does not block other requests while the range is being read', async () => {
     const order: string[] = [];
     const read = call('Range', rpc.RangeRequest, ALL_KEYS).then(() => order.push('range'));
     const put = call('Put', rpc.PutRequest, { key: utf8('other') }).then(() => order.push('put'));
@@ -128,7 +128,7 @@ describe('a range response that is too long to encode in one step', () => {
     await expect.poll(() => openViews).toBe(0);
   });
 
-  test('stops being sent when its client disconnects without reading it', async () => {
+  test('is closed if the client disconnects without reading it', async () => {
     const close = vi.spyOn(LongRangeResponse.prototype, 'close');
     const session = connect(`http://127.0.0.1:${listener.port}`);
     const headers = { ':method': 'POST', ':path': '/etcdserverpb.KV/Range', 'content-type': 'application/grpc' };

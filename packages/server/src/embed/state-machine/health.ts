@@ -6,7 +6,7 @@ import { protocolOf } from '@polder/core';
 import type { Host } from '../../host/host.ts';
 import { type Exposition, formatMetrics } from '../../metrics/exposition.ts';
 
-/** Interval of the linearizable reads that measure staleness, once the member is being monitored. */
+/** Interval between the linearizable reads that measure staleness. They start with the first health query. */
 const PROBE_INTERVAL_MS = 1_000;
 
 export interface Health {

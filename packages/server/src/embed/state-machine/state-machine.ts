@@ -1,4 +1,4 @@
-/** The interfaces that a user's state machine implements, and types that check it. */
+/** The interfaces that a user's state machine implements, and helper types for compile-time checks. */
 
 /** Describes the entry being applied. It is identical on every member. */
 export interface ApplyContext {
@@ -35,8 +35,8 @@ export interface ReplicatedStateMachine<Command, Result, State, View> {
   /** Returns what queries see: the state or a part of it. */
   view(): View;
   /**
-   * Returns what members compare to detect divergence. Default: the snapshot. Implement it if equal states can have
-   * different snapshots, such as the files of two databases with the same rows.
+   * Returns a value that members compare to detect divergence. Default: the snapshot. Implement this method if equal
+   * states can have different snapshots, such as the files of two databases with the same rows.
    */
   digest?(): string | Uint8Array;
 }
@@ -120,7 +120,7 @@ type IsJson<T> = [T] extends [undefined] | [void] ? true : [T] extends [JsonPart
 type RequiredCodec<Name extends string, T> =
   IsJson<T> extends true ? unknown : { readonly codecs: { readonly [Key in Name]: object } };
 
-/** Codecs default to JSON. Types that JSON cannot represent need their own. */
+/** The default codec is JSON. Types that JSON cannot represent need a custom codec. */
 export type CodecsOption<Command, Result, State> = {
   readonly codecs?: {
     readonly command?: ValueCodec<Command>;

@@ -175,7 +175,7 @@ describe('a cluster that grows and shrinks', () => {
     ]);
   });
 
-  it('accepts changes at any member, and removes its leader, which stops with Removed', async () => {
+  it('accepts changes at any member, including removal of the leader, which stops with Removed', async () => {
     const { member: one } = await bootstrap();
     const [two, three] = [await startJoiner(2), await startJoiner(3)];
     await add(one, two.self, false);
@@ -252,7 +252,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await (await start(lateMember, [lateMember], true)).stopped).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
-  it('adds a member while it is down, and that member can then start without the join option', async () => {
+  it('can add a stopped member, which can then start without the join option', async () => {
     const { member: one } = await bootstrap();
     const { self, member: two } = await startJoiner(2);
     await two.close();

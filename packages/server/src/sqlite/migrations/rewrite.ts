@@ -26,9 +26,7 @@ export type RunJob = <Type extends JobType>(job: Job<Type>) => Promise<JobResult
 
 export interface Rewrite {
   readonly name: string;
-  /**
-   * Returns whether the rewrite is unnecessary. Called when this member is up to date, and again under the write lock.
-   */
+  /** Checked once this member is up to date, and again under the write lock. If true, the rewrite is skipped. */
   readonly isDone: (machine: SqliteMachine) => boolean;
   /** True only for the conversion, the one rewrite that may run on an unconverted database. */
   readonly isConversion?: boolean;
@@ -98,8 +96,8 @@ export class Rewriter {
   }
 
   /**
-   * Performs a rewrite, retrying after conflicts and transient errors. Throws the errors of `applyChanges`, `Timeout`,
-   * `Aborted` and `Stopped`.
+   * Performs a rewrite, retrying after conflicts and transient errors. Throws `Timeout`, `Aborted`, `Stopped`, or
+   * whatever `applyChanges` throws.
    */
   async perform(rewrite: Rewrite): Promise<void> {
     const member = this.#member;

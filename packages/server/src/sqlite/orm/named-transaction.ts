@@ -1,6 +1,6 @@
 /**
- * Runs an ORM's code in a named transaction. If that code omits an `await`, only the current call must fail. An
- * unhandled rejection would crash the leader, and retries of the call would then crash each new leader.
+ * Runs an ORM's code in a named transaction. A missing `await` in that code must fail the current call and nothing
+ * else: an unhandled rejection would crash the leader, and retries of the call would then crash each new leader.
  */
 import { checkArgument, FUNCTION } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';

@@ -9,11 +9,11 @@ export const SQLITE = { error: 1, busy: 5, ioError: 10, corrupt: 11, full: 13, n
 
 /**
  * Opens a connection, loading `node:sqlite` on first use. With a static import, an old Node would fail before this
- * package could say which version it needs.
+ * package could report the required Node version.
  */
 export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
-  // Turn off defensive mode, the default in newer Node versions. It forbids writes to a full-text index's internal
-  // tables.
+  // Turn off defensive mode, which newer Node versions enable by default, because it forbids writes to a full-text
+  // index's internal tables.
   return new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, { defensive: false, ...options });
 }
 

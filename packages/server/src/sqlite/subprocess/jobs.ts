@@ -12,8 +12,8 @@ import type { MigrationRecord } from '../sql/own-tables.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
 /**
- * The connection for checkpoints. It stays open until the process is killed, because closing it would delete the WAL if
- * the member's process had lost its POSIX locks.
+ * This connection stays open until the child process is killed. If the member's process has lost its POSIX locks,
+ * closing the connection would delete the WAL.
  */
 let checkpointer: { readonly path: string; readonly database: DatabaseSync } | null = null;
 let session: MigrationSession | null = null;

@@ -1,6 +1,6 @@
 /**
- * The messages between a member and its leader: calls of transactions, and requests for the write lock. Any of them may
- * be lost, so their senders retransmit them.
+ * The messages between a member and its leader: forwarded transaction calls and write-lock requests. Messages may be
+ * lost, so senders retransmit.
  */
 import { ByteReader, ByteWriter, PolderError } from '@polder/core';
 import { type Call, type CallId, readCallId, writeCallId } from './call.ts';
@@ -13,7 +13,7 @@ export interface LockFrame {
 
 export type Frame =
   | { readonly type: 'Call'; readonly call: Call }
-  /** The leader lacks this version of the transaction, so the caller runs it. */
+  /** The leader lacks this version of the transaction, so the calling member must run the transaction itself. */
   | { readonly type: 'UnknownTransaction'; readonly id: CallId }
   | LockFrame;
 

@@ -64,7 +64,7 @@ it('a backup in the old format, which has no trailer, is not reported as damaged
   await expect(readBackupBytes(oldBackup.subarray(0, -1))).rejects.toMatchObject({ code: 'MalformedBytes' });
 });
 
-it('backups yield to the event loop after each chunk, however fast they are read', async () => {
+it('backups yield to the event loop between chunks, even with a fast reader', async () => {
   let [iterations, activeReaders] = [0, 2];
   const countIteration = (): void => {
     iterations++;

@@ -3,7 +3,7 @@
  * SHA-256 (etcd: etcdutl/snapshot, `hasChecksum`).
  *
  * - the state, in the format of the driver's snapshot files
- * - zeros as padding, then the snapshot's length (8 bytes, little-endian), which ends a sector
+ * - zeros as padding, then the snapshot's length (8 bytes, little-endian), ending on a sector boundary
  * - the SHA-256 of everything before it (32 bytes)
  */
 
@@ -27,8 +27,8 @@ const MAGIC = 'PLDS';
 const CRC_BYTES = 4;
 
 /**
- * Produces a backup file in chunks. It yields to the event loop before each chunk, however fast the consumer is. The
- * store retains the snapshotted state until the backup is closed.
+ * Produces a backup file in chunks. It yields to the event loop before each chunk, no matter how fast the consumer is.
+ * The store retains the snapshotted state until the backup is closed.
  */
 export class Backup {
   readonly #snapshot: Pick<SnapshotEncoder, 'read' | 'close'>;

@@ -68,7 +68,7 @@ const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8
 const deletion = (key: string) => ({ type: 'deleteRange', key: utf8(key) }) as const;
 
 describe('a backup converted to an etcd database', () => {
-  it('an exported backup contains all versions and deletions in revision order', async () => {
+  it('contains all versions and deletions in revision order', async () => {
     const success = [{ type: 'put', key: utf8('c'), value: utf8('4') }, deletion('b')] as const;
     const path = await exportToEtcd(put('b', '1'), put('a', '2'), put('b', '3'), {
       type: 'txn',
@@ -86,7 +86,7 @@ describe('a backup converted to an etcd database', () => {
     expect(readdirSync(directory).sort()).toEqual(['backup', 'etcd.db']);
   });
 
-  it('an exported backup spans several pages, and large values use overflow pages', async () => {
+  it('can span several pages, with overflow pages for large values', async () => {
     const requests = Array.from({ length: 600 }, (_, index) =>
       put(`k${index}`, 'x'.repeat(index % 100 === 0 ? 9_000 : 900)),
     );
@@ -96,7 +96,7 @@ describe('a backup converted to an etcd database', () => {
     );
   });
 
-  it.runIf(hasEtcdctl)('etcdctl verifies and restores an exported backup', async () => {
+  it.runIf(hasEtcdctl)('is verified and restored by etcdctl', async () => {
     const lease: KvRequest = { type: 'leaseGrant', id: 7n, ttlSeconds: 60 };
     const compaction: KvRequest = { type: 'compact', revision: 3 };
     const path = await exportToEtcd(lease, put('a', '1'), put('a', '2'), put('b', '3'), deletion('b'), compaction);

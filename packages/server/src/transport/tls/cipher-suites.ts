@@ -1,4 +1,4 @@
-/** Maps the cipher suite names of etcd's `--cipher-suites`, which are those of Go and the RFCs, to OpenSSL's names. */
+/** Maps the names in etcd's `--cipher-suites` flag (as used by Go and the RFCs) to OpenSSL's names. */
 
 /** The suites of TLS 1.2 that both Go and OpenSSL have. */
 const TLS12_SUITES = new Map([

@@ -83,7 +83,7 @@ test('a certificate from an untrusted CA is rejected, because its revocation sta
   expect(rejectionCode(loadCertificates(), await otherAuthority.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
 });
 
-test('an invalid list fails startup, but at runtime the previous list stays in use', async () => {
+test('an invalid list prevents startup, but at runtime the previous list stays in use', async () => {
   await authority.revoke(crlFile, [revokedCert]);
   const validList = readFileSync(crlFile);
   const certificates = loadCertificates();

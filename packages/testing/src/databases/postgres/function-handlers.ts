@@ -1,13 +1,13 @@
 /**
  * Implements the PostgreSQL functions that `functions.ts` redirects to the simulator, such as advisory locks and
- * `pg_sleep`. A result is a string: `t` or `f`, a value, `!` followed by an error, or `?` followed by a warning.
+ * `pg_sleep`. Each result is a string: `t`, `f`, a plain value, `!<error>` or `?<warning>`.
  */
 import { CANCELLED, findAdvisoryHolders, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
 import { quoteLiteral } from './messages.ts';
 import type { Lock, Session } from './session.ts';
 import type { Tape, Transaction } from './transaction.ts';
 
-/** The state of executing one client message. */
+/** The execution state of one client message. */
 export interface Execution {
   readonly transaction: Transaction;
   /** Records the clock values, random bytes and simulator replies that the message consumes, for later replays. */

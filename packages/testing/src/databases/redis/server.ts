@@ -1,6 +1,6 @@
 /**
- * A Redis server without sockets and files. It parses commands, runs them one at a time, and supports blocking
- * commands.
+ * A Redis server that does no network or file I/O itself. It parses commands, runs them one at a time, and supports
+ * blocking commands.
  */
 import { HASH_COMMANDS, LIST_COMMANDS, SET_COMMANDS } from './collections.ts';
 import { BlockedCommand, type Commands, failArity, throwNotSimulated } from './command.ts';

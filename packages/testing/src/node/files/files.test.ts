@@ -20,8 +20,8 @@ const POWER_CUT: Fault = { type: 'crash', member: 1, power: true };
 const KILL: Fault = { ...POWER_CUT, power: false };
 
 /**
- * Runs the code `before`, injects the fault, restarts the member, and prints the expression `after`. Repeats this for
- * many seeds, and returns the distinct outputs.
+ * Runs `setupCode`, injects the fault, restarts the member, and prints `probeExpression`. Repeats this for many seeds,
+ * and returns the distinct outputs.
  */
 async function collectOutcomes(before: string, after: string, fault: Fault = POWER_CUT): Promise<string[]> {
   await writeFile(
@@ -104,7 +104,7 @@ describe('a power loss', () => {
     expect(await collectOutcomes(before, `text('config')`)).toEqual(['new', 'own']);
   });
 
-  it('leaves no file without its directory', async () => {
+  it('never keeps a file while losing its parent directory', async () => {
     const before = `fs.mkdirSync('d'); fs.writeFileSync('d/a', '');`;
     const outcomes = await collectOutcomes(before, `fs.existsSync('d'), fs.existsSync('d/a')`);
     expect(outcomes).toEqual(['false false', 'true false', 'true true']);

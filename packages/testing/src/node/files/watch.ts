@@ -19,7 +19,7 @@ const DEFAULT_POLL_MS = 5_007;
 
 type Listener = (...args: unknown[]) => void;
 
-/** The base class of both watchers. An open watcher keeps its process alive unless it is unreferenced. */
+/** The base class of both watchers. An open watcher keeps its process alive unless `unref` was called. */
 class Watcher extends EventEmitter {
   readonly #context: Context;
   readonly #handle: Handle;

@@ -1,9 +1,9 @@
 /**
- * Rewrites an ES module as a generator function, which can run any number of times. The first step hoists the module's
- * declarations, and the second runs its body.
+ * Rewrites an ES module as a generator function, which can run any number of times. The first `next()` call hoists the
+ * module's declarations, and the second runs its body.
  *
  * Imports become local variables. The module reports each assignment to an exported name, and the linker (es-module.ts)
- * copies the value to the importers. Extra reports are harmless, so no scope analysis is needed.
+ * copies the value to the importers. Spurious reports are harmless, so no scope analysis is needed.
  */
 import {
   applyEdits,

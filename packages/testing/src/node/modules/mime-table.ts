@@ -9,8 +9,8 @@ const READ_ONLY_IMPORTERS =
  */
 export class MimeTable {
   /**
-   * The cached exports, keyed by importer and specifier. Null disables the cache, because the program could modify the
-   * table.
+   * The cached exports, keyed by importer and specifier. Null if the program might modify the table, in which case
+   * nothing is cached.
    */
   #cache: Map<string, unknown> | null = new Map();
 

@@ -23,7 +23,7 @@ const UNSUPPORTED_OPTIONS = {
   integrity: 'the simulated `fetch` checks no hashes',
 };
 
-/** One HTTP request of a `fetch` call. Each redirect creates a new one. */
+/** One HTTP request. A `fetch` call makes an additional request for each redirect. */
 interface HttpRequest {
   readonly url: URL;
   readonly method: string;

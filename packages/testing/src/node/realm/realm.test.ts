@@ -40,8 +40,8 @@ const GLOBAL_NAMES = Object.getOwnPropertyNames(globalThis).filter((name) => !/^
 const LIST_BUILTINS_CALL = `everything(${JSON.stringify(GLOBAL_NAMES)}, ${JSON.stringify(MODULES)})`;
 
 /**
- * Runs the code `change` in the first incarnation of member 1. Then evaluates the expression `probe` in four places:
- * that same process (`own`), member 2 (`other`), member 1 after a restart (`next`), and the next run (`nextRun`).
+ * Runs `mutationCode` in the first incarnation of member 1. Then evaluates `probeExpression` in four places: that same
+ * process (`own`), member 2 (`other`), member 1 after a restart (`next`), and the next run (`nextRun`).
  */
 async function observeChange(change: string, probe: string, { prelude = '', isLate = false } = {}) {
   const source = `${prelude}

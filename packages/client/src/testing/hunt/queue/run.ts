@@ -15,12 +15,12 @@ import { SafetyChecker } from './safety.ts';
 import { Simulation, Violation } from './simulation.ts';
 import { WorkerPool } from './workers.ts';
 
-/** Longest time between two replacements of a worker. */
+/** Maximum interval between worker replacements. */
 const MAX_REPLACE_INTERVAL_MS = 4_000;
 const POLL_MS = 400;
 /** The time that workers get to clean up after cancelled jobs and dead workers (Q12). */
 const CLEANUP_MS = 1_500;
-/** If a pending job is due further ahead than this, the run stops the idle workers and skips that time, to save CPU. */
+/** To save CPU, idle periods longer than this are skipped: the workers are stopped and the clock jumps forward. */
 const MAX_IDLE_MS = 30_000;
 /** A backstop for stalls that the Q8 checks tolerate. */
 const MAX_STALL_MS = 90_000;

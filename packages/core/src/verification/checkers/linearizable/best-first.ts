@@ -42,10 +42,10 @@ export class BestFirstSearch {
   /** Memory limit for the rounds and tables, in records. */
   readonly #memoryLimit: number;
   readonly #nextReturn: () => PendingOp | null;
-  /** The retained rounds, and the index of the first of them. */
+  /** The rounds still in memory, starting at `#firstRoundIndex`. */
   #rounds: TrackedRound[] = [];
   #firstRoundIndex = 0;
-  /** The memory that these rounds take, in records. */
+  /** The memory used by `#rounds`, measured in records. */
   #recordCount = 0;
   /**
    * A bucket queue indexed by priority. Each bucket is a flat list of (round index, record index) pairs. An index into

@@ -18,7 +18,7 @@ export type KeySearchResult =
 
 /**
  * The search starts breadth-first, which keeps no old state and so suits long histories. It switches to best-first once
- * a single return needs more than this many configurations (search states).
+ * explaining a single operation's return takes more than this many configurations (search states).
  */
 const MAX_BREADTH = 100;
 /** Factor by which the breadth-first limit grows on each restart. */

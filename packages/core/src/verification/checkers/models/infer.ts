@@ -14,7 +14,7 @@ import { TEXT } from './text.ts';
 /** All models. `polder check --model` accepts their names. */
 export const MODELS: readonly Model[] = [CAS_REGISTER, REGISTER, APPEND_LOG, QUEUE, SET, LOCK, COUNTER, TEXT];
 
-/** Maps function names common in key-value stores to the names that the models use. */
+/** Maps the usual function names of key-value stores to the names that the models use. */
 const FUNCTION_ALIASES: ReadonlyMap<string, string> = new Map([
   ['get', 'read'],
   ['put', 'write'],
@@ -108,8 +108,8 @@ export class ModelInference {
   }
 
   /**
-   * The model that an online checker can commit to, or null if more events are needed. A model may be chosen even while
-   * `text` is still possible.
+   * The model that an online checker can commit to, or null if more events are needed. It does not wait until the
+   * `text` model has been ruled out.
    */
   get finalModel(): Model | null {
     if (!this.#candidates.includes(CAS_REGISTER)) {

@@ -68,7 +68,7 @@ export class SetInterner {
   }
 
   #internPair(lower: SharedSet | null, upper: SharedSet | null, height: number): SharedSet {
-    // A pair of two empty halves is not interned, because its cache key would not include the height.
+    // A node with two empty halves is not interned, because its cache key would not include the height.
     if (lower === null && upper === null) return { id: -1, height, mask: 0, lower, upper };
     const key = ((lower?.id ?? -1) + 1) * MAX_NODES + (upper?.id ?? -1) + 1;
     let pair = this.#innerNodes.get(key);

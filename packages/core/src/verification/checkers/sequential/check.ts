@@ -84,7 +84,7 @@ export function checkSequential(
         return `${describeOperation(step.operation)}, where ${formatValue(program.valuesByPair[currentValue])} ${obstacle}`;
       });
       const placedCount = result.order.length;
-      const summary = `No order that preserves each process's program order explains every response: the longest found places ${placedCount} operations`;
+      const summary = `No order that preserves each process's program order explains every response: the longest valid prefix has ${placedCount} operations`;
       const sentence = `${summary}, and then none of these fits: ${obstacles.join('; ')}.`;
       const stuck = result.stuck.map(({ step }) => step.operation);
       return {

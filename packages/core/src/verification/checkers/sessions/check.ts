@@ -55,7 +55,7 @@ export function checkSessions(operations: readonly VersionedOperation[], options
       if (unversionedOperation === undefined) violations.push(...checkVersions(key, keyOperations, guarantees));
       else
         reasons.push(
-          `${describeOperation(unversionedOperation)} has no version, but other operations on that key have one: tag all or none`,
+          `${describeOperation(unversionedOperation)} has no version, but other operations on that key have one: give versions to all of them or to none`,
         );
       continue;
     }

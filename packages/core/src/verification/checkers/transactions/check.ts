@@ -16,7 +16,7 @@ import { addVersionOrder } from './version-order.ts';
 /** Options of `checkTransactions`. */
 export interface TransactionOptions {
   /**
-   * The isolation level that the store claims. Anomalies that it allows are reported separately. Default:
+   * The isolation level that the store claims. Anomalies allowed at this level are reported separately. Default:
    * `serializable`.
    */
   readonly model?: TransactionModel;

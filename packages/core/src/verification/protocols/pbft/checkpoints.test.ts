@@ -50,7 +50,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
     expect(cluster.pbft(4).state()).toEqual(cluster.pbft(1).state());
   });
 
-  it('a member that missed only empty batches reaches the checkpoint with its own state (B6, PB18)', () => {
+  it('a member that missed only empty batches reuses its local state for the checkpoint (B6, PB18)', () => {
     const cluster = new PbftCluster(4);
     writeRange(cluster, 1, 4);
     cluster.shouldDrop = (from, to) => from === 4 || to === 4;

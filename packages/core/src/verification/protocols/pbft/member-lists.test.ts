@@ -9,8 +9,8 @@ const SECOND_US = 1_000_000;
 const ALL_MEMBERS = [1, 2, 3, 4];
 
 /**
- * Returns four hosts, each of which can be started with any member list. The invariants expect a single cluster, so
- * they are disabled.
+ * Returns four hosts, each of which can be started with any member list. Invariant checks are disabled, because they
+ * assume a single cluster.
  */
 function createHosts() {
   const memberLists = new Map<number, readonly number[]>();

@@ -12,6 +12,7 @@ import { Invariants } from './invariants.ts';
 export const RAFT_DEFINITION: StoreProtocolDefinition<RaftMessage, RaftRules, Invariants> = {
   name: 'raft',
   protocol: RAFT,
+  // The message fields to show in reports.
   fields: [
     'term',
     'preVote',

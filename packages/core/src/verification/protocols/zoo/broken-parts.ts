@@ -32,7 +32,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
     self: SabotagedMember,
   ) => readonly ReplicaEvent<Message>[];
 
-  /** Transforms each effect of the replica. `change` returns null to drop the effect. */
+  /** Transforms each effect of the replica. `transform` returns null to drop the effect. */
   const mapEffects =
     (change: (effect: Effect<Message>) => Effect<Message> | null): Hooks['outbox'] =>
     (outbox) => ({
@@ -42,7 +42,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
       },
     });
 
-  /** Transforms outgoing messages of one type. `change` returns null to drop a message. */
+  /** Transforms outgoing messages of one type. `transform` returns null to drop a message. */
   const mapOutgoing = <T extends Message['type']>(
     type: T,
     change: (message: MessageOfType<T>, effect: Send) => Effect<Message> | null,
@@ -64,7 +64,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
       return intercept(replica, (event, pass) => rewrite(event, replica.status(), self).forEach(pass));
     };
 
-  /** Transforms incoming messages of one type. `change` returns null to drop a message. */
+  /** Transforms incoming messages of one type. `transform` returns null to drop a message. */
   const mapIncoming = <T extends Message['type']>(
     type: T,
     change: (message: MessageOfType<T>, status: ReplicaStatus) => Message | null,

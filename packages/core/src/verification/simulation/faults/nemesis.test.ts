@@ -12,7 +12,6 @@ import { blackout, crash, leaderChurn, leaderReturns, pause } from './processes.
 import type { FaultSource } from './source.ts';
 
 const MS = 1_000;
-/** The time unit for scheduling faults. */
 const PACE_US = 50 * MS;
 
 /**
@@ -68,7 +67,7 @@ describe('the fault budget', () => {
     expect(defaultFaultBudget(3).driftPpm).toBe(500);
   });
 
-  it('is used but never exceeded, whatever the seed', () => {
+  it('is never exceeded for any seed, although some seeds damage several disks', () => {
     let maxDamaged = 0;
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(100_000), (members, seed) => {

@@ -17,7 +17,7 @@ export function linksBetween(a: readonly number[], b: readonly number[]): Links 
   return a.flatMap((left) => b.flatMap((right) => [[left, right] as const, [right, left] as const]));
 }
 
-/** Returns every link between different groups. A single group is separated from the rest of `ids`. */
+/** Returns every link between different groups. If only one group is given, the rest of `ids` forms a second group. */
 export function linksBetweenGroups(groups: readonly (readonly number[])[], ids: readonly number[]): Links {
   const [firstGroup = []] = groups;
   const sides = groups.length > 1 ? groups : [firstGroup, ids.filter((id) => !firstGroup.includes(id))];
@@ -41,7 +41,7 @@ export function randomSplit(ids: readonly number[], draw: RandomInt): [number[],
  * - `one-way`: one member's messages to one peer, or to all peers, are dropped;
  * - `bridge`: two groups are connected by one member that reaches both;
  * - `ring`: each member reaches only its two neighbours;
- * - `flapping`: a random one of these partitions comes and goes.
+ * - `flapping`: a partition of random shape is repeatedly created and healed.
  */
 export function partition(shape?: PartitionShape | 'flapping'): FaultSource {
   const shapes: readonly PartitionShape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];

@@ -16,7 +16,7 @@ import type { TracedViolation } from './trace.ts';
 
 const OPTIONS_VALIDATOR = looseFields({ seeds: NON_NEGATIVE, from: INTEGER, onSeed: FUNCTION }, 'seeds');
 
-/** Options of a campaign: one scenario run with many seeds. */
+/** Options of a campaign, which runs one scenario with many seeds. */
 export interface CampaignOptions {
   /** Number of seeds to run. */
   readonly seeds: number;
@@ -38,7 +38,7 @@ export interface CampaignReport {
   readonly scenario: string;
   readonly seeds: number;
   readonly violations: readonly FoundViolation[];
-  /** Number of seeds whose history a check could not decide. */
+  /** Number of seeds for which a history check was inconclusive. */
   readonly undecided: number;
   /** The lowest undecided seed, and why its history could not be decided. */
   readonly firstUndecided?: { readonly seed: number; readonly reason: string };
@@ -59,8 +59,8 @@ export interface CampaignReport {
   /** The HTTP responses that clients received. Only for Node programs. */
   readonly responses?: ResponseCounts;
   /**
-   * What the campaign checked and covered, which shows how far to trust a pass. Missing if no seed was run, and in
-   * reports of earlier versions.
+   * What the campaign checked and covered. Use it to judge how much a passing result means. Absent if no seed was run,
+   * and in reports from earlier versions.
    */
   readonly evidence?: Evidence;
 }

@@ -24,7 +24,7 @@ export interface ShrinkOptions {
   readonly onProgress?: (progress: ShrinkProgress) => boolean | undefined;
   /** Called before each candidate. Return `true` to stop, for example when time is up. */
   readonly isOver?: () => boolean;
-  /** Called with the error of a candidate that cannot be run, which is then skipped. Default: the error is thrown. */
+  /** Called when replaying a candidate throws. The candidate is then skipped. By default, the error is rethrown. */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -47,9 +47,7 @@ export interface ShrinkResult {
   /** The report from replaying the shrunk trace. */
   readonly report: RunReport;
   readonly runs: number;
-  /**
-   * Whether nothing more can be removed. If false, the limit of runs was reached or the caller stopped the search.
-   */
+  /** Whether nothing more can be removed. False if `maxRuns` was reached or the caller stopped the search. */
   readonly minimal: boolean;
 }
 
@@ -232,7 +230,7 @@ class Shrinker {
     }
   }
 
-  /** Removes members from the highest ID down, with every step and frame that names them. */
+  /** Removes members, highest ID first, along with every step and frame that refers to them. */
   *#reduceMembers(): ShrinkSearch<void> {
     while (this.#bestTrace.members > 1) {
       const removedId = this.#bestTrace.members;

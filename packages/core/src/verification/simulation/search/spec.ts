@@ -19,8 +19,8 @@ export interface ScenarioOptions<Types extends ProtocolTypes> {
    */
   readonly replicas: Protocol<Types> | ((seed: number, members?: number, edition?: number) => Protocol<Types>);
   /**
-   * The version of the seed-to-cluster mapping. Increment it when `replicas` maps a seed to a different cluster, so
-   * that saved traces keep their cluster. Default: 1.
+   * The version of the seed-to-cluster mapping. Increment it whenever you change which cluster `replicas` returns for a
+   * seed, so that saved traces still replay on their original cluster. Default: 1.
    */
   readonly edition?: number;
   /** Number of clients. Default: 3. */
@@ -51,7 +51,7 @@ export interface ScenarioOptions<Types extends ProtocolTypes> {
 /** What a predicate can read about a run. */
 export interface View<Types extends ProtocolTypes> {
   readonly simulation: Simulation<Types>;
-  /** What the protocol counts, such as elections and applied entries. */
+  /** The protocol's counters, such as elections and applied entries. */
   readonly counts: Readonly<Record<string, number>>;
   readonly faults: Readonly<Partial<Record<FaultType, number>>>;
   /** The number of client operations in flight. */
@@ -59,7 +59,7 @@ export interface View<Types extends ProtocolTypes> {
   readonly operations: Readonly<Record<'ok' | 'fail' | 'info', number>>;
 }
 
-/** Returns a predicate for `sometimes`: the protocol has counted `name` at least once. */
+/** Returns a predicate for `sometimes` that holds once the protocol's counter `name` is above zero. */
 export function hasOccurred(name: string): (view: Pick<View<never>, 'counts'>) => boolean {
   checkArgument(STRING, name, 'name', "hasOccurred('elections')");
   return ({ counts }) => (counts[name] ?? 0) > 0;

@@ -34,7 +34,7 @@ export const paxos: Lesson = {
     {
       name: 'Promises',
       introCues: [untilAllFollow, wait(30)],
-      caption: say`This cluster runs Paxos. ${C} leads, because a majority promised to follow its number, which is shown as its term.`,
+      caption: say`This cluster runs Paxos. ${C} leads, because a majority promised to follow its ballot number, shown here as “term”.`,
       question: {
         prompt: 'C stops. Which number does the next leader take?',
         options: [
@@ -73,7 +73,7 @@ export const paxos: Lesson = {
           [
             'It is lost',
             ({ end }) => !isSaved(end, 1) && leaderIds(end).length === 1,
-            'It could be lost if the next leader did not hear from B, but here it needs B.',
+            'The write could be lost if B were left out, but here no leader can win without B.',
           ],
           ['It waits for A', ({ end }) => leaderIds(end).length === 0, 'A may never return, and B has the write, too.'],
           ['The next leader finishes it', ({ end }) => isSaved(end, 1) && leaderIds(end).length === 1],

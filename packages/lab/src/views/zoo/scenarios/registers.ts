@@ -24,7 +24,7 @@ import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 
 interface VersionStatus {
-  /** The sort key of the replica's version, or 0 if it has none. */
+  /** The sort key of the replica's version, or 0 if there is no version. The diagram uses it as a log index. */
   readonly index: number;
   readonly value: string;
   /** The highest sort key that a majority has reached. */

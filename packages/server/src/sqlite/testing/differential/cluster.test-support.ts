@@ -14,13 +14,13 @@ import { pickDefinedCounters, runAsyncScript, runScript, type Script } from './s
 export const CALL_OPTIONS = { timeoutMs: 60_000 };
 
 const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
-/** Each leader stop costs one election timeout. Shorter timeouts cause spurious elections on a busy machine. */
+/** Stopping the leader costs one election timeout. Shorter timeouts cause spurious elections on a busy machine. */
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 50_000, proposalTimeoutUs: 30_000_000 };
 /** With a short log, a member that was offline often needs a snapshot. */
 const SIZES = { snapshotEntries: 200, trailingEntries: 4 };
 /**
- * Appends a call to the journal, a table that records the commit order of each round of concurrent calls. It fails once
- * the round is closed, so that a call with an unknown outcome cannot take effect later.
+ * Appends a call to the journal, a table that records the commit order of each round of concurrent calls. The statement
+ * fails once the round is closed, so that a call with an unknown outcome cannot take effect later.
  */
 const RECORD_CALL = `update ${JOURNAL_TABLE} set calls = case round when ? then json_insert(calls, '$[#]', cast(? as integer)) end`;
 
@@ -78,8 +78,8 @@ export function readJournal(sql: Sql, column: 'calls' | 'closed'): number[] {
 
 export class Cluster {
   /**
-   * Rejects when a member stops by itself or logs corruption. An automatic repair would hide a divergence from the
-   * comparisons.
+   * Rejects when a member stops unexpectedly or logs corruption. Corruption counts as a crash, because the automatic
+   * repair would hide the divergence from the test.
    */
   readonly crashed: Promise<never>;
   /** The current round of the journal. */

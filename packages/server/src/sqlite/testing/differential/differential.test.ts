@@ -25,7 +25,7 @@ const DISABLED_FEATURES = POLDER_WITHOUT?.split(',') ?? [];
  */
 const SEEDS_PER_CLUSTER = 50;
 const MAX_FAILURES = 20;
-/** Fewer than 200 seeds may miss a rare feature, but the default 40 seeds are known to cover them all. */
+/** An arbitrary range of under 200 seeds may miss a rare feature. The default 40 seeds cover every feature. */
 const MUST_COVER_ALL_FEATURES =
   DISABLED_FEATURES.length === 0 && (SEED_COUNT >= 200 || (FIRST_SEED === 1 && SEED_COUNT >= 40));
 /** Extended result codes, from https://www.sqlite.org/rescode.html. */
@@ -40,8 +40,8 @@ const ERRCODES = {
 };
 
 // Warm Node's compile cache. Each migration starts a child process, and without the cache that process spends half its
-// time stripping types. Members kill their child processes before Node can write the cache, so run one here with no job
-// and let it exit normally.
+// time stripping types. Members kill their child processes before Node can write the cache, so start a child process
+// here with no job and let it exit normally.
 beforeAll(() => {
   vi.stubEnv('NODE_COMPILE_CACHE', temporaryDirectory());
   const main = fileURLToPath(new URL('../../subprocess/main.ts', import.meta.url));

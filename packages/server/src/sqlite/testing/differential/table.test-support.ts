@@ -153,7 +153,7 @@ export class Table implements SchemaObject {
     return { text, values, kind: this.#hasRowid && !isUpsert ? 'insert' : 'write', features };
   }
 
-  /** Returns an insert of enough rows to split pages. */
+  /** Returns an INSERT statement with enough rows to cause page splits. */
   generateBulkInsert(): GeneratedStatement {
     const [first, count] = [this.#choices.between(100, 5_000), this.#choices.pick([5, 20, 120])];
     const series = `with recursive n (i) as (values (${first}) union all select i + 1 from n where i < ${first + count})`;
@@ -194,8 +194,8 @@ export class Table implements SchemaObject {
   }
 
   /**
-   * Returns the statements with which Prisma rebuilds a table. Run them in a migration, where foreign keys are off.
-   * Otherwise the drop cascades to child tables.
+   * Returns the statements with which Prisma rebuilds a table. Run them in a migration, where foreign keys are off:
+   * with foreign keys on, DROP TABLE would cascade to child tables.
    */
   generateRebuild(): string[] {
     const { name } = this;

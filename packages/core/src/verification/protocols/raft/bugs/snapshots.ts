@@ -19,8 +19,8 @@ const put = (key: number, bytes: number) =>
   ({ type: 'put', key: utf8(`${key}`), value: new Uint8Array(bytes) }) as const;
 
 /**
- * Returns a cluster in which member 3 was down while the others wrote and compacted their logs. Member 3 has just
- * restarted, and its snapshot has not been sent yet.
+ * Returns a cluster in which member 3 was down while the others accepted writes and compacted their logs. Member 3 has
+ * just restarted, and the leader has not sent it a snapshot yet.
  */
 function createLaggingCluster(
   options: Omit<ClusterOptions, 'members'>,

@@ -137,13 +137,13 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
     },
     'g6-dots-of-a-lost-disk': {
       also: ['G9'],
-      breaks: 'a new data directory issues the dots of the lost one again',
+      breaks: 'a new data directory reuses the dots of the lost directory',
       source: 'Preguiça and others, "Dotted version vectors" (2010); Riak: actor epochs',
       change: { dotsOfIncarnation: false },
     },
     'g9-dots-begin-anew': {
       also: ['G13'],
-      breaks: 'after its tombstone was collected, a key counts its dots from one again',
+      breaks: 'after its tombstone was collected, a key’s dot counter restarts at 1',
       source: 'Riak: the doomsday of a deleted key, riak_kv #679',
       change: {
         dotsGoOn: false,
@@ -225,7 +225,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
         allowsSuccessors: false,
       },
       needs: {
-        why: 'no member that follows the other rules issues such a tag',
+        why: 'such a tag is issued only by a member that breaks another rule',
         schedule: throwingSchedule('Registers', tagFromTheFuture),
       },
     },
