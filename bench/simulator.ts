@@ -4,7 +4,7 @@ import { runAlternating } from './checkouts.ts';
 import { type BenchOptions, selectNames } from './options.ts';
 import type { Row, Slice } from './simulator-subject.ts';
 
-/** `seeds` is the number of seeds per timed slice, chosen so that a slice takes about a third of a second. */
+/** A slice is one timed round of seeds. `seeds` is chosen so that a slice takes about a third of a second. */
 const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: number }>> = {
   raft: { title: 'Raft, default fault scenario', seeds: 3 },
   paxos: { title: 'Multi-Paxos, default fault scenario', seeds: 3 },

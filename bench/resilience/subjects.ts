@@ -40,7 +40,7 @@ async function createOpenPolderBreaker(): Promise<polder.Breaker> {
 
 const ignoreRejection = (promise: Promise<unknown>): Promise<unknown> => promise.catch(() => undefined);
 
-/** Returns, for each library, a breaker that has already recorded `calls` failures but is configured to stay closed. */
+/** Returns, for each library, a breaker that has already recorded `failureCount` failures but is configured to stay closed. */
 const breakersAfterFailures = (calls: number): Record<string, Subject> => ({
   polder: async () => {
     const circuit = polder.breaker({ failureRate: 1, minimumCalls: 1e9 });

@@ -35,7 +35,7 @@ describe('docs/FUNDAMENTALS.md', () => {
 });
 
 describe.concurrent('npm run fundamentals', () => {
-  test('prints the output that the page shows, in its order', async () => {
+  test('prints the documented output of each program, in the documented order', async () => {
     const { stdout, stderr } = await runNode('run.ts');
     expect(stdout.split(/^# .*\n/m).slice(1)).toEqual(samples.map(({ output }) => `${output}\n`));
     expect(stderr).toBe('');

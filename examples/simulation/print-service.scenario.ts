@@ -1,4 +1,4 @@
-/** The lock's TTL is 1 s and a print takes 400 ms, so no print should be interrupted. */
+/** The lock's TTL is 1 s and a print job takes 400 ms, so no job should be interrupted. */
 import { check, directWorkload, program, scenario, seconds } from '@polder/testing';
 
 const replicas = await program(new URL('print-service.ts', import.meta.url), {

@@ -13,7 +13,7 @@ import { MAX_MEMBERS } from './fault-script.ts';
 const MAX_SEED = 1_000_000_000;
 const MAX_FAULTS = 100_000;
 const MAX_SLOWDOWN = 1_000;
-/** The limit exists because the record of a run is kept in memory. */
+/** Runs are limited in length because their whole history is kept in memory. */
 const MAX_HOURS = 12;
 
 function parseRunDuration(text: string): number {

@@ -2,13 +2,13 @@
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { type MemberReport, RevisionChecker } from '@polder/core/checkers';
 
-/** Reported violations are capped, because one bug often causes many. */
+/** Limits the number of violations shown, because one bug often causes many. */
 const MAX_FAILURES = 5;
 
 export class RevisionLog extends RevisionChecker {
   readonly #file: WriteStream;
 
-  /** The first violations are appended to `failures`. */
+  /** Appends up to `MAX_VIOLATIONS` distinct messages to `violations`, then a note if there are more. */
   constructor(path: string, failures: string[]) {
     const seenMessages = new Set<string>();
     super((_, message) => {

@@ -86,7 +86,7 @@ function addMemberFaults(program: Command, terminal: Terminal): void {
   }
 }
 
-/** Waits for a restarted member, so that a script's next command finds it. */
+/** Waits until a restarted member responds, so that the next command in a script can reach it. */
 async function waitUntilReachable({ name, url }: LocatedCluster['members'][number], directory: string): Promise<void> {
   const deadline = performance.now() + RECOVER_TIMEOUT_MS;
   while ((await fetchStatus(url)) === null) {

@@ -28,7 +28,7 @@ export async function bundleScenario(source: ScenarioFile, signal: AbortSignal):
   if (!canRewind) {
     const problem = `The lab cannot run ${source.path}, because its members use promises or are whole programs.`;
     const reason = 'The lab rewinds by copying the state of the members, and a pending promise cannot be copied.';
-    const advice = 'writes a page for each violation, in which you can move through time';
+    const advice = 'writes a page with an interactive timeline for each violation';
     const command = `${polderCommand()} hunt --scenario ${shellQuote(source.path)}${source.exportName === 'default' ? '' : ` --export ${shellQuote(source.exportName)}`}`;
     throw new CommandError(ExitCode.unknown, `${problem} ${reason} Instead, this command ${advice}: ${command}`);
   }

@@ -1,6 +1,6 @@
 /**
- * Runs nodes with a network, services, clients and faults, and checks the history. It runs in real time, so every run
- * differs.
+ * One test run: starts the nodes, services and clients, injects network faults, and checks the history. It uses real
+ * time, so it is not deterministic.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -76,7 +76,7 @@ export interface RunOutcome {
   readonly mainOperationCount: number;
   readonly faults: readonly NodeFault[];
   readonly wasInterrupted: boolean;
-  /** How long it took until the final reads were correct. null if they never were, or if there are none. */
+  /** The time until the final reads were correct. Null if they never were, or if the workload has no final reads. */
   readonly convergedMs: number | null;
   readonly stderrLines: Readonly<Record<string, number>>;
 }

@@ -73,7 +73,7 @@ test.each<[string, unknown, string]>([
   ],
   ['no level at all', { regions: REGIONS, levels: { writes: { weak: 0 } } }, 'levels.writes must have a share above 0'],
   ['a share above 1', { regions: REGIONS, reads: 90 }, 'reads must be a number from 0 to 1, not 90'],
-  ['a string for a number', { regions: REGIONS, perSecond: '100' }, 'perSecond must be a number from 0.001'],
+  ['a string instead of a number', { regions: REGIONS, perSecond: '100' }, 'perSecond must be a number from 0.001'],
   ['a fractional request count', { regions: REGIONS, requests: 1.5 }, 'requests must be an integer, not 1.5'],
   [
     'a duplicate region',
@@ -138,7 +138,7 @@ test.each<[string, unknown, string]>([
   expect(() => parsePlan(plan)).toThrow(message);
 });
 
-test('rejects invalid JSON, and refers to the example', () => {
+test('rejects invalid JSON with a message that suggests --example', () => {
   expect(() => parsePlanText('{ "regions": [', 'plan.json')).toThrow(
     expect.objectContaining({
       exitCode: ExitCode.unknown,

@@ -30,7 +30,7 @@ export function addTrace(program: Command, terminal: Terminal, setExitCode: (cod
   for (const relation of ['past', 'future', 'concurrent'] as const) {
     addFileCommand(trace, `${relation} <file> <event>`)
       .description(descriptions[relation])
-      .option('--limit <n>', 'list at most n events; 0 prints only their number', createLimitParser(0), 50)
+      .option('--limit <n>', 'list at most n events; 0 prints only the count', createLimitParser(0), 50)
       .option('--json', 'print JSON')
       .action((path: string, event: string, options: QueryOptions) => {
         terminal.data(traceRelation(path, event, relation, options));
@@ -60,11 +60,11 @@ function addFileCommand(parent: Command, nameAndArguments: string): Command {
     .option('--trace <label>', 'trace to read, by label or number, if the file has several')
     .option(
       '--parser <regexp>',
-      "regular expression with the groups host, clock and event (default: the file's first line, or ShiViz's default pattern)",
+      "regexp with named groups <host>, <clock> and <event> (default: the file's first line, or ShiViz's default pattern)",
     )
     .option(
       '--delimiter <regexp>',
-      "regular expression that separates traces, with the group trace (default: the file's second line)",
+      "regexp that separates traces, with a named group <trace> (default: the file's second line)",
     );
   return withExitCodes(command, { 0: 'done', 1: 'failed', 2: 'unreadable file, or wrong usage' });
 }

@@ -1,4 +1,4 @@
-/** One member as a child process. It is killed by its handle, never by name. */
+/** Runs one member as a child process. Signals are sent through the process handle, never by process name. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';

@@ -21,7 +21,7 @@ interface Behaviour {
   readonly fails?: boolean;
 }
 
-/** Makes one call every `everyMs` milliseconds, and returns the number of calls per backend. */
+/** Makes one call every `intervalMs`, and returns the number of calls per backend. */
 function simulateCalls(
   { platform, picker }: ReturnType<typeof setUp>,
   calls: number,

@@ -1,4 +1,4 @@
-/** The page's shell: escaped HTML, the stylesheet, the script that refreshes the counts, and the security headers. */
+/** The page layout: HTML escaping, the stylesheet, the script that refreshes the counts, and the security headers. */
 import { createHash } from 'node:crypto';
 
 /** Escaped markup. Only `html` creates it, so strings from jobs cannot inject markup. */

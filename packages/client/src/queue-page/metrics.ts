@@ -40,7 +40,7 @@ export function queueMetrics(
   checkOptions('queueMetrics', options, ['queues']);
   const catalogue = new Catalogue('queueMetrics', store, options.queues);
   return async (callOptions = {}) => {
-    checkOptions('The function of queueMetrics', callOptions, ['signal']);
+    checkOptions('The function returned by queueMetrics', callOptions, ['signal']);
     const { signal } = callOptions;
     const pendingCounts = catalogue.countAll();
     // Avoids an unhandled rejection if the signal is already aborted.

@@ -7,7 +7,7 @@ import { folderEnd } from './keys.ts';
 import { extractSortKey, formatTime, parseTimestamp } from './sort-keys.ts';
 import { getWithLimits, readAtomically } from './transactions.ts';
 
-/** A folder with more keys than this is *deep*: the store is slow to count it. */
+/** Above this many keys, the store is slow to count a folder. */
 const DEEP_FOLDER_THRESHOLD = 1_000;
 const FIRST_WINDOW_MS = 1_000;
 const WINDOW_GROWTH = 32;
@@ -24,7 +24,7 @@ export interface PageRequest {
 }
 
 /**
- * Pages through a folder. The store counts all keys in a range, even if the read has a limit. In a deep folder, the
+ * Pages through a folder. The store counts all keys in a range, even if the read has a limit. In a large folder, the
  * cursor therefore bounds each read to a time window that follows the previous page. This keeps the cost of a read
  * independent of the backlog's size.
  */

@@ -10,12 +10,15 @@ import { listAndWatch, type RangeState } from './shared/list-and-watch.ts';
 /** The key prefix of all registered services. */
 export const SERVICES_PREFIX = 'services/';
 /**
- * After an outage, services stay listed for a while even if their keys are gone. This is how often such a list is
- * rechecked.
+ * How often to recheck a service list with stale entries. After an outage, services stay listed for a while even if
+ * their keys are gone.
  */
 const RECHECK_MS = 1_000;
 
-/** Yields all entries of the span immediately, and again after each change. A slow reader skips states. */
+/**
+ * Yields all entries in the key range immediately, and again after each change. A slow consumer misses intermediate
+ * states.
+ */
 export function follow(
   context: RecipeContext & { readonly probe: HealthProbe },
   span: Span,
@@ -36,7 +39,8 @@ export async function* watchStates(
   const stopController = new LinkedController(context.closing, signal);
   const latest = new LatestValue<RangeState>();
   listAndWatch(context, span, { signal: stopController.signal }, (state) => latest.set(state)).then(
-    // An abort by the caller ends the loop normally. Closing the store throws, so that changes are not missed silently.
+    // If the caller aborts, the loop ends normally. If the store closes, the loop throws, so that changes are not
+    // missed silently.
     () => latest.end(signal?.aborted === true || !context.closing.aborted ? {} : { error: context.closing.reason }),
     (error: unknown) => latest.end({ error }),
   );
@@ -49,7 +53,7 @@ export async function* watchStates(
   }
 }
 
-/** All registered services that match a span. */
+/** All registered services in a key range. */
 class Services extends Map<string, Entry> {
   readonly #probe: HealthProbe;
   readonly #registeredServices: RangeState;

@@ -19,6 +19,7 @@ export type WireEntry = {
 export interface WireEvent {
   readonly key: Uint8Array;
   readonly revision: number;
+  /** Whether this is the last event of its revision. */
   readonly isLast: boolean;
   /** Missing if the key was deleted. */
   readonly kv?: WireEntry;

@@ -230,13 +230,16 @@ export function encodeShortLived(write: (writer: ByteWriter) => void): Uint8Arra
   return writer.take();
 }
 
-/** Size of the cache of recently read short strings. The same names recur, so most reads allocate no string. */
+/**
+ * Size of the cache of recently decoded short strings. These are mostly recurring names, so most reads allocate
+ * nothing.
+ */
 const NAME_CACHE_SIZE = 256;
 const nameCache: string[] = Array.from({ length: NAME_CACHE_SIZE }, () => '');
 
 /**
- * Reads what a `ByteWriter` has written. The bytes may come from a hostile peer, so every read checks them and throws
- * `MalformedBytes`.
+ * Reads what a `ByteWriter` has written. The bytes may come from a hostile peer, so every read validates them, and
+ * throws `MalformedBytes` if they are invalid.
  */
 export class ByteReader {
   readonly #bytes: Uint8Array;

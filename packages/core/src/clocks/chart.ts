@@ -64,7 +64,7 @@ export interface ChartSpan {
   readonly type: 'leads' | 'alone' | 'down' | 'paused' | 'cut' | 'candidate' | 'fault';
 }
 
-/** Maps sample positions on the x axis to real time. Both arrays are ascending. */
+/** Maps sampled positions on the x axis to real time. Both arrays are ascending. */
 export interface ChartClock {
   readonly xs: readonly number[];
   readonly timesUs: readonly number[];

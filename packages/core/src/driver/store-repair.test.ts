@@ -133,7 +133,7 @@ describe.each([
     expectConverged(cluster);
   });
 
-  it('is repaired at startup even if only the lost store contained the membership', () => {
+  it('is repaired at startup even if it held the member’s only copy of the membership', () => {
     const { cluster, leader, follower } = start(6, { members: 4, initial: 3 });
     // Send `add 4` twice, because Multi-Paxos rejects the first membership change: its leader must first switch to a
     // ballot whose owner is independent of the membership.
@@ -153,7 +153,7 @@ describe.each([
     }
   });
 
-  it('quickly stops a single-member cluster, even if its log has no configuration', () => {
+  it('makes a sole member fail fast, even if its log has no configuration entry', () => {
     const { cluster } = start(1, { members: 1, mayStop: true });
     write(cluster, 200);
     cluster.crash(1);

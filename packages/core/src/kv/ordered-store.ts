@@ -19,7 +19,7 @@ export interface OrderedStore<Value> {
    * change the store.
    */
   scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Value>): void;
-  /** Visits the same keys in descending order. */
+  /** Like `scan`, but in descending order. */
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Value>): void;
   /** Returns the number of keys in [from, to). */
   count(from: Uint8Array, to: Uint8Array | null): number;

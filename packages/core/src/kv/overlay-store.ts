@@ -42,13 +42,13 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   readonly #codec: ValueCodec<Value>;
   #tree: Tree;
   #active: Layer<Value> = new MemoryStore();
-  /** Layers below the active one, newest first. A store has one during a commit; a snapshot can have several. */
+  /** Layers below the active one, newest first. A store has a single one while committing; a snapshot can have several. */
   #frozenLayers: readonly Layer<Value>[] = [];
   #size: number;
   #activeBytes = 0;
   #frozenBytes = 0;
 
-  /** Takes ownership of the tree: closes it with the store, or when a newer tree replaces it. */
+  /** Takes ownership of the tree, which is closed when the store closes or a newer tree replaces it. */
   constructor(tree: Tree, codec: ValueCodec<Value>) {
     this.#tree = tree;
     this.#codec = codec;
@@ -311,7 +311,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#active.delete(key);
   }
 
-  /** Returns the new cell and updates the size of the layer. */
+  /** Updates `#activeBytes` for replacing `old` with `cell`, and returns `cell`. */
   #trackSizeChange(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value>): Cell<Value> {
     if (old !== undefined) this.#activeBytes -= this.#cellBytes(key, old);
     this.#activeBytes += this.#cellBytes(key, cell);

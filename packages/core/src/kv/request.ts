@@ -89,8 +89,8 @@ export interface LeaseRevokeRequest {
   readonly type: 'leaseRevoke';
   readonly id: LeaseId;
   /**
-   * Present if the lease has expired by the leader's clock. The revocation then applies only to this grant of the
-   * lease, and only during that leader's term.
+   * Present if the lease has expired according to the leader's clock. The revocation then applies only to this grant of
+   * the lease, and only during that leader's term.
    */
   readonly expired?: { readonly grantedAt: number; readonly term: number };
 }
@@ -121,7 +121,7 @@ export interface AuthRequest {
  */
 export type InternalRequest = RequestOp | CompactRequest | LeaseRequest | AuthRequest;
 
-/** A client's request. It is executed only if the caller has permission at that moment. */
+/** A client's request. The caller's permissions are checked when it is executed. */
 export interface ClientRequest {
   readonly type: 'client';
   readonly caller: Caller;

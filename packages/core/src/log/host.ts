@@ -87,7 +87,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     this.inbox.push({ type: 'wake' });
   }
 
-  /** Runs one iteration: handles all inputs that have arrived since the last one. */
+  /** Runs one iteration: handles all inputs that have arrived since the previous iteration. */
   turn(): void {
     const inputs = this.inbox;
     this.inbox = [];

@@ -17,7 +17,7 @@ describe('a member whose wall clock differs too much from the others', () => {
   it.each([
     ['ahead', 60_000],
     ['behind', -60_000],
-  ])('creates no tags from a clock that is %s, and reports the skew (REG10, G10)', (state, jumpMs) => {
+  ])('refuses to create tags while its clock is %s, and reports the skew (REG10, G10)', (state, jumpMs) => {
     const cluster = new RegistersCluster(3);
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'before', 'eventual'));
     cluster.member(1).wallMs += jumpMs;
@@ -68,7 +68,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     expect(cluster.replica(1).status().clock).toBe('trusted');
   });
 
-  it('recovers immediately, even if it issued future tags before it heard from its peers (REG10)', () => {
+  it('recovers after a clock fix, even if it created future-dated tags while isolated (REG10)', () => {
     const cluster = new RegistersCluster(3);
     cluster.crash(1);
     cluster.member(1).wallMs += 3_600_000;

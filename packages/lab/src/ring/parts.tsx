@@ -119,7 +119,7 @@ function Description({
   const { textX, textY, anchor, role, term, cells, lines } = replica;
   const height = isNarrow ? 18 : 25;
   const lineHeight = isNarrow ? 15 : 19;
-  // Beside a replica, the lines are centred vertically.
+  // Text that is placed to the left or right of a replica is centred vertically.
   const rows = lines.length + (role === '' ? 0 : 1);
   const top = anchor === 'middle' ? textY : textY - ((rows - 1) * lineHeight) / 2;
   return (
@@ -178,6 +178,7 @@ export interface ChordProps {
   readonly onPress: ((link: Link) => void) | undefined;
 }
 
+/** The network link between two replicas, drawn as a chord of the ring. */
 export function Chord({ chord, onPress }: ChordProps): JSX.Element {
   const { link, from, to, tone, isCut, label, hint } = chord;
   const line = `M${from.x.toFixed(1)} ${from.y.toFixed(1)}L${to.x.toFixed(1)} ${to.y.toFixed(1)}`;

@@ -40,7 +40,7 @@ describe('a page address (URL fragment)', () => {
     expect(parseAddress(formatAddress(FULL_ADDRESS))).toEqual(FULL_ADDRESS);
   });
 
-  test('names a custom scenario, but not the secret path of its code', () => {
+  test('includes a custom scenario’s name, but not the secret path to its code', () => {
     const setup = { protocol: 'own', members: 3, seed: 1, course: 'calm', scenario: 'a&b </script>' } as const;
     const customAddress = {
       ...FULL_ADDRESS,

@@ -86,7 +86,7 @@ const MYSQL_SERVER_FAULTS = new Set([
 function classifyMysqlNumber(errno: number): OutcomeClass | undefined {
   const isServerFault = (errno > 1_010 && errno < 1_042 && errno !== 1_031) || MYSQL_SERVER_FAULTS.has(errno);
   if (isServerFault) return 'failed';
-  // This range belongs to the server. Higher numbers come from the client library.
+  // Error numbers in this range come from the server. Higher numbers come from the client library.
   return errno >= 1_000 && errno < 7_000 ? 'client' : undefined;
 }
 

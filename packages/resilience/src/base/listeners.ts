@@ -23,12 +23,11 @@ export class Listeners<Event> {
   #listeners: readonly ((event: Event) => void)[] = [];
   #errorCount = 0;
 
-  /** Whether there is at least one listener. */
   get hasListeners(): boolean {
     return this.#listeners.length > 0;
   }
 
-  /** How often a listener threw or rejected. */
+  /** The number of times that a listener threw or rejected. */
   get errorCount(): number {
     return this.#errorCount;
   }

@@ -26,8 +26,8 @@ export interface Stage {
   leave(call: Call): LeaveResult;
 
   /**
-   * The state for the fast path, on which a call without options needs no `Call` object. Null if the stage must see
-   * every call.
+   * State for the fast path, which runs option-less calls without allocating a `Call` object. Null if the stage must
+   * see every call.
    */
   readonly fastPath: FastPath | null;
   /**
@@ -58,7 +58,7 @@ export abstract class SlowPathStage implements Stage {
 
 /**
  * The part of a policy's state that decides whether an ordinary call passes. All policies share this one shape, so that
- * the frame reads a few monomorphic fields instead of making a megamorphic method call, which costs several
+ * the executor reads a few monomorphic fields instead of making a megamorphic method call, which costs several
  * nanoseconds.
  */
 export class FastPath {

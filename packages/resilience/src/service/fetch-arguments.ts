@@ -1,7 +1,7 @@
 /**
- * Copies the arguments of `fetch`. `fetch` reads them when it is called (Fetch Standard, 5.4), but a service may send
- * the request later, and more than once. The copies keep their original types, because they may be passed to any
- * implementation of `fetch`. Validation is left to that implementation.
+ * Copies the arguments passed to `fetch`. The standard function reads them at call time (Fetch Standard, 5.4), but a
+ * service may send the request later, and more than once. The copies keep their original types, because they may be
+ * passed to any implementation of `fetch`. Validation is left to that implementation.
  */
 import { formatValue } from '../base/options.ts';
 
@@ -50,7 +50,7 @@ export function copyFetchArguments(
     );
   }
   const usesRequestBody = (init['body'] ?? null) === null && (original?.body ?? null) !== null;
-  // A new Request takes the body over, so that the caller can no longer read it.
+  // Constructing a new Request consumes the original's body, so the caller can no longer read it.
   const request = usesRequestBody && original instanceof Request ? new Request(original) : original;
   if (original !== null) {
     // Preserve the referrer explicitly. `fetch` resets it if `init` has any member, and each attempt adds a signal to

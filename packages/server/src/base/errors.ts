@@ -1,4 +1,4 @@
-/** Errors of operations on a member. `outcome` says whether the operation may have taken effect. */
+/** The errors thrown by a member's operations. `outcome` says whether the operation may have taken effect. */
 import { PolderError, type Rejection } from '@polder/core';
 import type { MemberAddresses } from './member-addresses.ts';
 

@@ -188,7 +188,7 @@ export class LmdbEngine implements Engine {
    * log needs that space now. Nothing else writes to the file, and nothing reads beyond its last page.
    */
   async #truncateUnused(): Promise<void> {
-    // If this fails, LMDB uses the space later.
+    // A failure is harmless, because LMDB will reuse the space.
     await truncate(this.#options.path, this.sizeBytes).catch(() => undefined);
   }
 
@@ -334,7 +334,7 @@ export class LmdbEngine implements Engine {
     this.#backgroundWork = Promise.allSettled([verification.then(() => view.release()).then(() => file.close())]);
   }
 
-  /** Queues one operation per step. */
+  /** Queues the transaction's writes in LMDB, yielding after each one. */
   *#queueOperations(transaction: NewTransaction): Generator<void> {
     const write: WriteEntry = (name, key, bytes) => {
       const table = this.#file.table(name);
@@ -360,9 +360,7 @@ export class LmdbEngine implements Engine {
     return this.#state.sizes.get(name) ?? { keys: 0, longKeys: 0 };
   }
 
-  /**
-   * Reads the state record. Corruption is recorded instead of thrown, because the transaction must settle in any case.
-   */
+  /** Reads the state record. A corruption error is stored instead of thrown, because `settle` must always complete. */
   #readState(): StoreState {
     const { path, trees } = this.#options;
     try {

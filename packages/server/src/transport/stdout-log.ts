@@ -1,6 +1,6 @@
 /**
  * Writes the log to a pipe that may be full. pino's own destination buffers without limit, and retries forever when the
- * process exits. This destination drops lines beyond a limit, and reports the loss once the reader has caught up.
+ * process exits. `BoundedLog` instead drops lines beyond a limit, and reports the loss once the reader has caught up.
  */
 import { writeSync } from 'node:fs';
 import { Socket } from 'node:net';

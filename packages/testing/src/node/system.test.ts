@@ -13,17 +13,17 @@ describe('time', () => {
       import { setInterval, setTimeout as sleep } from 'node:timers/promises';
       import { promisify } from 'node:util';
       const start = Date.now();
-      const passed = () => console.log(Date.now() - start, Math.round(performance.now()));
+      const logElapsed = () => console.log(Date.now() - start, Math.round(performance.now()));
       await sleep(100);
-      passed();
+      logElapsed();
       await promisify(setTimeout)(100);
-      passed();
+      logElapsed();
       let ticks = 0;
       for await (const _ of setInterval(50)) if (++ticks === 2) break;
-      passed();
+      logElapsed();
       const signal = AbortSignal.timeout(100);
       await new Promise((done) => signal.addEventListener('abort', done));
-      passed();
+      logElapsed();
       console.log(signal.reason.name, new Date().toISOString().slice(0, 16), new Date(0) instanceof Date);
     `);
     expect(lines).toEqual([
@@ -69,11 +69,11 @@ describe('time', () => {
   it('rejects an aborted wait as Node does, with the reason as the cause', async () => {
     const { lines } = await runProgram(`
       import { setTimeout as sleep } from 'node:timers/promises';
-      const tell = ({ name, code, cause }) => console.log(name, code, cause);
-      await sleep(100, null, { signal: AbortSignal.abort('before') }).catch(tell);
+      const logError = ({ name, code, cause }) => console.log(name, code, cause);
+      await sleep(100, null, { signal: AbortSignal.abort('before') }).catch(logError);
       const controller = new AbortController();
       setTimeout(() => controller.abort('during'), 10);
-      await sleep(100, null, { signal: controller.signal }).catch(tell);
+      await sleep(100, null, { signal: controller.signal }).catch(logError);
     `);
     expect(lines).toEqual(['1: AbortError ABORT_ERR before', '1: AbortError ABORT_ERR during']);
   });
@@ -142,9 +142,9 @@ describe('a program runs as in Node:', () => {
       'modules are strict, so they cannot change frozen objects or create globals by mistake',
       `
         import 'node:path';
-        const failure = (act) => { try { act(); } catch (error) { console.log(error.name); } };
-        failure(() => { Object.freeze({ a: 1 }).a = 2; });
-        failure(() => { undeclared = 1; });
+        const logThrown = (act) => { try { act(); } catch (error) { console.log(error.name); } };
+        logThrown(() => { Object.freeze({ a: 1 }).a = 2; });
+        logThrown(() => { undeclared = 1; });
       `,
       ['TypeError', 'ReferenceError'],
     ],
@@ -238,7 +238,7 @@ it('rejects real I/O in scenario clients', async () => {
   expect(report.violation?.sentence).toContain('NotSimulated: fs/promises.readFile is not simulated');
 });
 
-it('names packages that are not installed', async () => {
+it('reports missing packages by name', async () => {
   await expect(runProgram(`import missing from 'not-installed'; missing();`)).rejects.toThrow(
     /not installed: not-installed/,
   );
@@ -248,8 +248,8 @@ it('stops the member when the program exits', async () => {
   const { lines, report } = await runProgram(`
     setTimeout(() => {
       process.exit(3);
-      console.log('Node would not come here.');
-      throw new Error('Nor here.');
+      console.log('Node would not reach this line.');
+      throw new Error('Nor this one.');
     }, 10);
   `);
   expect(lines).toEqual([]);

@@ -9,7 +9,7 @@ import { getAndResetRealTimeFlag } from './real-time.ts';
 const seed = process.env['POLDER_PROPERTY_SEED'] ?? '1';
 if (seed !== 'random') fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: Number(seed) });
 
-// Reset the flag, which the worker's previous test file may have set.
+// Reset the "uses real time" flag, which the worker's previous test file may have set.
 getAndResetRealTimeFlag();
 
 // `afterAll` hooks run in reverse order, so this one runs after the test file's own hooks have stopped its members.

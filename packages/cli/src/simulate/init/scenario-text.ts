@@ -1,4 +1,4 @@
-/** Generates the source code of a first scenario. */
+/** Generates the source code of a starter scenario. */
 import { type Databases, DOWN_SECTION } from './databases.ts';
 import type { Environment } from './environment.ts';
 import { type Exploration, isSuccess, type LoginFlow, type TriedRoute } from './explorer.ts';
@@ -16,8 +16,8 @@ export interface ScenarioPlan {
 }
 
 /**
- * Whether the route fails even without injected faults. The generated scenario comments out such routes. Otherwise
- * `polder hunt` would always stop at the first seed.
+ * Whether the route fails even without injected faults. The generated scenario comments out such routes, because they
+ * would always stop `polder hunt` at the first seed.
  */
 export function isBroken({ status }: TriedRoute): boolean {
   return status === null || status >= 500;
@@ -59,7 +59,7 @@ const requests = directWorkload('requests', 'none', ({ draw, fresh, known }) => 
   return { f: method, key, value: withNumber(body, fresh()) };
 });
 
-// Add checks like this one for what your service guarantees, such as "no id is given out twice".
+// Add a check like this one for each guarantee of your service, such as "no id is given out twice".
 const noServerError = check('No server error', (history) => {
   const wrong = history.find(({ type, value }) => type === 'ok' && !(value.status < 500));
   if (wrong === undefined) return { result: 'valid', sentence: '' };
@@ -167,7 +167,7 @@ function generateLogin({ signUpRoute, loginRoute, token }: LoginFlow): string {
   return ${headers};
 }
 
-// Clients share one account. Each start of a member has its own \`fetch\`, so clients log in again and runs share no state.
+// Clients share one account. A member that starts or restarts gets a new \`fetch\`, so clients log in again and runs share no state.
 const sessions = new WeakMap();
 function session(fetch) {
   if (!sessions.has(fetch)) sessions.set(fetch, logIn(fetch));

@@ -17,9 +17,7 @@ export type Trial = DetectionResult;
 /** The combined result of all trials for one bug. */
 export interface Tally {
   readonly bug: Pick<Bug, 'id' | 'pitfalls' | 'breaks' | 'caughtBy'>;
-  /** The number of requested trials. */
   readonly starts: number;
-  /** The number of completed trials. */
   readonly tried: number;
   /** The number of trials that caught the bug. */
   readonly caught: number;
@@ -166,7 +164,7 @@ function formatCaught(tally: Tally): string {
   return tally.caught === 0 ? 'NO' : `${tally.caught} of ${tally.starts}`;
 }
 
-/** Returns the median. For an even number of values, the lower of the two in the middle. */
+/** Returns the median, or the lower of the two middle values if the count is even. */
 function median(values: readonly number[]): number {
   assert(values.length > 0, 'the median needs at least one value');
   return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? Number.NaN;

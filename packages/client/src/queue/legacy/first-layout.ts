@@ -57,7 +57,7 @@ export function parseFirstLayoutJob(folder: string, prefix: string, state: Range
 
 /** Returns the prefixes of the jobs, oldest first. */
 export function firstLayoutPrefixes(folder: string, entries: Iterable<Entry>): string[] {
-  // Skip keys with more segments: they belong to another queue whose name starts with this folder.
+  // Skip keys with extra segments: they belong to another queue whose keys also start with `jobsPrefix`.
   const isValue = ({ key }: Entry): boolean => key.slice(key.indexOf('/', folder.length)) === '/value';
   const values = [...entries].filter(isValue).sort((a, b) => a.createRevision - b.createRevision);
   return values.map(({ key }) => key.slice(0, -'value'.length));

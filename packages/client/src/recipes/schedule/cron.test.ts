@@ -11,8 +11,8 @@ let clock = new VirtualClock();
 afterEach(() => clock.stop());
 
 /**
- * Sets the virtual clock to `now`. `start` launches a process with the schedule `times`. `runs` and `dueTimes` record
- * each run's actual time and due time.
+ * Sets the virtual clock to `now`. The returned `start` launches a process that is scheduled according to `times`. Each
+ * run's actual time is appended to `runs`, and its due time to `dueTimes`.
  */
 function scheduleAt(now: string, times: ScheduleTimes) {
   clock = new VirtualClock();
@@ -54,7 +54,7 @@ test('a cron schedule runs at its local times, even when daylight saving time sk
   expect(autumn.runs).toEqual(['10-26T00:30', '10-27T00:30', '10-28T01:30']);
 });
 
-test('a single run makes up for all missed cron runs, even if the schedule has never run', async () => {
+test('missed cron runs coalesce into one catch-up run, even if the schedule has never run', async () => {
   const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
   const first = start();
   await clock.sleep(HOUR / 2);
@@ -69,7 +69,7 @@ test.each<ScheduleTimes>([
   { cron: '0 20 * * *' },
   { cron: '0 8 * * *', timeZone: 'Pacific/Honolulu' },
   { every: '1d' },
-])('changing a schedule from %j triggers no run, but later missed runs are made up', async (oldTimes) => {
+])('changing a schedule from %j triggers no run, but later misses still get a catch-up run', async (oldTimes) => {
   const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
   const oldProcess = start(0, oldTimes);
   await clock.sleep(5 * HOUR);

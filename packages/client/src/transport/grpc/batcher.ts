@@ -36,7 +36,7 @@ export interface BatchedResponse {
 interface QueuedCall {
   readonly request: NonNullable<RequestOp['request']>;
   readonly timeoutMs: number;
-  /** Whether the caller has its result, has timed out, or has aborted. */
+  /** Whether the call has completed, timed out, or been aborted. */
   isSettled: boolean;
   isSent: boolean;
   readonly resolve: (txnResponse: BatchedResponse) => void;

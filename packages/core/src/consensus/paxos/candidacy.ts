@@ -16,8 +16,8 @@ export class Candidacy extends Archivable {
   /** Above 0 if this campaign is part of a leadership transfer. See `handover` in the `prepare` message. */
   handover: number;
   /**
-   * Write sequence number of the candidate's own promise, or 0 until it is made. The candidate promises after its
-   * peers.
+   * Write sequence number of the candidate's own promise, or 0 before then. The candidate makes its promise only after
+   * its peers have made theirs.
    */
   ownPromiseWriteSeq: WriteSequenceNumber = 0;
   /** Promises are paginated. For each peer that was sent a prepare, this holds the first log index of the next page. */

@@ -29,7 +29,7 @@ export type WatchBatch =
       readonly through: number;
       readonly more: boolean;
     }
-  /** The next events are compacted, so the watch has ended. A new watch can start at `from`. */
+  /** The next events were removed by compaction, so the watch has ended. A new watch can start at `from`. */
   | { readonly type: 'compacted'; readonly from: number };
 
 /** Limits for one call of `read`, so that other work is not starved. */
@@ -65,7 +65,7 @@ export interface WatchFeed {
   readonly store: () => VersionedStore;
   readonly recent: RecentChanges;
   readonly searches: Searches;
-  /** Returns the revision up to which waiting watches are up to date. */
+  /** Returns the revision through which all waiting watches are in sync. */
   readonly seen: () => number;
   readonly limits: ReadLimits;
   close(watch: Watch): void;
@@ -109,7 +109,7 @@ export class Watch {
     this.#reportedRevision = Math.min(revision, this.#startRevision - 1);
   }
 
-  /** The revision up to which all events have been delivered. */
+  /** The revision up to which all events have been reported to the client. */
   get deliveredRevision(): number {
     return this.#isWaiting ? Math.max(this.#reportedRevision, this.#feed.seen()) : this.#reportedRevision;
   }

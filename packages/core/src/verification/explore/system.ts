@@ -56,14 +56,19 @@ export interface SystemBounds {
    * need not be modelled, because it is equivalent to receiving no messages.
    */
   readonly crashes: number;
-  /** Maximum number of messages that are delivered and stay in flight, to be delivered again. */
+  /**
+   * Maximum number of duplicated messages. To duplicate a message, the explorer delivers it but keeps a copy in flight.
+   */
   readonly duplicates: number;
   /**
    * Maximum number of lost messages. 0 is usually enough: any message may stay in flight forever, so explicit losses
    * add states but no new behaviour of the members.
    */
   readonly drops: number;
-  /** When records become durable. With `delayed`, that takes a separate action, so a crash can lose the records. */
+  /**
+   * Controls when records become durable. With `delayed`, persisting is a separate action, so a crash can come first
+   * and lose the records.
+   */
   readonly persists: 'immediate' | 'delayed';
 }
 
@@ -84,8 +89,8 @@ export interface MemberView {
 }
 
 /**
- * Something that was once true of a member. The state records it, like a history variable in TLA+, because some
- * properties are about the past.
+ * A past event at a member. Facts are kept in the state, like history variables in TLA+, because some properties refer
+ * to the past.
  */
 export type Fact =
   | { readonly type: 'led'; readonly term: number; readonly member: number }

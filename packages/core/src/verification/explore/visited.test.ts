@@ -18,7 +18,7 @@ function createEncodings(count: number): Uint8Array[] {
 }
 
 describe('the set of visited states', () => {
-  it('numbers states in order, finds each again, and records its parent (E2)', () => {
+  it('assigns sequential ids to states, looks them up, and records their parents (E2)', () => {
     const encodings = createEncodings(30_000);
     for (const visited of [new VisitedFingerprints(), new VisitedEncodings()]) {
       encodings.forEach((encoding, i) => {

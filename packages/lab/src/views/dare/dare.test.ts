@@ -166,7 +166,7 @@ async function followMainButton({ run, view, moves, wait }: DareSession, priorMo
       // No simulated time passes here, so only the button itself can unblock the cluster.
       await wait(0);
     }
-    expect(pressed.push(main.label), `the main button leads nowhere: ${describeContext()}`).toBeLessThan(10);
+    expect(pressed.push(main.label), `the main button makes no progress: ${describeContext()}`).toBeLessThan(10);
   }
 }
 
@@ -181,7 +181,7 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
       const visitor = await openDare(DARE_SETUP.seed, hasBug);
       const labels: string[] = [];
       for (const choice of sequence) {
-        const move = faultButtons(visitor)[choice] ?? expect.fail('the same moves give the same buttons');
+        const move = faultButtons(visitor)[choice] ?? expect.fail('replaying the same moves gave different buttons');
         labels.push(move.label);
         move.onClick();
         await visitor.wait(gapUs);
@@ -193,7 +193,7 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
     expect(sequences.length).toBeGreaterThan(14);
   });
 
-  test.each(seeds)('after random buttons, clicks, cuts and rewinds: seed %i', async (seed) => {
+  test.each(seeds)('after random button presses, crashes, partitions and rewinds: seed %i', async (seed) => {
     let draws = 0;
     const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 1, 0, draws++), bound);
     for (let length = 1; length <= MAX_WALK_LENGTH; length++) {
@@ -201,7 +201,7 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
       const { run, view, wait } = visitor;
       for (let count = 1; count <= length; count++) {
         if (randomBelow(6) === 0) run.seek(run.atUs.value - randomBelow(200_000));
-        const member = view().scene.members[randomBelow(5)] ?? expect.fail('there are five members');
+        const member = view().scene.members[randomBelow(5)] ?? expect.fail('expected five members');
         const side = [...new Set([member.id, 1 + randomBelow(5)])];
         const buttons = faultButtons(visitor);
         // The bug has ended the run.
@@ -221,8 +221,8 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
 });
 
 test.each([
-  ['a cut', (run: RunStore) => run.cut(linksIsolating([2, 3], 5))],
-  ['two stops', (run: RunStore) => [2, 3].forEach((id) => run.stop(id))],
+  ['a partition', (run: RunStore) => run.cut(linksIsolating([2, 3], 5))],
+  ['two crashes', (run: RunStore) => [2, 3].forEach((id) => run.stop(id))],
 ])('the main button leads to a confirmed write after %s before the first election', async (name, move) => {
   const visitor = await openDare(DARE_SETUP.seed);
   visitor.run.seek(0);

@@ -57,7 +57,7 @@ function computeScore(history: Recording['history']): Score {
   const confirmed: Write[] = [];
   const lost: Loss[] = [];
   const pendingIncrements: (PendingIncrement | null)[] = WRITERS.map(() => null);
-  /** The confirmed writes that are not lost, and the highest of them. */
+  /** The confirmed writes that have not been lost. */
   let surviving: Write[] = [];
   let highest = 0;
   for (const { process, type, value, time, member = 0 } of history) {
@@ -94,8 +94,8 @@ export function countStoppedLeaders({ faults, members }: Recording, untilUs: num
 }
 
 /**
- * Returns the next time at which this leader has acknowledged a write but not yet replicated it, or null if there is
- * none. This can look into the future, because the engine runs a few writes ahead of the playhead.
+ * Returns the next time at which this leader has confirmed a write but not yet replicated it, or null if there is no
+ * such time. The recording includes the near future, because the engine runs a few writes ahead of the playhead.
  */
 export function findUnreplicatedAck(recording: Recording, leader: number, fromUs: number): number | null {
   const write = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {

@@ -1,4 +1,4 @@
-/** Playback state of the Consistency view: the snapshots of the replicas (`Moment`s) since the user's last action. */
+/** Playback state of the Consistency view: the snapshots of the replicas since the user's last action. */
 import { signal } from '@preact/signals';
 import { formatPlan, type Plan } from './actions.ts';
 import type { Latencies } from './quorums.ts';

@@ -1,6 +1,6 @@
 /**
- * Builds the "story" of a failing run: a short list of key events, called moments. Each moment has a caption that
- * describes what has changed since the previous moment.
+ * Explains a failing run in a few key steps. Each step has a caption that describes what has changed since the previous
+ * step.
  */
 
 import type { HistoryEvent } from '@polder/core/checkers';
@@ -20,7 +20,7 @@ interface MomentText {
   readonly detail: SentenceParts;
 }
 
-/** A moment of the story. `operations` lists the client requests that its text mentions. */
+/** A step of the explanation. `operations` lists the client requests that its text mentions. */
 interface RequestMoment extends MomentText {
   readonly atUs: number;
   readonly operations: readonly ClientOperation[];
@@ -29,14 +29,14 @@ interface RequestMoment extends MomentText {
 export interface StoryMoment extends RequestMoment {
   /** Whether the violation occurs here. */
   readonly isEnd: boolean;
-  /** The log label of the committed write that is lost at this moment, or empty. */
+  /** The log label of the committed write that is lost at this step, or empty. */
   readonly lostWrite: string;
 }
 
-/** The maximum number of moments. Earlier ones are omitted. */
+/** The maximum number of steps. Earlier ones are omitted. */
 const MAX_MOMENTS = 5;
 
-/** An election or commit, at which the story pauses. */
+/** An election or commit, at which playback pauses. */
 interface Milestone {
   atUs: number;
   leader: number;
@@ -62,7 +62,7 @@ export function listRequests(
   ]);
 }
 
-/** Builds the story of a failing run. It is empty until the end of the run is known. */
+/** Builds the steps that explain a failing run. Returns none until the end of the run is known. */
 export function buildStory(recording: Recording, runInfo: RunInfo): readonly StoryMoment[] {
   const violation = recording.ending?.violation ?? null;
   if (violation === null) return [];
@@ -82,7 +82,7 @@ export function buildStory(recording: Recording, runInfo: RunInfo): readonly Sto
 }
 
 /**
- * Builds the story of a run that was extended past a lost write, so that it ends with the writer's read. Returns null
+ * Explains a run that was extended past a lost write, so that it ends with the writer's read. Returns null
  * for any other run.
  */
 function explainLossUntilRead(recording: Recording, operations: readonly ClientOperation[]): StoryMoment[] | null {
@@ -213,7 +213,7 @@ function buildLeaderMoments(
     const text = committedWrites.includes(lost) ? lost : committedWrites.at(-1);
     const write = operations.find(({ f, key, value }) => f === 'write' && `${key}=${String(value)}` === text);
     const answeredUs = write?.end?.type === 'ok' ? write.end.atUs : Number.POSITIVE_INFINITY;
-    // Pause the story when the client gets its response, unless the next milestone comes first.
+    // Pause playback when the client gets its response, unless the next milestone comes first.
     const atUs =
       answeredUs < (milestones[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, milestone.atUs) : milestone.atUs;
     const faultWords = describeFaults(recording, beforeUs, atUs);
@@ -247,7 +247,7 @@ function buildLeaderMoments(
   });
 }
 
-/** Returns the index of the next moment at or after this time. */
+/** Returns the index of the first step at or after this time. */
 export function findMomentIndex(story: readonly StoryMoment[], atUs: number): number {
   const next = story.findIndex((moment) => moment.atUs >= atUs);
   return next === -1 ? story.length - 1 : next;
@@ -284,10 +284,10 @@ function listMilestones(recording: Recording, endUs: number, lost: string): Mile
 
 type Details = NonNullable<TracedViolation['details']>;
 
-/** The story's last moment. If a client got a wrong response, its read is the last element of `operations`. */
+/** The last step. If a client got a wrong response, its read is the last element of `operations`. */
 type FinalMoment = MomentText & Partial<Pick<StoryMoment, 'lostWrite' | 'operations'>>;
 
-/** Describes the violation. `faultWords` describes the faults since the story's previous moment. */
+/** Describes the violation. `faultWords` describes the faults since the previous step. */
 function describeEnd(
   recording: Recording,
   { rule, details = {} }: TracedViolation,
@@ -404,7 +404,7 @@ function describeDisagreement(recording: Recording, details: Details, faultWords
   };
 }
 
-/** Builds the story from the responses that clients received. Used for leaderless protocols. */
+/** Builds the steps from the responses that clients received. Used for leaderless protocols. */
 function buildResponseMoments(
   recording: Recording,
   operations: readonly ClientOperation[],

@@ -86,7 +86,7 @@ describe('the step-by-step explanation of a failing run', () => {
     expect(members.filter(({ cell }) => cell?.text === '1')).not.toHaveLength(0);
   });
 
-  test('moves other writes to key y if they would mask a new Paxos leader’s loss of x', async () => {
+  test('redirects later writes to key y, so that they do not hide that a Paxos leader lost x', async () => {
     const { recording, story, last, drawnSceneAt } = await findFailingRun('m1-promise-omits-the-chosen');
     expect(recording.history.filter(({ type }) => type === 'invoke').map(({ f, key }) => `${f} ${key}`)).toEqual([
       'write x',

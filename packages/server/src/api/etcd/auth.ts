@@ -1,4 +1,4 @@
-/** Serves etcd's Auth service. Changes of users and roles are store requests, and the store checks them. */
+/** Serves etcd's Auth service. Changes to users and roles are forwarded to the store, which validates them. */
 
 import { Permission_Type as Type, type Permission as WirePermission } from '@polder/client/generated/authpb/auth';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';

@@ -49,8 +49,8 @@ export class LockQueue {
   }
 
   /**
-   * Joins the queue and waits until this client is first. Resolves with null if its lease expires before that. If
-   * `signal` aborts, the client leaves the queue.
+   * Joins the queue and waits until this client is at the front. Resolves with null if the client's lease expires while
+   * it waits. If `signal` aborts, the client leaves the queue.
    */
   async acquire(name: Uint8Array, lease: LeaseId, value: Uint8Array, signal: AbortSignal): Promise<Waiter | null> {
     const waiter = await this.#join(name, lease, value);

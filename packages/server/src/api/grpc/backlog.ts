@@ -17,7 +17,7 @@ export interface BacklogEntry {
 }
 
 /**
- * Applies backpressure to one connection: while too many response bytes are unread, the client's next calls wait.
+ * Applies backpressure to one connection: new calls are queued while the client has too many unread response bytes.
  * Closing the connection instead would also end the client's watches.
  */
 export class Backlog {
@@ -50,7 +50,7 @@ export class Backlog {
     this.#dispatchQueued();
   }
 
-  /** Called when the response is complete and waits to be read. */
+  /** Called when the response is ready for the client to read. */
   onResponse(entry: BacklogEntry, bytes: number): void {
     this.#setBytes(entry, bytes);
     // Decay the old value, so that one large response among many small ones is remembered for a while.

@@ -79,7 +79,7 @@ function fetchStatus(path: string, host: string): Promise<number | undefined> {
 
 const SINGLE_MEMBER = { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] };
 
-test('allowed hosts may have a scheme, a port, spaces and capitals', async () => {
+test('whitelist entries may contain a scheme, a port, whitespace and uppercase letters', async () => {
   const hostWhitelist = ['http://a.example/', 'b.example:2379', ' C.example.', '[::1]:2379', '0:0::2', ''];
   member = await startMember({ ...SINGLE_MEMBER, hostWhitelist });
   for (const host of ['a.example', 'b.example', 'c.example:1', '[::1]', '[::2]:2379']) {

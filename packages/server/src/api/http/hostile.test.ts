@@ -169,7 +169,7 @@ describe('a compressed request', () => {
 });
 
 describe('a frame', () => {
-  test('is reassembled, however it is split', () => {
+  test('is reassembled from chunks of any size', () => {
     const stream = Buffer.concat([frameMessage(bytes('one')), frameMessage(bytes('')), frameMessage(bytes('three'))]);
     for (let size = 1; size <= stream.length; size++) {
       const reader = new FrameReader(100);

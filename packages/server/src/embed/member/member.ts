@@ -245,7 +245,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
 
 /**
  * Waits until the leader has accepted the data directory and the member has caught up. Throws `Stopped` if the member
- * stops before the leader decides.
+ * stops before the leader has accepted or rejected the directory.
  */
 async function finishStart(host: KvHost, clientUrl: string | null, signal: AbortSignal | undefined): Promise<void> {
   const { logger } = host.options;

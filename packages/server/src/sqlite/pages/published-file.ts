@@ -110,7 +110,7 @@ export class PublishedFile {
     this.#writeFrames(pages, 0);
   }
 
-  /** Appends at least one more page, and makes all appended pages visible to readers atomically. */
+  /** Appends `pages`, which must not be empty, and atomically makes all appended pages visible to readers. */
   commit(pages: readonly NumberedPage[], pageCount: number): void {
     this.#writeFrames(pages, pageCount);
     const header = { ...this.#tail, pageCount, commitCount: (this.#header.commitCount + 1) >>> 0 };
@@ -177,8 +177,8 @@ export class PublishedFile {
   }
 
   /**
-   * Releases and reacquires the write lock. Otherwise the lock holder's old snapshot would keep another connection's
-   * checkpoint from copying all frames.
+   * Releases and reacquires the write lock to advance the lock holder's snapshot. An old snapshot would prevent another
+   * connection's checkpoint from copying all frames.
    */
   renewLock(): void {
     this.#releaseLock();

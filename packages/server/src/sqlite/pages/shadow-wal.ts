@@ -1,5 +1,5 @@
 /**
- * Tails the WAL of the shadow (the private copy of the database on which transactions run), to find SQLite's commits.
+ * Tails the shadow database's WAL to find SQLite's commits. The shadow is the private copy on which transactions run.
  */
 import { closeSync, openSync } from 'node:fs';
 import { readAt } from './file-io.ts';

@@ -35,7 +35,7 @@ export interface Identity {
   /** Name of the last disaster recovery that this member has performed. */
   readonly recovered?: string;
   /**
-   * Whether the directory was created to replace a lost directory. If so, the member requests a new member id from the
+   * Whether this directory replaces a lost one. If so, the member requests a new member id from the
    * cluster, and does nothing else until it has one.
    */
   readonly replaces?: boolean;
@@ -157,7 +157,7 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
   }
   throw new PolderError(
     'CorruptIdentity',
-    `${join(path, IDENTITY_FILE)} is damaged. Restore this file from a copy. ${REPLACE_ADVICE}`,
+    `${join(path, IDENTITY_FILE)} is damaged. Restore this file from a backup. ${REPLACE_ADVICE}`,
   );
 }
 
@@ -195,7 +195,7 @@ export async function createIdentity(
 ): Promise<Identity> {
   if ((await fileSystem.readdir(path)).some(isLogSegment)) {
     const problem = `${join(path, IDENTITY_FILE)} is missing, although the directory contains a log`;
-    throw new PolderError('CorruptIdentity', `${problem}. Restore this file from a copy. ${REPLACE_ADVICE}`);
+    throw new PolderError('CorruptIdentity', `${problem}. Restore this file from a backup. ${REPLACE_ADVICE}`);
   }
   const { cluster, member, consensus = RAFT, state, joins = false, replaces = false } = owner;
   const identity: Identity = {

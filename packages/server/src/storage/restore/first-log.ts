@@ -1,4 +1,4 @@
-/** Creates the first log of a restored member, whose state is already complete. */
+/** Creates a restored member's initial log. The member's store must already be complete. */
 import { assert, type DiskOperation, type DiskResult, Log } from '@polder/core';
 import type { FileDisk } from '../disk/file-disk.ts';
 

@@ -1,6 +1,6 @@
 /**
- * SQLite's C API, from its official WebAssembly build. The package's own JavaScript is bypassed: it starts
- * asynchronously, and takes time, random numbers and files from the real process.
+ * SQLite's C API, from its official WebAssembly build. The package's own JavaScript is bypassed, because it starts
+ * asynchronously and uses the real clock, random source and file system.
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

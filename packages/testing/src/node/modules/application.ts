@@ -45,7 +45,7 @@ export const NO_HARNESS: Harness = { stubs: {}, wrapLoad: (load) => load() };
 export interface Application {
   /** The entry point, including its preloaded modules. */
   readonly main: Executable;
-  /** Returns the code of a file that the program starts as a process or thread. */
+  /** Returns the executable for a file that the program starts as a process or thread. */
   readonly getCode: (file: string) => Executable;
   /** Returns the file and line in the program at which an error was thrown, or null. */
   readonly locateError: (error: Error) => string | null;

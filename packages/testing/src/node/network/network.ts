@@ -6,7 +6,7 @@ import { type Endpoint, getMemberAddress, type HostNames, isLoopback, NO_PORT } 
 import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
 
 export const LOOPBACK_LATENCY_US = 10;
-/** The first port for servers that listen on port 0. Ephemeral client ports are below it. */
+/** The lowest port assigned to servers that request port 0. Ephemeral client ports are below it. */
 const FIRST_DYNAMIC_PORT = 49_152;
 const FIRST_EPHEMERAL_PORT = 32_768;
 

@@ -82,7 +82,7 @@ test.each([
     `process.on('uncaughtException', () => {}); setTimeout(() => assert.fail('hidden'))`,
     /hidden/,
   ],
-  ['failing work that outlives the body', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
+  ['an async task that fails after the body has returned', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
   ['an exit without an error', 'process.exit(0)', /^RuleBroken/],
   ['a rejection that nobody awaits', `Promise.reject(new Error('floating'))`, /floating/],
 ])('a simulated test fails if it has %s', async (_, body, expected) => {
@@ -114,7 +114,7 @@ test('host programs finish starting before the body runs', async () => {
   expect(await simulateTestFile(source, { hosts: { api } })).toBe('passed');
 });
 
-test('simulate(body) rejects invalid options, and calls made outside a test', async () => {
+test('simulate(body) fails if its options are invalid or it is called outside a test', async () => {
   expect(() => simulate(() => {}, { faults: [] } as never)).toThrow('no option "faults"');
   expect(() => simulate(() => {}, { timeoutUs: 0 })).toThrow('`timeoutUs` is 0');
   await expect(simulate(() => {})()).rejects.toMatchObject({ code: 'InvalidOptions' });

@@ -16,7 +16,7 @@ export const NO_TRACE = -1;
 
 /**
  * Records how the search reached each configuration (a model state plus the operations linearized so far). A trace
- * keeps growing during the search, so one is recorded only to explain a violation.
+ * grows throughout the search, so tracing is enabled only to explain a violation.
  */
 export class Trace {
   readonly #nodes: TraceNode[] = [];

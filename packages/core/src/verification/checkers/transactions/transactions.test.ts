@@ -20,7 +20,7 @@ function findAnomalies(history: readonly RecordedOperation[], model?: Transactio
 const RUN = { clients: 4, transactions: 24, keys: 3, failPercent: 10, noResponsePercent: 10 };
 
 /**
- * Runs a toy database many times at the given isolation level. Checks each history against `model`, and collects the
+ * Runs a tiny database many times at the given isolation level. Checks each history against `model`, and collects the
  * verdicts and anomalies.
  */
 function collectVerdicts(
@@ -157,7 +157,7 @@ describe('examples from the literature', () => {
     expect(findAnomalies(history)).toEqual(['G1c']);
   });
 
-  test('Adya, H_1 and H_2: seeing x before and y after a transfer is read skew', () => {
+  test('Adya, H_1 and H_2: observing only half of a transfer between x and y is read skew', () => {
     const h1 = txns(
       [
         ['w', 'x', 5],
@@ -553,7 +553,7 @@ describe('registers with blind writes', () => {
     expect(violations[0]?.sentence).toContain('read "x" when its newest value was 1, without 2');
   });
 
-  test('after concurrent writes complete, either may win, but all later reads must agree', () => {
+  test('either of two concurrent writes may win, but all reads after both complete must agree', () => {
     const concurrentWrites = concurrentTxns([['w', 'x', 1]], [['w', 'x', 2]]);
     const withReads = (...values: number[]): RecordedOperation[] => [
       ...concurrentWrites,

@@ -10,7 +10,7 @@ export interface PbftSimulationOptions {
   readonly timing?: PbftTiming;
   /** The checkpoint interval, the size of the log window and the size of snapshot chunks. */
   readonly shape?: PbftSizes;
-  /** Timing for members with the key-value store. Default: short timeouts. */
+  /** Timing for members that run the key-value store. Default: short timeouts. */
   readonly storeTiming?: Timing;
   readonly rules?: Partial<PbftRules>;
   /** IDs of the Byzantine members. Default: as many as the cluster can tolerate. */

@@ -93,7 +93,7 @@ function isIgnoredForever({ status, disk }: MemberView, message: RaftMessage, ca
   const isFollowing = status.term > message.term || status.role === 'follower' || status.role === 'precandidate';
   switch (message.type) {
     case 'requestVote':
-      // The member would answer an outdated request with a notice.
+      // The member would answer an outdated request with a term notice.
       return !carriesNotices && (isOutdated || message.preVote);
     case 'voteReply':
       if (message.preVote) return isOutdated || message.granted;
@@ -185,7 +185,7 @@ const LOG_MATCHING = property('Log Matching', ({ members }) => {
 
 /**
  * Finds the last index at which both logs have the same term, and compares the logs up to there. Returns the first
- * index at which they differ, or 0. Equal entries are the same object.
+ * index at which they differ, or 0. Entries are interned, so they are compared by identity.
  */
 function findMismatch(a: readonly Entry[], b: readonly Entry[]): number {
   let lastMatchingIndex = Math.min(a.length, b.length);

@@ -28,7 +28,7 @@ interface Vote {
   readonly after: number;
 }
 
-/** The durable commitments that a member has made to others. The member must never forget them. */
+/** The durable promises (term, vote and acknowledgements) that a member has made to others, and must never forget. */
 interface Commitments {
   /** The latest term in which the member voted, acknowledged entries or led. */
   term: number;
@@ -196,7 +196,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     this.violated('Joint consensus', `${sentence}: voters [${previous}], then [${incoming}]`);
   }
 
-  /** Checks the membership that a member takes from a snapshot. It replaces the membership in the log (Raft §7). */
+  /** Checks the membership that a member loads from a snapshot, which overrides the one in its log (Raft §7). */
   onMembers(member: number, { configuration, configurationIndex, commitIndex }: ReplicaStatus): void {
     if (configurationIndex > commitIndex || this.#configurationIndex > commitIndex) return;
     const committed = this.newest;

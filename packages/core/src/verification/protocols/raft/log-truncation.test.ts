@@ -3,7 +3,7 @@ import { cluster } from './protocol.ts';
 
 const SECOND_US = 1_000_000;
 
-it('the simulator stops truncating logs after a removal, as old voters could then elect a leader', () => {
+it('log truncation faults stop after a member is removed, as old voters could elect a leader', () => {
   const testCluster = cluster(4, { seed: 1, initial: 4 });
   const findLeader = (): number => [1, 2, 3, 4].find((id) => testCluster.member(id).status()?.role === 'leader') ?? 0;
   expect(testCluster.runUntil(() => findLeader() !== 0, 10 * SECOND_US)).toBe(true);

@@ -159,7 +159,7 @@ export function causalSessions(initialValues: InitialValues = new Map()): Check 
   });
 }
 
-/** Checks that every read, at any level, finds a value for the initial keys that are never deleted. */
+/** Checks that no read, at any level, finds an initial key missing. Keys that the workload deletes are exempt. */
 export function keepsInitialData(initialValues: InitialValues): Check {
   return createEndOfRunCheck('Initial data', (history) => {
     const isPermanent = (key: string) => initialValues.has(key) && !key.startsWith(DELETED_PREFIX);

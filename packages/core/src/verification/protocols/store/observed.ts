@@ -1,4 +1,7 @@
-/** Wrappers around the components of a member. They report to the invariants, or let a subclass change behaviour. */
+/**
+ * Wrappers around a member's components. They report events to the invariant checkers, or let a subclass change
+ * behaviour.
+ */
 import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import type {
   Effect,

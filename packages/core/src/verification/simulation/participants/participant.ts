@@ -61,7 +61,7 @@ export interface Self<M extends Message> {
   wallMs(): number;
 }
 
-/** The input of invariants: the states of all members, ordered by ID, with null for members that are down. */
+/** The argument passed to invariants: the states of all members, ordered by ID, with null for members that are down. */
 export type States<State> = readonly (State | null)[];
 
 /** An invariant over the states of all members. */

@@ -8,7 +8,7 @@ export const MAX_DRAWS = 32;
  * outcomes. A *draw* is one request for a random number.
  */
 export class PlannedDraws {
-  /** If a draw ran out of planned values and aborted the step, that draw's upper bound. Otherwise 0. */
+  /** The upper bound of the draw that aborted the step because no planned value was left, or 0 if none did. */
   unplannedBound = 0;
   /** The delays of the timers that the step has set. */
   readonly timerDelaysUs: number[] = [];

@@ -1,4 +1,4 @@
-/** Computes the frames of lessons that have their own picture. */
+/** Computes the animation frames of lessons that use a custom visualization. */
 import type { PictureId, RecordFrames } from './pictures.ts';
 import type { Frames, Script } from './script.ts';
 

@@ -65,7 +65,7 @@ const MAX_FRAME_SIZE_LIMIT = 2 ** 24 - 1;
 const DISABLE_DYNAMIC_TABLE = Uint8Array.of(0x20);
 
 export interface ConnectionOptions {
-  /** Called with each call, once its headers have arrived. */
+  /** Called for each new stream, once its headers have arrived. */
   readonly serve: (stream: ServerStream) => void;
   /** Maximum concurrent streams. Further ones get REFUSED_STREAM, which clients may retry. Default: no limit. */
   readonly maxStreams?: number | undefined;

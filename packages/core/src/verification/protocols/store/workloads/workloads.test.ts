@@ -7,7 +7,7 @@ import type { StoreRequest } from '../types.ts';
 import { kv, READ_HEAVY, WRITE_HEAVY } from './kv.ts';
 
 const SEEDS = 3;
-/** Enough seeds to catch a stale read, which occurs in about one seed in five. */
+/** Enough seeds to catch a stale read, which occurs in about 20% of seeds. */
 const STALE_READ_SEARCH = { seeds: 60 };
 
 const WORKLOADS: readonly (readonly [string, Workload<StoreRequest>])[] = [

@@ -6,7 +6,7 @@ import { type Clock, type ClockEvent, COMPUTERS, type Frame } from './recording.
 export interface EventShape {
   readonly x: number;
   readonly y: number;
-  /** The y coordinates of the label's and the timestamp's centres. Both are placed away from the message arrows. */
+  /** The vertical centres of the label and of the timestamp. Both are placed away from the message arrows. */
   readonly textY: number;
   readonly timeY: number;
   /**
