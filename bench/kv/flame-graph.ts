@@ -1,4 +1,4 @@
-/** Merges V8's CPU profiles by stack into an SVG flame graph and a list of the hottest functions. */
+/** Merges V8 CPU profiles, and produces an SVG flame graph and a list of the hottest functions. */
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -85,7 +85,7 @@ function computeTotals(frame: Frame): number {
   return frame.totalUs;
 }
 
-/** Returns each function's self time over all callers, in descending order. */
+/** Returns each function's self time, summed across all callers, in descending order. */
 export function selfTimes(root: Frame): { name: string; selfUs: number }[] {
   const times = new Map<string, number>();
   const walk = (frame: Frame): void => {

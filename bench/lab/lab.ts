@@ -25,7 +25,7 @@ export interface LabReport {
   readonly hourBytes: readonly number[];
 }
 
-/** A virtual duration that produces slightly more than `EVENTS` events. */
+/** A virtual duration that produces slightly more than `MIN_EVENTS` events. */
 const LONG_RUN_US = 440_000_000;
 const EVENTS = 100_000;
 /** One hour of playback covers at most 144 s of virtual time: 12 runs of 12 s each. */

@@ -21,7 +21,7 @@ export interface FrameOptions {
 const FLIGHT_US = 13_000;
 const HEARTBEAT_US = 40_000;
 const ELECTION_TIMEOUT_US = 240_000;
-/** Frames that are not measured, while the browser compiles the code. */
+/** Initial frames that are excluded from the measurement, to let the JIT warm up. */
 const WARM_UP_FRAMES = 60;
 const FRAME_S = 1 / 60;
 

@@ -1,6 +1,6 @@
 /**
- * Checks of the guarantees that the gallery's packages make. Each check reads the states that the programs expose.
- * Simulated and real runs use the same checks.
+ * Verifies the guarantees of the gallery's packages. Each check reads the states that the programs expose. Simulated
+ * and real runs use the same checks.
  */
 import type { States } from '@polder/testing';
 

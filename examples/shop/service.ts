@@ -1,6 +1,6 @@
 /**
- * One process of the shop: `node examples/shop/service.ts front|stock|shipping ID ADDRESS...`, with the addresses of a cluster.
- * It is stateless, so it can be killed at any time.
+ * One process of the shop: `node examples/shop/service.ts front|stock|shipping ID ADDRESS...`, where the addresses are
+ * those of a Polder cluster. The process is stateless, so it can be killed at any time.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';

@@ -18,7 +18,7 @@ export const RPCS: readonly Note[] = [
   [
     'KV.RangeStream',
     'different',
-    'As in etcd 3.7: only in key order, without revision filters, and not in the JSON gateway. A compaction does not interrupt it. It ends if the client reads nothing for a minute, or needs more than ten minutes',
+    'As in etcd 3.7: only in key order, without revision filters, and not in the JSON gateway. A compaction does not interrupt it. The stream ends after ten minutes, or if the client reads nothing for a minute',
   ],
   ['Lease.LeaseGrant Lease.LeaseRevoke Lease.LeaseKeepAlive Lease.LeaseTimeToLive Lease.LeaseLeases', 'same'],
   ['Watch.Watch', 'same'],
@@ -41,7 +41,7 @@ export const RPCS: readonly Note[] = [
     'different',
     'A `CORRUPT` alarm for damage to one member does not stop the other members. With authentication on, clients must log in to list alarms',
   ],
-  ['Maintenance.Defragment', 'different', 'Frees disk space, but no quota. The member keeps serving'],
+  ['Maintenance.Defragment', 'different', 'Frees disk space, but does not reduce quota usage. The member keeps serving'],
   ['Maintenance.Hash', 'different', 'Also covers sessions and the position in the log. Compare members with `HashKV`'],
   [
     'Maintenance.Snapshot',

@@ -77,7 +77,7 @@ describe('an Express service that knows nothing of the simulator', () => {
     expect((await run(await createLendingScenario(originalDirectory), { seeds: 20 })).violations).toEqual([]);
   });
 
-  test('with an `await` removed, gets a failure report that cites the changed line', async () => {
+  test('the failure report cites the line from which an `await` was removed', async () => {
     await cp(originalDirectory, modifiedDirectory, { recursive: true });
     const routes = join(modifiedDirectory, 'routes.cjs');
     await writeFile(routes, (await readFile(routes, 'utf8')).replace('await store.save(', 'store.save('));

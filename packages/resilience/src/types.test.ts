@@ -52,7 +52,7 @@ describe('types', () => {
     typeCheckOnly(() => users.run(() => 1));
   });
 
-  test('a breaker has one kind of trigger', () => {
+  test("a breaker's trigger options must be present and mutually compatible", () => {
     typeCheckOnly(
       () => breaker({ consecutiveFailures: 5 }),
       () => breaker({ failureRate: 0.5, window: '10s' }),

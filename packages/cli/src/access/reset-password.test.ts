@@ -19,6 +19,7 @@ async function logIn({ clientUrl }: Member, name: string, password: string): Pro
 test('updates a user whose name contains a colon, instead of creating a user from its prefix', async () => {
   const directory = temporaryDirectory();
   const config = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], dataDirectory: directory };
+  // The argument "team:ann" can mean either name:password, or a name that contains a colon.
   const interpretations = [
     { name: 'team', password: 'ann' },
     { name: 'team:ann', password: 'new' },

@@ -31,7 +31,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   /** Serializes the joins, so that one member joins at a time. */
   #joinQueue: Promise<void> = Promise.resolve();
   #joinerCount = 0;
-  /** Why a member could not join yet, or null. */
+  /** The reason why the pending join has not succeeded yet, or null. */
   #joinFailure: string | null = null;
   #isStopping = false;
   /** The member whose files were damaged. Reset to null once its repair is confirmed. */

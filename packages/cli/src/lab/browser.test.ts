@@ -16,8 +16,8 @@ test.each<[string, Partial<ProcessInfo>]>([
   ['if stdout is not a TTY', { stdout: {} }],
   ['without a desktop', { env: { DISPLAY: '' } }],
   ['in CI', { env: { DISPLAY: ':0', CI: 'true' } }],
-  ['through ssh', { env: { SSH_CONNECTION: '::1 50000 ::1 22' }, platform: 'darwin' }],
-  ['in this test, even with a terminal', { env: { ...process.env, DISPLAY: ':0' } }],
+  ['over SSH', { env: { SSH_CONNECTION: '::1 50000 ::1 22' }, platform: 'darwin' }],
+  ['under the test runner, even with a terminal', { env: { ...process.env, DISPLAY: ':0' } }],
 ])('no browser opens %s', (_, overrides) => {
   expect(isInteractiveDesktop({ ...DESKTOP, ...overrides })).toBe(false);
 });

@@ -91,7 +91,7 @@ async function restoreOrCleanUp(
   }
 }
 
-/** Deletes the restored files. Keeps a directory that existed before, because a disk may be mounted there. */
+/** Deletes the restored files. A pre-existing directory is kept, because it may be a mount point. */
 async function removeRestored(directory: string, directoryExisted: boolean): Promise<void> {
   const paths = directoryExisted ? (await listFiles(directory)).map((name) => join(directory, name)) : [directory];
   for (const path of paths) await rm(path, { recursive: true, force: true });

@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { misuseError } from '../support/error.ts';
 
 export class RequestGuard {
-  /** The trusted hosts from `options.hosts`, including ports. */
+  /** From `options.hosts`, including ports. */
   readonly #hosts: readonly URL[];
 
   constructor(hosts: readonly string[] = []) {
@@ -21,10 +21,10 @@ export class RequestGuard {
   findRejectionReason(request: IncomingMessage, isMutation: boolean): string | null {
     const host = parseHost(request.headers.host ?? request.headers[':authority']);
     if (host === null || !this.#isTrustedHost(host, request)) {
-      return 'The page does not answer under this host name. If the name is yours, add it to the option hosts of queuePage.';
+      return 'This host name is not allowed. If you trust it, add it to the option hosts of queuePage.';
     }
     if (isMutation && !this.#isSameOrigin(host, request)) {
-      return "The request did not come from the page's own buttons, so nothing was changed.";
+      return "The request is cross-origin, so nothing was changed.";
     }
     return null;
   }

@@ -157,7 +157,7 @@ function renderList(listing: JobListing, { route, counts, mayChange }: QueueStat
     case 'failed': {
       const items = listing.jobs.map((job) => renderFailedJob(job, mayChange ? route : null));
       const isPaginated = route.from !== '' || listing.nextId !== null;
-      const emptyText = route.from === '' ? 'No job has failed for good.' : 'No failed job has this id or a later one.';
+      const emptyText = route.from === '' ? 'No job has failed permanently.' : 'No failed job has this id or a later one.';
       return html`${renderItems(items, emptyText)}${isPaginated && renderPagination(route, listing.nextId)}`;
     }
   }
@@ -181,7 +181,7 @@ function renderBulkButtons({ queue, list }: Route): Html {
   return html`<div class="buttons">
 ${renderConfirmation('Retry all', 'Every failed job of this queue runs again, including those on other pages.', retry)}
 ${renderConfirmation('Expire', 'Jobs that failed longer ago than the chosen age are removed permanently.', html`${expire}`)}
-${renderConfirmation('Discard all', 'Every failed job of this queue is removed for good, including those on other pages.', discard)}
+${renderConfirmation('Discard all', 'Every failed job of this queue will be removed permanently, including those on other pages.', discard)}
 </div>`;
 }
 
@@ -238,7 +238,7 @@ function renderFailedJob(job: ListedJob<'failed'>, route: Route | null): Html {
   const discard = route && renderButton(route, 'discard', 'Discard this job', { id });
   const buttons =
     discard &&
-    html`${renderButton(route, 'retry', 'Retry', { id })}${renderConfirmation('Discard', 'The job and its error are removed for good.', discard)}`;
+    html`${renderButton(route, 'retry', 'Retry', { id })}${renderConfirmation('Discard', 'The job and its error will be removed permanently.', discard)}`;
   return renderJob(job, facts, renderJobError(job.error, job.details), buttons);
 }
 
@@ -323,8 +323,8 @@ function renderTime(ms: number, describe: TimeFormatter, distanceMs = Math.abs(D
 }
 
 /**
- * Renders a past timestamp, if there is one: legacy jobs have none. The timestamp comes from a worker's clock, so a
- * time in the future is clamped to now.
+ * Renders a past timestamp, or nothing for a legacy job, which has none. A future time is clamped to now, because the
+ * worker's clock may be ahead.
  */
 function renderPastTime(ms: number | undefined, describe: TimeFormatter): Html | false {
   return ms !== undefined && renderTime(ms, describe, Math.max(0, Date.now() - ms));

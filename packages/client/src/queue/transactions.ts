@@ -16,6 +16,7 @@ import type { Entry, RangeResult, Span } from '../store/types.ts';
 export const MAX_BATCH_BYTES = 1_000_000;
 const MAX_FLAT_OPERATIONS = 16;
 
+/** Builds a nested transaction. */
 export function when(
   conditions: readonly Condition[],
   success: readonly Operation[],
@@ -54,13 +55,13 @@ export function takeBatch<T>(items: T[], getSize: (item: T) => number, max = MAX
   return items.splice(0, end < 0 ? items.length : end);
 }
 
-/** A `get` with a limit, or without values. */
+/** A `get` that limits the number of results, or returns only keys. */
 export function getWithLimits(keyOrSpan: string | Span, limits: ReadLimits): Operation {
   const step: Step = { operation: true, type: 'get', span: spanOf(keyOrSpan), limits };
   return step;
 }
 
-/** Reads at one revision, and retries until a member responds. */
+/** Performs all the reads at a single revision, and retries until a member responds. */
 export async function readAtomically(
   context: RecipeContext,
   signal: AbortSignal,
@@ -69,7 +70,10 @@ export async function readAtomically(
   return (await retryUntilAnswered(context, signal, () => context.store.txn([], reads, [], { signal }))).read;
 }
 
-/** True while the key is unchanged since `entry` was read. Without an entry, true while the key is absent. */
+/**
+ * Returns a condition that holds if the key is unchanged since `entry` was read. Without an entry, the key must be
+ * absent.
+ */
 export function isUnchanged(name: string, entry: Entry | null | undefined): Condition {
   return key(name).unchangedSince({ entry: entry ?? null, revision: 0 });
 }

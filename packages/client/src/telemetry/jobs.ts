@@ -44,7 +44,7 @@ export function inSendSpan<T>(queue: string, run: (span: SendSpan | undefined) =
   );
 }
 
-/** Runs an attempt in its own span, which is linked to the span that added the job (`trace`). */
+/** Runs a job attempt in its own span, linked to the producer's span. `trace` is the producer's traceparent. */
 export async function inJobSpan(
   queue: string,
   { id, trace }: { readonly id: string; readonly trace?: string | undefined },
@@ -113,8 +113,8 @@ function getHistograms(metrics: MeterProvider): {
       .getMeter('@polder/client')
       .createHistogram(name, { unit: 's', description, advice: { explicitBucketBoundaries: BUCKETS_SECONDS } });
   const created = {
-    processDuration: create('messaging.process.duration', 'How long the attempts of jobs take.'),
-    waitDuration: create('polder.job.wait.duration', 'How long jobs that could begin wait for a worker.'),
+    processDuration: create('messaging.process.duration', 'Duration of job attempts.'),
+    waitDuration: create('polder.job.wait.duration', 'How long runnable jobs wait for a worker.'),
   };
   histograms.set(metrics, created);
   return created;

@@ -102,7 +102,7 @@ test('a length beyond the end is rejected before memory is allocated', () => {
   expect(isRejected(() => new ByteReader(writer.finish()).bytes())).toBe(true);
 });
 
-test('a varint above 2^53 is rejected, whether it has eight bytes or more', () => {
+test('rejects a varint above 2^53, in both eight-byte and longer encodings', () => {
   expect(isRejected(() => new ByteReader(new Uint8Array(8).fill(0xff).fill(0x7f, 7)).varint())).toBe(true);
   expect(isRejected(() => new ByteReader(new Uint8Array(20).fill(0xff)).varint())).toBe(true);
 });
@@ -166,7 +166,7 @@ test('equalBytes finds one differing byte anywhere in a long array', () => {
   expect(equalBytes(bytes, copy.subarray(1))).toBe(false);
 });
 
-test('a reader copies from an array whose slice returns a view, as that of a Node Buffer does', () => {
+test('a reader returns a copy even if the source’s slice() returns a view, like Buffer’s', () => {
   const source = Uint8Array.of(2, 7, 8);
   source.slice = (start, end) => source.subarray(start, end);
   const value = new ByteReader(source).bytes();

@@ -11,7 +11,7 @@ export interface Glyphs {
   readonly lane: string;
   /** The character that replaces `lane` during each type of span. */
   readonly spans: { readonly [type in ChartSpan['type']]?: string };
-  /** The character of a mark, or null to draw the lane instead. */
+  /** The character for a mark. If null, the lane's own character is used. */
   readonly mark: string | null;
   /** The characters of arrows, or null to draw none. A row can have at most one arrow. */
   readonly arrows: { readonly [part in 'line' | 'right' | 'left' | 'lost']: string } | null;

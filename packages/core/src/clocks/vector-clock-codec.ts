@@ -9,7 +9,7 @@ import { checkMemberId, MAX_MEMBER_ID_BYTES } from './member-id.ts';
 import { Membership } from './membership.ts';
 import { CLOCK_VALIDATOR, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
 
-/** Maximum length of a clock as text: enough for the largest clock with the longest ids, but quick to parse. */
+/** Maximum length of a clock's JSON. The largest valid clock fits, and parsing time stays bounded. */
 export const MAX_CLOCK_TEXT_LENGTH = 2 * MAX_CLOCK_MEMBERS * (MAX_MEMBER_ID_BYTES + 20);
 
 /** Writes the number of members, then the id and count of each in ascending order. Equal clocks give equal bytes. */
@@ -96,7 +96,8 @@ export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): Vecto
 }
 
 /**
- * Fast path for a clock with exactly these members. Returns null otherwise; the caller falls back to `readVectorClock`.
+ * Fast path for a clock with exactly these members. For any other input it returns null, and the caller falls back to
+ * `readVectorClock`.
  */
 function decodeWithMembership(bytes: Uint8Array, membership: Membership): VectorClock | null {
   const ids = membership.encodedIds;

@@ -11,7 +11,7 @@ export interface BaseStateMachine<Result, Query, Answer> {
   appliedIndex(): number;
   /**
    * Does a few milliseconds of work for the next entry, without any visible effect. Returns true once `apply` will be
-   * fast; otherwise the driver calls it again in its next iteration. Default: `apply` is always quick.
+   * fast. Until then, the driver calls `prepare` in every iteration. Default: no preparation is needed.
    */
   prepare?(entry: Entry): boolean;
   /** Backpressure: false if applying an entry now would have to wait for other work on the state. Default: true. */
@@ -20,8 +20,8 @@ export interface BaseStateMachine<Result, Query, Answer> {
   apply(entry: Entry): Result | null;
   query(query: Query): Answer;
   /**
-   * Deletes compacted data for a few milliseconds, and returns whether more can be deleted immediately. The driver
-   * calls it in every iteration. Default: there is nothing to delete.
+   * Spends a few milliseconds deleting compacted data, and returns whether more can be deleted immediately. Called in
+   * every iteration of the driver. Default: there is nothing to delete.
    */
   continueCompaction?(): boolean;
   /** Whether the state contains the effect of the proposal (member, boot, sequence). */
@@ -58,7 +58,7 @@ export interface SnapshotSource {
    * no such work.
    */
   prepare?(): boolean;
-  /** Returns the next `sizeMax` bytes: fewer at the end, and an empty array after that. */
+  /** Returns the next `maxBytes` bytes: fewer at the end, and an empty array after that. */
   read(sizeMax: number): Uint8Array;
   /** Returns the remaining bytes without consuming them. The simulator uses it to checkpoint a simulation. */
   rest(): Uint8Array;
@@ -111,7 +111,9 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
   readonly stagedBytes: number;
   /** Begins to write the staged data to disk, which frees memory for more. */
   flushStage(token: number): void;
-  /** Begins to make the completely staged store durable. `term` is the term of its last entry. */
+  /**
+   * Begins to make the staged store durable, once all of its data has arrived. `term` is the term of its last entry.
+   */
   finishStage(token: number, term: number): void;
   discardStage(): void;
   /** Whether `open` found no store, and created an empty one. Absent if the machine cannot tell. */
@@ -144,8 +146,8 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
    */
   readonly mayApply: boolean;
   /**
-   * Whether `prepare` has started work on an entry. A checkpoint would discard that work, so it is postponed if
-   * possible. Default: false.
+   * Whether `prepare` has started work on an entry. The driver then postpones checkpoints if possible, because a
+   * checkpoint would discard that work. Default: false.
    */
   readonly isPreparing?: boolean;
 }

@@ -32,9 +32,9 @@ const PHASES = ['opening', 'running', 'stopped'] as const;
 const APPLY_BUDGET_US = 20_000;
 
 /**
- * Hosts one replica for one incarnation of a member. The owner calls `start` once. After that it queues inputs and
- * calls `turn`, which runs one iteration and processes the queued inputs as a batch. Responses go to `options.clients`.
- * `load` resumes a driver that was saved between two iterations.
+ * Hosts one replica for one incarnation of a member. The owner calls `start` once, then repeatedly queues inputs and
+ * calls `turn`, which processes them as one batch (an iteration). Responses go to `options.clients`. `load` resumes a
+ * driver that was saved between two iterations.
  */
 export class Driver<Message, Result, Query, Answer> extends Archivable {
   readonly #options: DriverOptions<Message, Result, Query, Answer>;
@@ -220,7 +220,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
     }
   }
 
-  /** Runs `work`. If it finds that the state is damaged, starts a repair and lets the iteration continue. */
+  /** Runs `work`. On a corruption error, starts a repair and lets the iteration continue. */
   #runOrRepair<Value>(work: () => Value): Value | undefined {
     try {
       return work();
@@ -262,7 +262,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
     this.#requests.rejectReadyReads();
   }
 
-  /** Proposes the timekeeper's commands. No client waits for them, and the timekeeper sees their effect in the state. */
+  /** Proposes time-driven commands, such as lease expiries. No client waits for their results. */
   #runTimekeeper(): void {
     const { timekeeper, world, stateMachine } = this.#options;
     if (timekeeper === undefined) return;

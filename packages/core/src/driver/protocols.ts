@@ -13,7 +13,7 @@ import type { DriverOptions } from './options.ts';
 import type { ByzantineFault } from './pbft/byzantine-faults.ts';
 import { PbftDriver } from './pbft/driver.ts';
 
-/** A driver without its message type, which only the protocol needs. */
+/** A driver with its message type erased. Only the protocol needs that type. */
 export type AnyDriver<Result, Query, Answer> = Omit<
   Pick<Driver<never, Result, Query, Answer>, keyof Driver<never, Result, Query, Answer>>,
   'save' | 'load' | 'snapshotSoon'
@@ -36,7 +36,9 @@ export interface MemberProtocol {
     replica: Omit<ReplicaOptions<never>, 'rules'>,
     signer: Signer | null,
   ) => AnyDriver<Result, Query, Answer>;
-  /** Describes a frame in a few words, for event logs. Throws a `PolderError` if another protocol sent it. */
+  /**
+   * Describes a frame in a few words, for event logs. Throws a `PolderError` if the frame belongs to another protocol.
+   */
   readonly wordsOf: (frame: Uint8Array) => string;
 }
 
@@ -82,7 +84,7 @@ export function protocolOf(name: ProtocolName = 'raft'): MemberProtocol {
   return PROTOCOLS[name];
 }
 
-/** Injects a Byzantine fault into a member, or removes it with null. Throws `NeedsPbft`. */
+/** Injects a Byzantine fault into a member. Pass null to clear the fault. Throws `NeedsPbft` for other protocols. */
 export function corrupt(driver: object, fault: ByzantineFault | null): void {
   if (driver instanceof PbftDriver) return driver.corrupt(fault);
   const reason = 'Raft and Paxos trust every member, so a Byzantine fault would simply destroy the data';

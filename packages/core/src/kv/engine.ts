@@ -42,7 +42,7 @@ export interface Change {
 }
 
 export interface Transaction {
-  /** Each tree's changes, keyed by tree name and sorted by key. A key occurs at most once per tree. */
+  /** The changes, grouped by tree name. Each list is sorted by key and has no duplicate keys. */
   readonly changes: ReadonlyMap<string, readonly Change[]>;
   /**
    * Replaces the engine's metadata record. The record describes the data, so both must change atomically (zoo rule
@@ -51,7 +51,7 @@ export interface Transaction {
   readonly record: Uint8Array;
 }
 
-/** A transaction that is encoded lazily. Its changes can be iterated once, until the transaction settles. */
+/** A transaction that is encoded lazily. Its changes can be iterated only once, and only before it settles. */
 export interface NewTransaction {
   readonly changes: ReadonlyMap<string, Iterable<Change>>;
   /** The metadata record. Read it only after iterating all changes, because it contains their digests. */
@@ -59,9 +59,9 @@ export interface NewTransaction {
 }
 
 export interface Engine {
-  /** Returns the tree after the last settled transaction. */
+  /** Returns the named tree as of the last settled transaction. */
   tree(name: string): Tree;
-  /** The record of the last settled transaction, or null if there was none. */
+  /** The metadata record of the last settled transaction, or null if there was none. */
   readonly record: Uint8Array | null;
   /** Whether the engine's file was missing or empty when it was opened. Absent if the engine cannot tell. */
   readonly isNew?: boolean;

@@ -82,7 +82,7 @@ describe('the applied index', () => {
   });
 });
 
-describe('hostile bytes', () => {
+describe('malformed input', () => {
   test('an entry that cannot be decoded throws and changes nothing (K12)', () => {
     const machine = new KvStateMachine();
     const before = serialize(machine);

@@ -19,7 +19,7 @@ export interface RegisterRequestOptions {
   /** The level that a `strong` request falls back to if no majority responds. Null disables the fallback. */
   readonly degradeTo: Exclude<Level, 'strong'> | null;
   readonly timeoutUs: number;
-  /** The session token. An empty token starts a session, and null means no session. */
+  /** The session token. Pass an empty token to start a session, or null to run without one. */
   readonly token: Uint8Array | null;
 }
 
@@ -111,7 +111,7 @@ export type FailureCode =
   | 'Starting'
   /** The member's registers have failed permanently; `status().failure` says why. Use another member. */
   | 'Failed'
-  /** The retry is older than a collected tombstone, so the outcome of the original write cannot be determined. */
+  /** The retry is older than a garbage-collected tombstone, so the outcome of the original write cannot be determined. */
   | 'TooLate';
 
 export type RegisterOutcome =

@@ -1,4 +1,6 @@
-/** Creates the run that a setup describes. A "campaign" is a scenario with random faults, as `polder hunt` runs it. */
+/**
+ * Creates the run that a setup describes. A "campaign" is a scenario with random faults, like those of `polder hunt`.
+ */
 import { defined } from '@polder/core';
 import { type ProtocolTypes, parseTrace, Run, type RunOptions, type Trace } from '@polder/core/simulation';
 import type { ProtocolId, Setup } from '../run/setup.ts';

@@ -1,4 +1,4 @@
-/** Draws the animated parts on a canvas: the messages, which may be many, and the election timers. */
+/** Draws the animated parts of the cluster diagram on a canvas: election timers and potentially many messages. */
 import type { Pen as Surface } from '../page/drawings.ts';
 import type { ArcShape, MessageShape } from './shapes.ts';
 
@@ -109,7 +109,7 @@ function drawLabel(pen: Pen, message: MessageShape): void {
   const { tone, label } = message;
   const colour = messageColour(pen, message);
   drawTrail(pen, message, colour);
-  // Messages that count towards a quorum are filled.
+  // Messages that count towards a quorum get a solid fill.
   const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'got' ? palette.lead : palette.sheet;
   const textColour = tone === 'yes' ? palette['on-ask'] : tone === 'got' ? palette['on-lead'] : palette.ink;
   context.font = `${fill === palette.sheet ? 500 : 600} ${isNarrow ? 12 : 13}px ${palette.sans}`;

@@ -1,4 +1,4 @@
-/** Saves what the view shows as a picture. */
+/** Exports the current view as an SVG or PNG image. */
 
 import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
@@ -8,13 +8,13 @@ import { shareableLink } from './link-for-others.ts';
 import { paintSvg } from './paint-svg.ts';
 import { renderPicture } from './picture.ts';
 
-/** The pixel ratio of exported images, so that prints are sharp. */
+/** Images are exported at double resolution, so that they print sharply. */
 const SCALE = 2;
 
 export interface ViewToSave {
   readonly id: string;
   readonly name: string;
-  /** Whether the view shows the page's run. */
+  /** Whether the view displays the current simulation run. */
   readonly hasRun: boolean;
 }
 
@@ -38,7 +38,7 @@ export async function savePicture(run: RunStore, view: ViewToSave, format: 'svg'
 
 function describeView(run: RunStore, { id, name, hasRun }: ViewToSave): string {
   if (id === 'runs') return `Polder lab: ${fileViewer.openedFile.peek()?.name ?? name}`;
-  // A lesson with its own picture does not show the page's run.
+  // A lesson with a custom illustration does not display the simulation run.
   if (!hasRun || (id === 'lessons' && document.querySelector('.stage .ring') === null)) return `Polder lab, ${name}`;
   const { setup, recording, atUs } = run;
   return `Polder lab: ${setupTitle(setup.value)}, ${recording?.size ?? 0} replicas, seed ${setup.value.seed}, after ${(atUs.value / 1e6).toFixed(3)} s`;

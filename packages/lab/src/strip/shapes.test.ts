@@ -50,7 +50,7 @@ describe('the timeline strip', () => {
     expect(shapes.partitions).toHaveLength(1);
   });
 
-  test('has round tick labels, and doubles its span when playback nears the right edge', () => {
+  test('uses round numbers as tick labels, and doubles its span when playback nears the right edge', () => {
     expect([0, 300_000, 1_200_000].map((atUs) => formatTime(atUs, 300_000))).toEqual(['0', '0.3', '1.2']);
     expect(computeWindowEndUs(0, 13_000)).toBe(1_200_000);
     expect(computeWindowEndUs(1_100_000, 13_000)).toBe(2_400_000);

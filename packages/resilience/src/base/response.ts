@@ -49,8 +49,8 @@ export function isUnreadResponse(value: unknown): value is UnreadResponse {
 }
 
 /**
- * Buffers the body and returns a factory of unread copies of the response. `clone()` would chain one stream per caller,
- * and would reveal a truncated body only when it is read.
+ * Buffers the body and returns a factory of unread copies of the response. `clone()` is unsuitable: it would chain one
+ * stream per caller, and truncation would go unnoticed until a caller reads the body.
  */
 export async function bufferResponse(response: UnreadResponse): Promise<() => unknown> {
   const bytes = await response.arrayBuffer();
@@ -117,7 +117,6 @@ export function retryAfterOf(
   return undefined;
 }
 
-/** Bounds the walk through an error's causes. */
 const MAX_CAUSES = 10;
 
 function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): number | undefined {

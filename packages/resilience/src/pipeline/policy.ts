@@ -24,12 +24,17 @@ export abstract class Runner<Substitute = never, RequiredOptions extends RunOpti
   /** For inference only. */
   declare readonly [phantomTypes]?: { readonly adds: Substitute; readonly needs: RequiredOptions };
 
-  /** Returns the work's value. Throws the work's error, the signal's reason, or a ResilienceError. */
+  /**
+   * Runs `work` and returns its result. Throws the error from `work`, the signal's abort reason, or a ResilienceError.
+   */
   run<T>(work: Work<T>, ...options: RunOptionsArgs<RequiredOptions>): Promise<T | Substitute> {
     return this.frame().run(work, options[0], true) as Promise<T | Substitute>;
   }
 
-  /** Like `run`, but returns the outcome as a value. It never throws, and a call that a policy rejects captures no stack trace. */
+  /**
+   * Like `run`, but returns the outcome as a value and never throws. When a policy rejects the call, no stack trace is
+   * captured.
+   */
   tryRun<T>(work: Work<T>, ...options: RunOptionsArgs<RequiredOptions>): Promise<Outcome<T | Substitute>> {
     return this.frame().run(work, options[0], false) as Promise<Outcome<T | Substitute>>;
   }
@@ -60,7 +65,9 @@ export type PipelinePart =
 export interface PolicyOptions {
   /** The name used in errors and inspection. Default: the kind of the policy. */
   readonly name?: string;
-  /** The clock and random source. All policies of a pipeline share one. Default: the system's. */
+  /**
+   * The clock and random source, which must be the same for all policies of a pipeline. Default: the system runtime.
+   */
   readonly runtime?: Runtime;
 }
 

@@ -35,7 +35,7 @@ function allSequences(length: number): OutcomeName[][] {
   );
 }
 
-test('P16, P17: makes exactly the attempts that the model predicts, for every sequence of four outcomes', async () => {
+test('the attempt count matches the model for every sequence of four outcomes (P16, P17)', async () => {
   let calls = 0;
   for (const outcomes of allSequences(4)) {
     for (const [maxRetries, tokens, idempotent] of [

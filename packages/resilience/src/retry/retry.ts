@@ -85,7 +85,7 @@ export interface RetryOptions extends PolicyOptions {
   readonly nested?: boolean;
   /** Upper bound for the delay that a Retry-After header can request. Default: `maxDelay`. */
   readonly maxRetryAfter?: Duration;
-  /** Returns how many milliseconds the target asked to wait. Default: `retryAfterOf`, which reads Retry-After. */
+  /** Returns the delay that the target requested, in milliseconds. Default: `retryAfterOf`, which reads Retry-After. */
   readonly retryAfter?: (outcome: Outcome<unknown>) => number | undefined;
   /** Called before each backoff delay. It is not awaited: use `beforeRetry` for asynchronous work. */
   readonly onRetry?: (event: RetryEvent) => void;
@@ -233,7 +233,7 @@ class RetryStage implements Stage {
         (isRedirected && mayBeHttpOutcome(outcomeClass, outcome)),
       idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
       retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedByInnerLayer(serial, outcome.error),
-      // Polling a healthy target is not a retry storm, so it is free unless the user passed a budget.
+      // Polling a healthy target is not a retry storm, so only an explicitly configured budget applies.
       isFree: outcomeClass === 'success' && this.#options.budget === undefined,
       retryAfterMs,
       deadline: Math.min(call.deadline, progress.deadline),
@@ -323,7 +323,7 @@ function warnOnce({ client, attempts, remedy }: LibraryRetries): void {
   // Browsers have no `process`.
   const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };
   process?.emitWarning?.(
-    `${client} made ${attempts} requests for one attempt of retry(), which therefore does not retry the call. To let retry() decide, ${remedy}.`,
+    `${client} made ${attempts} requests within a single attempt, so retry() does not retry the call. To let retry() decide, ${remedy}.`,
     { type: 'ResilienceWarning', code: 'POLDER_CLIENT_RETRIES' },
   );
 }

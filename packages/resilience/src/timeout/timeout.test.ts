@@ -25,7 +25,7 @@ describe('a timeout', () => {
     await expect(timeout(1).run(hang)).rejects.toThrow(/^"timeout" timed out/);
   });
 
-  test('leaks no timers, however many different durations are used (P23)', async () => {
+  test('leaks no timers, even with many distinct durations (P23)', async () => {
     const clock = new VirtualPlatform();
     for (let call = 1; call <= 1_000; call++) await timeout({ after: call, runtime: clock.runtime }).run(() => 'done');
     expect(clock.pending).toBe(0);
@@ -99,7 +99,7 @@ describe('a response body that is read after the call has returned', () => {
     }
   });
 
-  test('is the only result that stays abortable; plain values and sockets do not', async () => {
+  test('is a special case: plain values and sockets are not aborted after the call returns', async () => {
     const connection = Object.assign((async function* () {})(), { write() {} });
     for (const result of [{ rows: [] }, null, 'text', connection]) {
       const { clock, runtime, work, signal } = setUp(() => result);

@@ -8,7 +8,7 @@ import { OperationError } from '../base/errors.ts';
 export const DISK_STALLED_MESSAGE =
   'the disk of this member has stalled: a write has not completed for several seconds';
 
-export const REPAIRING_MESSAGE = 'the data of this member is damaged, and it is repairing it from the leader';
+export const REPAIRING_MESSAGE = 'the data of this member is damaged, and is being repaired from the leader';
 
 export function repairingError(): OperationError {
   const message = 'This member is repairing its damaged data, so nothing was changed. Ask another member.';

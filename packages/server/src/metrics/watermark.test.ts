@@ -24,7 +24,7 @@ describe('a watermark', () => {
     );
   });
 
-  it('merges advances that are close in time, and keeps the earliest timestamp', () => {
+  it('coalesces updates that are close in time, and keeps the earliest timestamp', () => {
     const watermark = new Watermark();
     watermark.reach(1, 100);
     watermark.reach(2, 110);
@@ -42,7 +42,7 @@ describe('a watermark', () => {
     expect([2, 3, 4, 5].map((position) => watermark.timeOf(position))).toEqual([200, 900, 900, null]);
   });
 
-  it('keeps the time of earlier positions when an advance is partly rewound', () => {
+  it('keeps the timestamps of the remaining positions after a partial rewind', () => {
     const watermark = new Watermark();
     watermark.reach(5, 100);
     watermark.rewind(3);

@@ -8,8 +8,8 @@ import type { SqliteMachine } from './machine/machine.ts';
 import { type JobOptions, Subprocess } from './subprocess/subprocess.ts';
 
 /**
- * Verifies all pages, and then writes the backup atomically: the file gets its name only once it is complete and
- * durable.
+ * Verifies all pages, and then writes the backup atomically: a temporary file is renamed to `file` once it is complete
+ * and durable.
  */
 export async function writeBackup(
   machine: SqliteMachine,

@@ -25,7 +25,7 @@ function serialize(machine: { save(writer: ByteWriter): void }): Uint8Array {
   return writer.finish();
 }
 
-/** A state machine over LMDB that returns the results of commits as promises. */
+/** Wraps an LMDB-backed state machine, so that tests can await its disk operations. */
 class TestMachine {
   readonly storage: LmdbStorage;
   readonly machine: DurableKvStateMachine;
@@ -172,7 +172,7 @@ describe('the key-value machine over LMDB', () => {
     expect((await readdir(directory)).toSorted()).toEqual(['store-0-0', 'store-0-0-lock']);
   });
 
-  it('fails reads of an open snapshot once a newer state has replaced the store (T5)', async () => {
+  it('reading an open snapshot fails once the store has been replaced (T5)', async () => {
     const subject = await TestMachine.open();
     for (let index = 1; index <= 20; index++) subject.machine.apply(putEntry(index));
     await subject.runOperation((machine) => machine.checkpoint(1, 3));

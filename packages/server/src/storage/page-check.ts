@@ -37,7 +37,7 @@ export class PageCheck {
     return this.#isPending;
   }
 
-  /** Whether `beforeOpen` has found a file that is not empty. */
+  /** Whether `beforeOpen` found a non-empty file. */
   get hasFoundFile(): boolean {
     return this.#hasFoundFile;
   }
@@ -95,7 +95,9 @@ export class PageCheck {
     else if (sizeBytes > this.#maxFullCheckBytes) await this.#writeMarker('closed');
   }
 
-  /** Removes this store's marker. Must be called when the file is removed, because a new store may reuse its name. */
+  /**
+   * Removes this store's marker. Call this when the store file is deleted, because a new store may reuse the file name.
+   */
   async onRemoved(): Promise<void> {
     const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
     if (marker === this.#markerText('closed') || marker === this.#markerText('checking')) await this.#writeMarker(null);

@@ -89,7 +89,7 @@ async function fetchAlarms(): Promise<number[]> {
   return AlarmResponse.decode(await call('Maintenance/Alarm', request)).alarms.map((each) => each.alarm);
 }
 
-/** Storage whose commits fail with ENOSPC while `full` is set. */
+/** Creates storage whose commits fail with ENOSPC while `isFull` is set. */
 function createFillableStorage(): { createStorage: (options: LmdbStorageOptions) => MemberStorage; full: boolean } {
   const state = { full: false, createStorage };
   function createStorage(options: LmdbStorageOptions): MemberStorage {
@@ -176,7 +176,7 @@ describe('a member without space', () => {
 });
 
 describe('an exhausted quota', () => {
-  it('an exhausted quota is reported only once while usage hovers around the limit (T8)', () => {
+  it('is reported only once while usage hovers around the limit (T8)', () => {
     let used = 99;
     const reports: (string | null)[] = [];
     const monitor = new SpaceMonitor({
@@ -196,7 +196,7 @@ describe('an exhausted quota', () => {
 });
 
 describe('free disk space', () => {
-  it('space is low once it falls below the reserve, until it reaches twice the reserve (T8)', async () => {
+  it('counts as low from when it drops below the reserve until it regains twice that amount (T8)', async () => {
     let freeBytes = RESERVE_BYTES;
     const reports: boolean[] = [];
     const monitor = new SpaceMonitor({
@@ -222,7 +222,7 @@ describe('free disk space', () => {
     monitor.stop();
   });
 
-  it('if a disk check hangs, writes stop once those admitted so far could have filled the disk (T8)', async () => {
+  it('while a disk check hangs, admits no more writes than the last known free space allows (T8)', async () => {
     let space = Promise.resolve({ freeBytes: 3 * RESERVE_BYTES, totalBytes: 2 ** 40 });
     const monitor = new SpaceMonitor({
       directory,

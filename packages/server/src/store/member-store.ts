@@ -122,7 +122,8 @@ export class MemberStore implements Store {
   }
 
   /**
-   * Waits until an applied compaction has removed its versions. It polls with reads, which fail on shutdown or timeout.
+   * Waits until an applied compaction has deleted the old versions. Each poll is a read barrier, so the wait fails on
+   * shutdown or timeout.
    */
   async #waitForCompaction(options: CallOptions): Promise<void> {
     try {
@@ -131,7 +132,7 @@ export class MemberStore implements Store {
       if (!(cause instanceof OperationError)) throw cause;
       // Replace the read's error, which would claim that nothing was changed.
       const code = cause.code === 'Aborted' || cause.code === 'Timeout' ? cause.code : 'Unknown';
-      const message = `The compaction was applied, but the wait for the removal of its versions has ended (${cause.code}). Do not retry it.`;
+      const message = `The compaction was applied, but waiting for old versions to be deleted was interrupted (${cause.code}). Do not retry it.`;
       throw new OperationError(code, 'unknown', message, { cause });
     }
   }
@@ -313,7 +314,7 @@ export class MemberStore implements Store {
   /** Adds the caller's identity, so that every member can authorize the request when executing it. */
   #withCaller(request: KvRequest): KvRequest {
     if (this.#client === null) return request;
-    assert(request.type !== 'client', 'a client makes requests only in its own name');
+    assert(request.type !== 'client', 'a client cannot impersonate another caller');
     return { type: 'client', caller: this.#client.caller, request };
   }
 }

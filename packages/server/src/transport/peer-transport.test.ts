@@ -156,7 +156,7 @@ test('a connection is rejected if a different member answers at the peer’s add
   expect(three.transport.counters.WrongMember).toBeGreaterThan(0);
 });
 
-test('a process with another data directory cannot displace the connected member, and learns why (R26)', async () => {
+test('a duplicate member with another directory is rejected while the original is connected (R26)', async () => {
   const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await one.waitUntil(() => one.transport.reachable().includes(2));
   const impostor = new TestPeer(2, [], { directory: 999 });
@@ -172,7 +172,7 @@ test('a process with another data directory cannot displace the connected member
   expect(one.transport.reachable()).toEqual([2]);
 });
 
-test('a wiped member can connect once its old process is gone; the replica must reject it (R26)', async () => {
+test('accepts a wiped member once its old process is gone, leaving rejection to the replica (R26)', async () => {
   const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await two.transport.close();
   await one.waitUntil(() => one.transport.reachable().length === 0);
@@ -371,7 +371,7 @@ test('an unanswered connection attempt times out and is retried, instead of wait
   expect(one.warnings.join()).toContain('member 2 is silent');
 });
 
-test('a port in use causes an error that says what to do', async () => {
+test('listening on a port that is in use fails with an error that suggests a remedy', async () => {
   const one = new TestPeer(1, []);
   await one.transport.listen();
   const two = new TestPeer(2, [], { port: one.transport.port });

@@ -30,7 +30,9 @@ import { createNavigator, createOsFunctions, createV8Module } from './statistics
 import { ThreadPool } from './thread-pool.ts';
 import { createCompressionStreams, createWebAssembly, createZlibModule } from './zlib-and-wasm.ts';
 
-/** Modules without I/O. All processes get the real ones; each process's `Realm` isolates its changes to them. */
+/**
+ * Modules without I/O. All processes share the real modules, and a `Realm` keeps each process's modifications private.
+ */
 const PURE_MODULES = new Set([
   'assert',
   'assert/strict',
@@ -69,7 +71,7 @@ const watchedModules = new Set<string>();
 let areBuiltinsPatched = false;
 
 export interface System {
-  /** The values of the names in `GLOBALS`, in the same order. Read it just before the top level of a module runs. */
+  /** The value of each name in `GLOBALS`, in order. Access this property just before a module's top-level code runs. */
   readonly globals: readonly unknown[];
   /** Returns the simulated version of a built-in module. */
   readonly load: (name: string) => unknown;
@@ -86,7 +88,7 @@ export interface System {
   readonly pool: ThreadPool;
   readonly sqliteOpener: Opener;
   readonly process: EventEmitter;
-  /** Must be entered before each event of the process. */
+  /** The process's realm. Enter it before dispatching each event to the process. */
   readonly realm: Realm;
 }
 

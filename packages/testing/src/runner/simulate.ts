@@ -328,12 +328,12 @@ function createFailureError({ trace, report, story }: Finding, settings: Setting
     '',
     `${existsSync(path) ? `The trace is ${path}. ` : ''}Repeat the run with:`,
     `  POLDER_SEED=${seed} ${test.command ?? 'and the command that runs this test'}`,
-    `To stop in the debugger before the last step of the story, add ${test.debugFlags}.`,
+    `To stop in the debugger before the last reported step, add ${test.debugFlags}.`,
   ];
   return new PolderError('RuleBroken', message.join('\n'));
 }
 
-/** Replays the run, and pauses an attached debugger just before a member takes a step of the story. */
+/** Replays the run, and pauses an attached debugger before the reported step at `stopMs` (default: the last step). */
 async function replayForDebugger(
   scenario: Settings['scenario'],
   { trace, story, size }: Finding,
@@ -341,7 +341,7 @@ async function replayForDebugger(
   storyText: string,
 ): Promise<void> {
   const steps = story.filter(({ member, event }) => member > 0 && event.type !== 'violation');
-  // Stories round their times to a tenth of a millisecond.
+  // Failure reports round their times to a tenth of a millisecond.
   const requestedStep = stopMs === null ? undefined : steps.find(({ atUs }) => atUs >= stopMs * 1_000 - 50);
   const step = requestedStep ?? steps.at(-1);
   let isStopPending = step !== undefined;

@@ -104,9 +104,9 @@ export function routeGlobals(): void {
 }
 
 /**
- * Replaces `Blob.stream()` with a version that yields all bytes as one part. `fetch` bodies use this method, and Node's
- * version waits for a real event-loop iteration after each part. During a run, the replacement applies to every blob,
- * because Node creates blobs in many places.
+ * Replaces `Blob.stream()`, which `fetch` bodies use, with a version that yields all bytes as one chunk. Node's version
+ * waits for a real event-loop iteration after each chunk. During a run, the replacement applies to every blob, because
+ * Node creates blobs in many places.
  */
 function streamBlobsInOnePart(): void {
   const { stream: real } = Object.getOwnPropertyDescriptors(Blob.prototype);

@@ -20,7 +20,7 @@ export interface NodesOptions<State>
  */
 type Request = ClientOperation | Body;
 
-/** Creates a protocol to pass to `scenario`. Each of its members runs this program. */
+/** Creates a protocol to pass to `scenario`. Every member runs `program`. */
 export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
   checkProtocolOptions(
     nodesOptions,

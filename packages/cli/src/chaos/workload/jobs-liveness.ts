@@ -8,9 +8,7 @@
  */
 import type { Interval, WorkloadEvent } from './workload.ts';
 
-/**
- * The workers' concurrency. This and the following worker settings are defined here, because the check depends on them.
- */
+/** Worker settings are defined here because the check depends on them. */
 export const CONCURRENCY = 4;
 /** The lease TTL. It is shorter than many faults, so that those faults make leases expire. */
 export const TTL_MS = 3_000;
@@ -26,9 +24,11 @@ const SLOW_PROBE_MS = 100;
  * lost lease.
  */
 const STALLED_PROBE_MS = 1_000;
-/** Grace period after a fault: long enough for leases to expire and for the client's maximum backoff of 2 s to end. */
+/**
+ * The grace period after a fault: long enough for leases to expire and for the client's maximum backoff of 2 s to end.
+ */
 const SETTLE_MS = TTL_MS + 3_000;
-/** The time allowed for claiming a job. For this long before a job starts, its slot does not count as idle. */
+/** The time allowed for claiming a job. A slot does not count as idle during the `CLAIM_MS` before its job starts. */
 const CLAIM_MS = 200;
 
 /**

@@ -37,15 +37,15 @@ const HOLD_CHECK_MS = 100;
 const GROUP_LIMITS = [1, 1, 1, 3];
 /** Fraction of jobs whose first attempt throws. */
 const FAILING_FRACTION = 0.05;
-/** Fraction of jobs that are long enough to keep a stopping worker alive. */
+/** Fraction of jobs that run long enough to delay a worker's shutdown. */
 const LONG_FRACTION = 0.04;
 /**
- * The probability that an add is followed by a bulk add of `BACKLOG_JOBS` jobs. If these jobs share a group with a
- * concurrency limit of 1, the last of them wait for half a minute.
+ * The probability that adding a job is followed by a bulk add of `BACKLOG_JOBS` jobs. In a group with a concurrency
+ * limit of 1, such a backlog takes half a minute to drain.
  */
 const BACKLOG_FRACTION = 0.015;
 const BACKLOG_JOBS = 30;
-/** The attempt limit of a job. Faults cannot use up this many attempts, so a dead-lettered job is a violation. */
+/** Faults alone cannot make a job use up this many attempts, so a dead-lettered job is a violation. */
 const ATTEMPTS = 1_000;
 const PAGE_SIZE = 5_000;
 

@@ -34,7 +34,7 @@ function wrapQueue<T>(queue: Queue<T>): Queue<T> {
     },
     work: (perform, options) =>
       queue.work((job) => {
-        // A job whose first attempt throws would never reach its transaction.
+        // Do not stall in a job that is set to fail, because it would never reach its transaction.
         if (stallPoint === 'job' && !(job.value as { failsOnce: boolean }).failsOnce) stall();
         return perform(hasInjectedBugs ? { ...job, held: ALWAYS_TRUE } : job);
       }, options),

@@ -61,7 +61,7 @@ test('broadcast first sends the topology to every node', async () => {
 });
 
 describe('transactions', () => {
-  test('transactions write unique values, and respect the limit of writes per key', () => {
+  test('generates unique write values, and respects maxWritesPerKey', () => {
     const instance = workload('txn-rw-register');
     const writes = new Map<unknown, unknown[]>();
     for (let i = 0; i < 300; i++) {

@@ -13,7 +13,10 @@ import type { SimEvent } from '../sim/events.ts';
 
 /** For each type of job: the request, the progress reports and the result. */
 interface Jobs {
-  /** Returns an empty report and the hash of one seed's run. A different hash shows that the code has changed. */
+  /**
+   * Returns an empty report and the hash of one seed's run. If the hash differs from an earlier one, the code has
+   * changed.
+   */
   readonly describe: {
     readonly request: { readonly source: ScenarioSource; readonly seedToHash: number | null };
     readonly updates: never;

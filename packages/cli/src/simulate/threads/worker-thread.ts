@@ -33,8 +33,8 @@ export class WorkerThread {
   }
 
   /**
-   * Throws `Interrupted` if the thread is terminated, or a `CommandError` if the job fails or a function of the user's
-   * scenario does not return.
+   * Throws `Interrupted` if the thread is terminated. Throws a `CommandError` if the job fails, or if the user's
+   * scenario code hangs.
    */
   run<Type extends JobType>(
     job: Job<Type>,

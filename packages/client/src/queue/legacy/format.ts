@@ -2,7 +2,7 @@
  * The queue's second legacy storage layout: each job is one key that moves between prefixes. Old and new releases may run side by side during a
  * deployment. Below `queues/NAME/`:
  *
- * - `due/SORT_KEY`: a job that is ready or delayed. `next/SORT_KEY`: the same, for a job that has a slot of its group.
+ * - `due/SORT_KEY`: a job that is ready or delayed. `next/SORT_KEY`: the same, for a job that holds a group slot.
  * - `high/SORT_KEY` and `low/SORT_KEY`: a job of either kind that has high or low priority.
  * - `lines/GROUP/SORT_KEY`: a job in the backlog of its group.
  * - `turns/GROUP`: the slots in use, separated by commas. A slot is named after the sort key that its job had in the backlog.
@@ -39,7 +39,7 @@ export class LegacyKeys {
   /** The jobs of the first layout (`first-layout.ts`). */
   readonly firstLayoutJobs: string;
 
-  /** `root` is the queue's folder, which contains the encoded name. */
+  /** `root` is the queue's key prefix, which includes the encoded `name`. */
   constructor(name: string, root: string) {
     this.due = `${root}due/`;
     this.next = `${root}next/`;
@@ -56,7 +56,7 @@ export class LegacyKeys {
     return [...this.lanes, this.backlog, this.wakeups, this.workers, this.claims, this.firstLayoutJobs];
   }
 
-  /** The folders in which jobs wait for a worker or for their due time. */
+  /** The prefixes of jobs that are waiting for a worker or for their due time. */
   get lanes(): readonly string[] {
     return [this.high, this.next, this.due, this.low];
   }
@@ -98,7 +98,10 @@ export function parseLegacyJob(stored: Entry): LegacyJob {
   return isJob ? (value as LegacyJob) : { id: extractSortKey(stored.key), value };
 }
 
-/** Parses JSON, and falls back to the raw text, which can occur only if a program wrote the queue's keys directly. */
+/**
+ * Parses a value as JSON, or else returns its raw text. Invalid JSON occurs only if a program wrote the queue's keys
+ * directly.
+ */
 export function parseValue(stored: Entry): unknown {
   try {
     return stored.json();

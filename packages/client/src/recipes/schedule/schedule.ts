@@ -17,14 +17,14 @@ import { type Ownership } from '../shared/waiter.ts';
 /** The initial backoff after a failed run. The backoff is capped at the time until the next run. */
 const FIRST_RETRY_MS = 1_000;
 /**
- * Stored in place of the last run's time while a run is in progress. Older versions read it as the timestamp 0, and so
+ * Stored in place of the last run's time while a run is in progress. Older releases read it as the timestamp 0, and so
  * consider the next run due.
  */
 const UNFINISHED = 0;
 
 /**
- * Extra state of a schedule. It has its own key, because older releases expect the schedule's main key to hold only the
- * time of the last run.
+ * Additional schedule state. This is stored under a separate key, because older releases expect the main key to hold
+ * only the time of the last run.
  */
 interface ScheduleDetails {
   readonly definition: string;
@@ -84,8 +84,8 @@ async function createTimetable({ every, cron, timeZone }: Options): Promise<Time
   if (every === undefined || (cron ?? timeZone) !== undefined) {
     throw misuseError('A schedule needs either the option every, or the option cron with an optional timeZone.');
   }
-  const everyMs = toMilliseconds(every, 'The option every of schedule');
-  if (everyMs === 0) throw misuseError('The option every of schedule is 0. It must be the interval between two runs.');
+  const everyMs = toMilliseconds(every, 'The option "every" of schedule');
+  if (everyMs === 0) throw misuseError('The option "every" of schedule is 0. It must be the interval between two runs.');
   return {
     definition: String(everyMs),
     startsImmediately: true,
@@ -166,8 +166,8 @@ class ScheduleRunner {
   }
 
   /**
-   * Called when a fenced write fails, which means that leadership is lost. Waits until the term's signal aborts, but at
-   * most for one retry delay.
+   * Called when a fenced write fails, which means that leadership is lost. Waits up to one retry delay for the term's
+   * signal to abort.
    */
   async #waitAfterLostTerm(signal: AbortSignal): Promise<void> {
     await this.#context.clock.sleep(FIRST_RETRY_MS, signal);

@@ -18,7 +18,7 @@ const CLOCK_OR_NULL = orNull(CLOCK_VALIDATOR);
 
 export interface EventRecorderOptions {
   /**
-   * The process's name in vector clocks, without white space. A restarted process has lost its count and needs a new
+   * The process's name in vector clocks, without white space. A restarted process has lost its event counter and needs a new
    * name, such as `orders#2`.
    */
   readonly process: string;
@@ -29,7 +29,7 @@ export interface EventRecorderOptions {
 }
 
 export interface EventDetails {
-  /** The data that the event uses. Concurrent events with the same key are races. */
+  /** Identifies the data that the event accesses. Concurrent events with the same key count as a race. */
   readonly key?: string;
 }
 
@@ -67,8 +67,8 @@ export class EventRecorder {
   }
 
   /**
-   * Records a receive event. `sent` is the sender's clock from `extractClock`, or null if the message has no clock.
-   * Throws `ForgottenPast` if `sent` is ahead of this process's own event count, and `ClockLimit` if the merged clock
+   * Records a receive event. `senderClock` comes from `extractClock`, and is null if the message has no clock. Throws
+   * `ForgottenPast` if `senderClock` is ahead of this process's own event count, and `ClockLimit` if the merged clock
    * is too large. Nothing is recorded if the call throws.
    */
   receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
@@ -78,7 +78,7 @@ export class EventRecorder {
     if (claimedCount > recordedCount) {
       throw new PolderError(
         'ForgottenPast',
-        `a received clock covers event ${claimedCount} of ${this.process}, which has recorded ${recordedCount}: start it under a new name`,
+        `a received clock covers event ${claimedCount} of ${this.process}, which has recorded ${recordedCount} events: a restarted process needs a new name`,
       );
     }
     return this.#record('receive', this.#clock.merge(sent), text, details);

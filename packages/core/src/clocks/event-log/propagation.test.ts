@@ -42,7 +42,7 @@ test('an injected clock can be extracted, from a header and from baggage (PR1)',
   );
 });
 
-test('the compact form is short enough to read (PR2)', () => {
+test('the header format is compact and human-readable (PR2)', () => {
   const sent = VectorClock.from([
     ['b', 12],
     ['a b', 3],
@@ -80,7 +80,7 @@ test('extractClock returns null without a clock, accepts an empty clock, and joi
   expect(extractClock({ 'polder-clock': 'a:1', baggage: 'polder-clock=a:9' })?.toString()).toBe('{"a":1}');
 });
 
-test('a hostile header is rejected with a code, and never read as another clock (PR6)', () => {
+test('a malformed header is rejected with an error code, never misparsed (PR6)', () => {
   for (const hostile of [
     'a',
     'a:',

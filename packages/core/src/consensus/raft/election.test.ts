@@ -19,7 +19,7 @@ describe('a vote', () => {
     expect(reply?.after).toBe(vote?.mark);
   });
 
-  it('a candidate persists its own vote before counting it or requesting other votes (R2, RI1)', () => {
+  it('for the candidate itself is durable before it counts or RequestVote is sent (R2, RI1)', () => {
     const member = new RaftBench();
     const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastWriteSeq, member.lastWriteSeq]);
@@ -179,7 +179,7 @@ describe('disruption', () => {
     expect(leader.lastIndex).toBe(2);
     expect(leader.sentMessages('timeoutNow')).toEqual([]);
     expect(sendEffects(leader.receiveAck(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
-    // The target never campaigned, so the leader continues after a timeout.
+    // The target never campaigns, so the transfer times out and the leader resumes appending.
     for (let i = 0; i < 2; i++) {
       leader.receiveAck(2);
       leader.advanceClock(ELECTION_US);

@@ -28,8 +28,8 @@ export type RaftMessage =
       readonly entries: readonly Entry[];
       readonly commitIndex: number;
       /**
-       * The heartbeat round, echoed in the reply. Replies from a majority prove that the leader still led when the
-       * round began (dissertation §6.4).
+       * The heartbeat round, echoed in the reply. Replies from a majority prove that the sender was still the leader
+       * when the round began (dissertation §6.4).
        */
       readonly round: number;
     }

@@ -4,7 +4,7 @@ import { entryCodec } from '../entry-codec.ts';
 import type { Entry, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 
-/** Estimated memory per entry besides its command. */
+/** Estimated memory per entry, excluding its command. */
 const ENTRY_OVERHEAD_BYTES = 128;
 
 /** The uncompacted entries (`log[]` in Figure 2), each with the sequence number of the write that persists it. */

@@ -14,7 +14,7 @@ import { RaftBench } from './raft-bench.test-support.ts';
 const NO_BINDINGS = new Map<number, number>();
 
 describe('a member with a new data directory', () => {
-  it('only sends registration requests until enough peers have persisted its binding (R26, RI20)', () => {
+  it('sends nothing but registration requests until enough peers persist its binding (R26, RI20)', () => {
     const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
     for (let i = 0; i < 50; i++) newMember.advanceClock(HEARTBEAT_US);
     expect(new Set(effectsOfType(newMember.effects, 'send').map((send) => send.message.type))).toEqual(
@@ -44,7 +44,7 @@ describe('a member with a new data directory', () => {
     expect(persistEffects(effects, 'registered')).toHaveLength(1);
   });
 
-  it('is registered without unreachable peers, but waits for all connected ones (RI37)', () => {
+  it('waits for all connected peers to register it, but not for unreachable peers (RI37)', () => {
     let connectedPeers = [5];
     const newMember = new RaftBench({
       members: 5,
@@ -76,7 +76,7 @@ describe('a member with a new data directory', () => {
     expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
-  it('makes a peer persist its binding and reject other directories for its ID (R26, RI20)', () => {
+  it('is durably bound by a peer, which then rejects other directories for that ID (R26, RI20)', () => {
     const member = new RaftBench({ registered: false, directories: NO_BINDINGS });
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });

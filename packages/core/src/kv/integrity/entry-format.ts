@@ -17,8 +17,8 @@ export function storedChecksum(stored: Uint8Array): number {
 }
 
 /**
- * Returns an entry's contribution to its tree's digest, or null if the entry has no checksum. The value is included
- * only for mutable trees, so that a deletion from any other tree requires no read.
+ * Returns an entry's contribution to its tree's digest, or null if the entry has no checksum. Only in mutable trees
+ * does the fingerprint depend on the value. In other trees, a key can thus be deleted without reading its value.
  */
 export function computeFingerprint(
   format: EntryFormat,

@@ -83,7 +83,7 @@ describe('a lease', () => {
     expect([getKeys(A), getKeys(B)]).toEqual([null, null]);
   });
 
-  test('does not change the revision when it is granted, or revoked without keys (LE1)', () => {
+  test('leaves the revision unchanged on grant, and on revoke if it has no keys (LE1)', () => {
     expect(grant(A)).toMatchObject({ response: { header: { revision: 1 }, lease: { id: A, ttlSeconds: 10 } } });
     expect(revoke(A)).toMatchObject({ response: { header: { revision: 1 } } });
   });
@@ -184,7 +184,7 @@ const steps = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-test('leases and their keys are always the same as in a simple model, even after a reload (LE2, LE5, K11)', () => {
+test('leases and their keys match a reference model, even after a reload (LE2, LE5, K11)', () => {
   fc.assert(
     fc.property(steps, (stepList) => {
       subject = new TestMachine();

@@ -1,4 +1,4 @@
-/** The picture as a table, for screen readers. */
+/** Presents the cluster diagram as a table, for screen readers. */
 import type { JSX } from 'preact';
 import { memberLook } from '../../ring/shapes.ts';
 import { memberName, type Scene, type SceneMember } from '../../run/scene.ts';

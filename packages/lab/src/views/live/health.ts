@@ -68,7 +68,7 @@ function describeTolerance(reachableCount: number, majority: number): string {
   return `Writes still reach a majority, even if ${tolerableFailures === 1 ? 'one more fails' : `${tolerableFailures} more fail`}.`;
 }
 
-/** Names the member that lags most, or else says how long the leader has led. */
+/** Names the member with the largest lag. If no member lags, says how long ago the leader was elected. */
 function describeProgress(state: LiveState, leader: SceneMember): SentenceParts {
   const lags = state.members.map((member, i) => ({ id: i + 1, behind: computeLag(state, member) ?? 0 }));
   const [slowest] = lags.sort((a, b) => b.behind - a.behind);

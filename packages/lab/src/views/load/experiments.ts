@@ -17,7 +17,7 @@ export interface ShopExperiment {
   readonly bulkhead: boolean;
   /** If true, the review service gets a temporary load spike. If false, it hangs. */
   readonly rush: boolean;
-  /** The bulkhead's limit on workers that wait for reviews. */
+  /** Maximum number of workers that the bulkhead lets call the review service concurrently. */
   readonly limit: number;
 }
 

@@ -7,7 +7,7 @@ import { Chart } from './chart.tsx';
 import { parseExperiment, runExperiment } from './experiments.ts';
 import { fleetResult } from './fleet.ts';
 
-/** The time whose values are shown above the curves. The initial value is well after the outage. */
+/** The chart shows the values at this time above its curves. The default is well after the outage. */
 const atMs = signal(40_000);
 
 export function Stage({ run }: ViewProps): JSX.Element {

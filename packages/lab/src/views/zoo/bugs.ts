@@ -28,14 +28,15 @@ export interface ZooBug {
   readonly id: string;
   /** What the broken replicas do, in plain words. */
   readonly name: string;
-  /** The rule that the bug breaks. `rationale` is the reason for that rule. */
+  /** The rule that the bug breaks. */
   readonly rule: string;
+  /** Why the rule is needed. */
   readonly rationale: string;
   /** The section of the paper that states the rule. */
   readonly section: string;
   /** The paper that states the rule, if it is not the protocol's main paper. */
   readonly paper?: Paper;
-  /** Three other bugs, whose rules are the quiz's wrong answers. Those rules hold in this bug's runs. */
+  /** Three other bugs, whose rules serve as the quiz's wrong answers. This bug must not violate those rules. */
   readonly distractors: readonly [string, string, string];
   readonly guarantee: Guarantee;
   readonly faults: FaultMix;
@@ -97,7 +98,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
   {
     protocol: 'raft',
     id: 's1-half-commits',
-    name: 'Calls a write saved too early',
+    name: 'Marks a write as saved too early',
     rule: 'A write is saved only when more than half of all replicas have it.',
     rationale: 'The next leader is elected by a majority. If a majority has the write, so does at least one voter.',
     section: '§5.3',
@@ -239,8 +240,8 @@ const PAXOS_BUGS: readonly ZooBug[] = [
   {
     protocol: 'paxos',
     id: 'm4-last-answer-wins',
-    name: 'Continues the wrong write',
-    rule: 'A new leader continues the reported write that has the highest ballot.',
+    name: 'Finishes the wrong write',
+    rule: 'A new leader finishes the reported write that has the highest ballot.',
     rationale:
       'If a majority has accepted a write, at least one replica reports it, and no other write has a higher ballot.',
     section: '§2.2, P2c',
@@ -274,7 +275,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
   {
     protocol: 'paxos',
     id: 's1-half-chooses',
-    name: 'Calls a write saved too early',
+    name: 'Marks a write as saved too early',
     rule: 'A write is saved only when more than half of all replicas have accepted it.',
     rationale: 'A new leader asks a majority. It is sure to hear of the write only if a majority has it.',
     section: '§2.2',

@@ -8,7 +8,7 @@ function enqueue(queue: FairQueue, completedJobs: string[], owner: string, name 
   });
 }
 
-test('an owner with many jobs delays mainly itself, because owners are served round-robin', async () => {
+test('owners are served round-robin, so one owner’s backlog barely delays the others', async () => {
   const [queue, completedJobs]: [FairQueue, string[]] = [new FairQueue(), []];
   const flood = Array.from({ length: 5 }, (_, n) => enqueue(queue, completedJobs, 'flood', `flood ${n}`));
   await Promise.all([...flood, enqueue(queue, completedJobs, 'ann'), enqueue(queue, completedJobs, 'bob')]);

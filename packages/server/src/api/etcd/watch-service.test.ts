@@ -39,7 +39,10 @@ function createWatch(stream: DuplexHandler, progressNotify: boolean, startRevisi
   stream.onMessage(WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish());
 }
 
-/** Puts a key, and waits `ticks` event-loop ticks. Each tick runs at least one scheduled watch read. */
+/**
+ * Puts a key, and waits for `ticks` event-loop iterations. In each iteration, at least one scheduled watch reads its
+ * events.
+ */
 async function put(key: string, ticks = 3): Promise<void> {
   await store.propose({ type: 'put', key: utf8(key), value: utf8('') });
   for (let tick = 0; tick < ticks; tick++) await new Promise((resolve) => setImmediate(resolve));

@@ -110,7 +110,7 @@ test('a member without a leader names the voters that it is not connected to', a
   expect(await health.json()).toEqual({ health: 'false', reason: 'no leader (not connected: b, c)' });
 });
 
-test('metrics have etcd’s names and measured values', async () => {
+test('/metrics reports current values under etcd’s metric names', async () => {
   store.failureCode = 'NoLeader';
   const text = await (await fetch(url('/metrics'))).text();
   expect(text).toContain('\netcd_server_has_leader 0\n');
@@ -179,7 +179,7 @@ test('unknown paths get 404, and wrong methods 405', async () => {
   expect((await fetch(url('/health'), { method: 'DELETE' })).status).toBe(405);
 });
 
-test('a port in use causes an error that says what to do', async () => {
+test('listening on a port that is in use fails with an error that suggests a remedy', async () => {
   const secondListener = startClientListener({
     host: '127.0.0.1',
     port: listener.port,

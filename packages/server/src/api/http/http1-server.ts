@@ -52,7 +52,8 @@ export function createHttp1Server(
 }
 
 /**
- * Converts an absolute-form target such as `http://host/path`. Its host overrides the Host header (RFC 9112 §3.2.2).
+ * Rewrites an absolute-form target such as `http://host/path` to `/path`. The target's host overrides the Host header
+ * (RFC 9112 §3.2.2).
  */
 function toOriginForm(request: IncomingMessage): void {
   const [, host, rest = ''] = /^https?:\/\/(?:[^/?#]*@)?([^/?#@]+)([/?].*)?$/i.exec(request.url ?? '') ?? [];

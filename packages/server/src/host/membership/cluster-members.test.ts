@@ -31,7 +31,7 @@ async function stop(): Promise<void> {
 const listedPorts = () => runningMembers.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
 const getClientPort = ({ clientUrl }: Member): number => Number(new URL(clientUrl ?? '').port);
 
-it('all members may change their addresses together, and then list the new client addresses', async () => {
+it('after all members move to new addresses, each lists the new client addresses', async () => {
   const options = (name: string): MemberOptions => ({ dataDirectory: join(directory, name) });
   await start(await loopbackMembers(3), options);
   await runningMembers[0]?.put('a', '1');
@@ -81,7 +81,7 @@ it('with a fixed membership, client addresses come from the options', () => {
   ]);
 });
 
-it('the "member add" command that a joining member suggests is shell-quoted, whatever its name', () => {
+it('a joining member shell-quotes its name in the "member add" command that it suggests', () => {
   const listedMembers = ['old', "new'; echo $(id)"].map((name, index) => {
     return { id: index + 1, name, peerHost: 'h', peerPort: index + 1, clientHost: 'c', clientPort: index + 1 };
   });

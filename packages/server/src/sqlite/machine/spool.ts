@@ -25,8 +25,8 @@ export function appendToSpool(path: string, offset: number, command: Uint8Array)
 }
 
 /**
- * Yields the commands stored before the offset `bytes`, and truncates the file there. Later commands are replayed from
- * the log. Throws `CorruptStore`.
+ * Yields the commands stored before `endOffset`, and truncates the file there. Later commands are replayed from the
+ * log. Throws `CorruptStore`.
  */
 export async function* recoverSpool(path: string, bytes: number): AsyncGenerator<Uint8Array> {
   if (!existsSync(path)) throw corruptDatabaseError(path, 'the file is missing');

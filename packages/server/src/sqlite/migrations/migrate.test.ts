@@ -113,7 +113,7 @@ it('a long migration does not block reads, reports progress, and leaves no chang
   expect(await queryColumn(follower, SELECT_TABLES)).toEqual(['later']);
 });
 
-it('a migration is cancelled by its timeout or when its member closes, and releases the write lock', async () => {
+it('a timeout or closing the member cancels a migration and releases the write lock', async () => {
   const [leader, follower] = await new SqliteCluster().startAll();
   const hanging = { name: 'hanging', run: () => new Promise<void>(() => undefined) };
   await expect(follower.migrate(hanging, { timeoutMs: 500 })).rejects.toMatchObject({

@@ -95,7 +95,7 @@ const OPERATIONS = {
 } satisfies Record<string, (orm: Orm, values: Values) => Promise<unknown>>;
 type Operation = keyof typeof OPERATIONS;
 
-it('random queries give the same results and errors as plain SQLite, also in named transactions', async () => {
+it('random queries behave as on plain SQLite, both inside and outside named transactions', async () => {
   const orms = await startWithTables();
   const namedTransactions = orms.map((orm) =>
     orm.namedTransaction(
@@ -216,7 +216,7 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual([]);
   });
 
-  it("never runs a call with another member's function", async () => {
+  it("a named transaction always runs the calling member's version of the function", async () => {
     const orms = await startMembers((db) => kysely(db));
     const memberFunctions = [() => 0, () => 1, () => 2];
     const calls = orms.map((orm, index) => orm.namedTransaction('which', memberFunctions[index] as () => number));
@@ -268,7 +268,7 @@ describe('migrate', () => {
     expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
   });
 
-  it('continues where Kysely’s migrator stopped, and that migrator can continue from a backup', async () => {
+  it('resumes after Kysely’s own migrator, which in turn can resume from a backup', async () => {
     const [originalFile, backupFile] = [
       join(temporaryDirectory(), 'before.db'),
       join(temporaryDirectory(), 'after.db'),

@@ -249,7 +249,7 @@ async function openPublishedFile(path: string): Promise<PublishedFile> {
       if (isDamaged) throw corruptDatabaseError(path, (cause as Error).message, cause);
       if (getSqliteCode(cause) !== SQLITE.busy) throw cause;
       if (waitedMs >= LOCK_TIMEOUT_MS) {
-        const message = `Another program holds the write lock of ${path}. End that program, and start this member again.`;
+        const message = `Another program holds the write lock of ${path}. Stop that program, and restart this member.`;
         throw new PolderError('DatabaseLocked', message, { cause });
       }
     }

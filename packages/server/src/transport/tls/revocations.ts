@@ -28,7 +28,7 @@ export class Revocations {
 
   /**
    * Reloads the lists if the file or the CAs have changed. If the file is unusable, the previous lists remain in use:
-   * they are still correct, and rejecting everybody would stop the cluster.
+   * they are still correct, and rejecting all certificates would stop the cluster.
    */
   refresh(ca: string): void {
     let problem = '';
@@ -41,7 +41,7 @@ export class Revocations {
     this.#logProblem(problem);
   }
 
-  /** When the first of the lists expires, in seconds since 1970. */
+  /** The earliest expiry time among the lists, in seconds since 1970. */
   expirySeconds(): number {
     return Math.min(...this.#lists.map(({ nextUpdateMs }) => nextUpdateMs)) / 1_000;
   }
@@ -127,8 +127,8 @@ export class Revocations {
   }
 
   /**
-   * Logs a problem unless it was the last one logged. Expired lists remain in use, as in etcd, because what they revoke
-   * stays revoked.
+   * Logs a problem unless it was the last one logged. Expired lists remain in use, as in etcd, because a revoked
+   * certificate stays revoked.
    */
   #logProblem(problem: string): void {
     const isExpired = this.expirySeconds() * 1_000 <= Date.now();

@@ -148,7 +148,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
       const plan = generatePlan(seed);
       const { order, outcomes, violation, ...counts } = await simulate(plan, seed);
       waits += counts.waits;
-      if (violation === null) expect(outcomes.has('done'), `seed ${seed} ends`).toBe(true);
+      if (violation === null) expect(outcomes.has('done'), `seed ${seed} runs to completion`).toBe(true);
       else expect(violation.sentence, `seed ${seed}`).toContain('NotSimulated');
       if (violation !== null) unsupportedRuns++;
       for (const client of clients) await client.query('rollback');

@@ -45,7 +45,7 @@ export class LockProbe {
     assert(this.#waitFieldAddress !== 0, 'calibration locates the lock wait fields of PGPROC');
   }
 
-  /** Called when PostgreSQL sets a timer. During calibration, that is the `deadlock_timeout` of the provoked wait. */
+  /** Called when PostgreSQL sets a timer. During calibration, the timer is the provoked wait's `deadlock_timeout`. */
   onTimer(): void {
     const wordsBeforeWait = this.#wordsBeforeWait;
     if (wordsBeforeWait === null) return;

@@ -2,11 +2,11 @@
  * Decides which connection may use the database engine, which runs one transaction at a time. A pre-empted transaction
  * is resumed later by replaying its log of statements.
  *
- * A transaction that has only read under READ COMMITTED yields between any two statements. Any other transaction keeps
- * the engine while its client keeps sending, because a replay after concurrent writes may have a different result.
- * However, that client may itself be waiting for another connection, and clients have timeouts, so every wait for the
- * engine is bounded. In half of the runs, short transactions also yield if they are "plain", meaning that a replay is
- * sure to reproduce their statements (see `plain-statements.ts`).
+ * A READ COMMITTED transaction that has been read-only so far yields between any two statements. Any other transaction
+ * holds the engine as long as its client keeps sending, because a replay after concurrent writes may have a different
+ * result. However, that client may itself be waiting for another connection, and clients have timeouts, so every wait
+ * for the engine is bounded. In half of the runs, short transactions also yield if they are "plain" (safe to replay;
+ * see `plain-statements.ts`).
  */
 import type { Host } from '../../runtime/host.ts';
 import { hasShortTimeout } from './locks.ts';
@@ -27,8 +27,8 @@ const MAX_WRITE_WAIT_US = 100_000;
 const FRAGILE_STALL_US = 400_000;
 const FRAGILE_MAX_WAIT_US = 1_000_000;
 /**
- * A log with more than this many entries is expensive to replay, so requests wait for such a transaction even if it has
- * been pre-empted before.
+ * A log with more than this many entries is expensive to replay, so requests wait for the log's transaction even if it
+ * has already been pre-empted once.
  */
 const LONG_LOG_ENTRIES = 200;
 /**
@@ -46,7 +46,7 @@ interface Request {
    * it could never observe another transaction's locks.
    */
   readonly isUrgent: boolean;
-  /** Whether a replay is sure to reproduce everything that the request adds to the log. */
+  /** Whether everything that the request adds to the log is safe to replay. */
   readonly isPlain: boolean;
 }
 
@@ -154,9 +154,9 @@ export class Scheduler {
   }
 
   /**
-   * Whether a plain transaction yields to the request. A non-plain request lets the transaction finish first if
-   * possible. Otherwise, the requester might block on the transaction's locks and be suspended with a log that cannot
-   * be replayed.
+   * Whether a plain transaction yields to the request. If possible, a non-plain request waits for the transaction to
+   * finish, so that the requester does not block on the transaction's locks and get suspended with a log that cannot be
+   * replayed.
    */
   #yieldsTo(transaction: Transaction, request: Request): boolean {
     const classification = this.#classifications.get(transaction);
@@ -190,7 +190,7 @@ export class Scheduler {
   }
 }
 
-/** Returns the last statement of a transaction without its literals. */
+/** Returns the transaction's last statement, with literals removed. */
 function getStallPoint({ log }: Transaction): string {
   const step = log.filter(isStep).findLast(({ text }) => text !== '');
   return step?.text.replace(/'[^']*'|\d+/g, '') ?? '';

@@ -29,8 +29,8 @@ export interface RedisOptions {
 }
 
 /**
- * Returns a Redis server for the `hosts` option of `program`. `program` rejects with `MissingPackage` if the Lua
- * package is not installed.
+ * Returns a Redis server for the `hosts` option of `program`. If the Lua package is not installed, `program` rejects
+ * with `MissingPackage`.
  */
 export function redis(options: RedisOptions = {}): HostService {
   const { keeps, persistence = keeps ?? 'nothing', port = 6379, reliable = false, ...unknownOptions } = options;

@@ -78,7 +78,7 @@ compareWithNode(
     'a callback is called with `this` set to its timer': `
       let count = 0;
       const timer = setInterval(function () { log(this === timer); if (++count === 2) clearInterval(this); }, 1);`,
-    'refresh starts an expired timer again, but not a cleared one': `
+    'refresh() restarts an expired timer, but not a cleared one': `
       let count = 0;
       const timer = setTimeout(() => { log('expired'); if (++count < 2) setImmediate(() => timer.refresh()); }, 1);
       const cleared = setTimeout(log, 1, 'cleared');
@@ -91,7 +91,7 @@ compareWithNode(
       setTimeout(log, 1, 'timeout')[Symbol.dispose]();
       setImmediate(log, 'immediate')[Symbol.dispose]();
       log('done');`,
-    'a timer needs a function': `for (const set of [setTimeout, setInterval, setImmediate]) await logOutcome(() => set('text', 1));`,
+    'timers reject a callback that is not a function': `for (const set of [setTimeout, setInterval, setImmediate]) await logOutcome(() => set('text', 1));`,
     'node:timers exports the same functions as the globals': `
       log(timers.setTimeout === setTimeout, timers.promises.setTimeout === sleep, promisify(setTimeout) === sleep);`,
     'timers/promises resolves with the given value': `log(await sleep(1, 'a'), await timersPromises.setImmediate('b'), await timersPromises.scheduler.wait(1));`,

@@ -23,7 +23,7 @@ interface ListenOptions extends ConnectOptions {
   readonly signal?: AbortSignal;
 }
 
-/** The fields of `net.Server` that its own methods use. */
+/** A `net.Server` with the internal fields that Node's own methods rely on. */
 type Server = net.Server &
   SocketOptions & {
     _handle: object | null;
@@ -38,7 +38,7 @@ type Server = net.Server &
 
 type ServerClass<ServerType> = new (...args: readonly unknown[]) => ServerType;
 
-/** Returns the `listen` of simulated servers. */
+/** Creates the `listen` method for simulated servers. */
 export function createListen(context: Context): (this: net.Server, ...args: readonly unknown[]) => net.Server {
   return function listen(...args) {
     const server = this as Server;

@@ -5,8 +5,7 @@ const NO_EDGES: ReadonlyMap<number, readonly number[]> = new Map();
 
 /**
  * Vector clocks. An *access* is a read or write, and a *chain* is a session's accesses in program order. Each access
- * has a clock with one entry per chain. The entry counts that chain's accesses in the causal past, including the access
- * itself.
+ * has a clock with one entry per chain: the number of that chain's accesses that causally precede or equal it.
  */
 export class Clocks {
   readonly #chainCount: number;
@@ -63,7 +62,7 @@ export class Clocks {
     return this.#cells[access.id * this.#chainCount + chain] ?? 0;
   }
 
-  /** Whether `before` causally precedes or equals `after`. */
+  /** Whether `earlier` causally precedes or equals `later`. */
   hasInPast(after: Access, before: Access): boolean {
     return this.countInPast(after, before.chain) > before.position;
   }

@@ -14,7 +14,7 @@ export interface DrawnMessage {
   readonly from: number;
   readonly to: number;
   readonly sentUs: number;
-  /** When the message arrived, which is not before `sentUs`, or null if it was lost. */
+  /** The arrival time (at least `sentUs`), or null if the message was lost. */
   readonly receivedUs: number | null;
   /** A short label, such as `append 4, term 2`. */
   readonly label: string;
@@ -126,7 +126,7 @@ type RowEvent =
   | { readonly type: 'arrival' | 'loss'; readonly atUs: number; readonly message: DrawnMessage }
   | { readonly type: 'change'; readonly atUs: number; readonly change: MemberChange };
 
-/** Tie-break for equal times: arrivals, then the state changes they cause, then lost sends. */
+/** Tie-break for equal times: arrivals first, then the resulting state changes, then losses. */
 const ORDER = { arrival: 0, change: 1, loss: 2 } as const;
 
 const STATE_STYLES: { readonly [state in MemberState]: readonly [ChartSpan['type'] | null, ChartTone] } = {

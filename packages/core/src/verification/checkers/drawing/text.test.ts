@@ -161,7 +161,7 @@ describe('drawText', () => {
     expect(text).toContain(`write x ${'a'.repeat(17)}~`);
   });
 
-  it('gives the same bytes for the same drawing', () => {
+  it('is deterministic', () => {
     expect(drawText(structuredClone(VANISHING_WRITE))).toBe(drawText(VANISHING_WRITE));
   });
 });
@@ -170,7 +170,7 @@ describe('drawText with a long history', () => {
   const staleRead = operation(0, 'read', 'old', 400, 401);
   const sentence = 'Nobody can have read that.';
 
-  it('keeps the violation, its predecessors and the write it saw, and counts omitted operations', () => {
+  it('keeps the violating read, its predecessors and the observed write, and counts the rest', () => {
     const operations = [...sequentialOperations(200, (i) => ({ value: i === 17 ? 'old' : i })), staleRead];
     const text = drawText({ operations, violation: { operation: staleRead, sentence }, maxOperations: 5 });
     expect(text).toMatchInlineSnapshot(`

@@ -9,7 +9,7 @@ import type { RecordedHistory } from './recorded-history.ts';
  * line may have any prefix.
  */
 const OPERATION = /(?:^|\s)("[^"]+"|[^\s"]+)\s+:(invoke|ok|fail|info)\s+:([^\s]+)(?:\s+(.*))?$/;
-/** Matches lines that look like a damaged operation. */
+/** Matches lines that look like an operation but are malformed. */
 const DAMAGED_OPERATION =
   /(?:^|\s):(?:invoke|ok|fail|info)\s+:\w|(?:^|\s)\d+\s+:(?:invoke|ok|fail|info)\s|^\s*"?\d+(?:\.\d+)?"?(?:\t|\s{2,})\S/;
 /** Spreadsheets may write 1 as 1.0 or 1E+00. */
@@ -20,7 +20,7 @@ const PROCESS_NUMBER = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
  */
 const CLIENT_NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
 const FIRST_CELL = /^(?:[^\t]* - )?([^\t]+)\t:(?:invoke|ok|fail|info)\t/;
-/** Matches a cell that is not a plain client name: a timestamp, a log level, or a damaged number. */
+/** Matches a cell that is not a plain client name: a timestamp, a log level, or a malformed number. */
 const LOG_PREFIX = /^[\d[+.,-]|\d:\d|\b(?:INFO|DEBUG|WARN)\b|^$/;
 
 /**

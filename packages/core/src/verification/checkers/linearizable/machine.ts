@@ -11,7 +11,10 @@ import { ValueTable } from './value-table.ts';
  */
 export interface Machine {
   readonly initialState: number;
-  /** Approximate size of its tables, in units of a small record. A search rebuilds them when they grow too large. */
+  /**
+   * Approximate size of the machine's tables, counted in small records. A search rebuilds the tables when they grow too
+   * large.
+   */
   readonly approximateSize: number;
   internAction(call: Call): number;
   /** Returns the next state, or -1 if the action is impossible. */
@@ -25,7 +28,7 @@ export interface Machine {
   canPostpone(action: number): boolean;
   /** Returns another machine for the same model, with empty tables. */
   cloneEmpty(): Machine;
-  /** Translates a state id of this machine to the id in another one. */
+  /** Returns the id that `other` uses for this state. */
   translateState(state: number, other: Machine): number;
 }
 

@@ -21,9 +21,9 @@ export const TEXT: Model<string> = {
     if (f !== 'read')
       return typeof argument === 'string'
         ? validateEcho(f, argument, result)
-        : `${f}s a value that is not a string: write a string`;
+        : `${f}s a value that is not a string: use a string`;
     if (result === undefined || result === null || typeof result === 'string') return null;
-    return 'reads something other than a string: write the whole string';
+    return 'reads something other than a string: record the whole string as the result';
   },
   overwrites: (call) => call.f === 'write',
 };

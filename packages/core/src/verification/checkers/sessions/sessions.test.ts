@@ -65,7 +65,7 @@ function hasSatisfyingOrder(history: readonly RecordedOperation[], guarantees: r
   });
 }
 
-/** Random inputs for one operation: `f` selects its function, `pick` the value read, and `outcomeChoice` its outcome. */
+/** Random inputs from which one operation is built. */
 const steps = fc.record({ process: fc.nat(2), f: fc.nat(7), pick: fc.nat(4), outcomeChoice: fc.nat(9) });
 
 const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((inputs) => {

@@ -9,7 +9,7 @@ const KEYS = ['x', 'y'];
 
 /**
  * Generates short list-append transactions. Each key has one fixed order of appends, and most reads return a prefix of
- * that order. A read is corrupted if its `corruption` is 0 or 1.
+ * that order. `corruption` is a random selector: 0 shuffles the read's result, and 1 adds an extra element.
  */
 const listHistories = fc
   .record({
@@ -188,7 +188,7 @@ const registerHistories = fc
   });
 
 describe('registers against brute force', () => {
-  test('detects a write that an overlapping update overwrote, using a later read', () => {
+  test('a later read reveals that a write was lost to a concurrent read-modify-write', () => {
     const txn = (process: number, invokedAt: number, completedAt: number, ...value: unknown[]): RecordedOperation => ({
       process,
       f: 'txn',

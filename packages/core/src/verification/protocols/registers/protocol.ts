@@ -73,10 +73,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     return process;
   }
 
-  /**
-   * Changes the membership. `voting` lists the members that count towards quorums. This method ignores any of them that
-   * are still recovering from a lost disk.
-   */
+  /** Changes the membership. Voters that are still recovering from a lost disk are not counted. */
   #changeMembers(voting: readonly number[]): void {
     const { epoch, members } = this.#agreedMembers.latest;
     for (const [id, { host }] of this.#processes) {
@@ -124,7 +121,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   suffices(running: readonly RegistersMemberStatus[]): string | null {
     const { voters } = this.#agreedMembers.latest;
     const runningVoters = running.filter(({ member }) => voters.includes(member)).length;
-    return runningVoters * 2 > voters.length ? null : `only ${runningVoters} of ${voters.length} voters run`;
+    return runningVoters * 2 > voters.length ? null : `only ${runningVoters} of ${voters.length} voters are running`;
   }
 
   /** Returns null if all members are idle and have converged, or else the reason why not. */

@@ -1,4 +1,4 @@
-/** A durable store keeps large values in a separate tree. The default Raft scenario writes some values of that size. */
+/** A durable store keeps large values in a separate tree. The default Raft scenario writes a few such values. */
 import { describe, expect, it, vi } from 'vitest';
 import { LARGE_VALUES_TREE } from '../../../kv/index.ts';
 import { MemoryEngine } from '../../../kv/memory-engine.ts';

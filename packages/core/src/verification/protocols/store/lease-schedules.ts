@@ -1,5 +1,5 @@
 /**
- * Hand-written event sequences (schedules) that test read leases in any leader-based protocol. In each schedule, a new
+ * Scripted event sequences (schedules) that test read leases in any leader-based protocol. In each schedule, a new
  * leader acknowledges a write while the old leader still believes that it leads. The schedule throws a `Violation` if
  * the old leader then serves a stale read.
  */
@@ -78,7 +78,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     readAfterWrite(cluster);
   };
 
-  /** Member 3's last response to leader 1 is delayed until about member 3's election timeout. */
+  /** Member 3's last response to leader 1 is delayed until member 3's election timer is about to expire. */
   const lateResponse: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = startWithLease(sabotage, seed, recording);
     cluster.partition([1], [2]);

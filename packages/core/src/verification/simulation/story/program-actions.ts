@@ -18,12 +18,12 @@ const MAX_UNTRUNCATED_LENGTH = 240;
  */
 const CONTEXT_CHARACTERS = 40;
 const MAX_EXCERPTS = 4;
-/** Keys and values of this many recent operations are kept visible in shortened data. */
+/** Number of recent operations whose keys and values stay visible in shortened data. */
 const RECENT_OPERATIONS = 6;
 
 /** What is known of a file that a program has changed. */
 interface ChangedFile {
-  /** The source lines of the last change. */
+  /** The lines of program source that last changed the file. */
   lines: readonly SourceLine[];
   /** Whether the file belongs to a database. If so, reports show only its size. */
   readonly isInternal: boolean;
@@ -40,7 +40,7 @@ export class ProgramActionLog {
    */
   readonly #latestData = new Map<string, string>();
   readonly #changedFiles = new Map<number, Map<string, ChangedFile>>();
-  /** What the changed files of a member contained just before its crash. */
+  /** The contents of each member's changed files, captured just before the member crashed. */
   readonly #contentsBeforeCrash = new Map<number, ReadonlyMap<string, Uint8Array | null>>();
 
   onOperation({ key, value }: ClientOperation): void {
@@ -51,7 +51,7 @@ export class ProgramActionLog {
     );
   }
 
-  /** Returns the action with its data as a string that is short enough for a story. */
+  /** Records the action, and returns it with its data shortened to a string that fits in a failure report. */
   add(member: number, action: ProgramAction<Data>, lines: readonly SourceLine[]): ProgramAction {
     if (action.type === 'file' && action.error === undefined) this.#onFile(member, action, lines);
     if (!('data' in action) || action.data === undefined) return action as ProgramAction;
@@ -104,8 +104,7 @@ export class ProgramActionLog {
   }
 
   /**
-   * Shortens a long string. Keeps both ends, the first difference from `comparedText`, and the values of recent
-   * operations.
+   * Shortens a long string. Keeps both ends, the first difference from `baseline`, and the values of recent operations.
    */
   #shorten(text: string, comparedText: string | undefined): string {
     if (text.length <= MAX_UNTRUNCATED_LENGTH) return text;
@@ -144,8 +143,8 @@ function decodeText(data: Data): string {
 }
 
 /**
- * Makes data readable: mostly binary data is replaced by its size, and text loses its colours and indentation. File
- * contents bypass this, so that the effects of a crash stay visible.
+ * Makes data readable. Data that is mostly binary is replaced by its size. Text is stripped of colour codes and
+ * indentation. File contents bypass this function, so that the effects of a crash stay visible.
  */
 function toReadable(data: Data): string {
   const text = decodeText(data)

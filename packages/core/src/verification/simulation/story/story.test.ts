@@ -94,7 +94,7 @@ function recordStory<Types extends ProtocolTypes>({ spec }: Scenario<Types>, opt
 const format = (steps: readonly StoryStep[]): string => formatStory(steps, { members: 2 });
 
 describe('a story (the report of a failed run)', () => {
-  it('traces a request through messages, state changes and writes to its response', () => {
+  it('follows a request to its response, via messages, state changes and disk writes', () => {
     const { steps } = recordStory(registerScenario, { trace: createTrace([operationStep(5_000, 0, 2, 'write', 7)]) });
     const invocationId = steps.findIndex(({ event }) => event.type === 'asked');
     const operationSteps = steps.filter((step) => step.asked === invocationId);

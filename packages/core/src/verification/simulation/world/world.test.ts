@@ -124,7 +124,7 @@ describe("a member's simulated world", () => {
     expect(wakeTimesUs).toEqual([200]);
   });
 
-  it('restores operations in progress from its saved bytes', () => {
+  it('preserves in-flight disk operations across save and load', () => {
     const { world, completeAll } = makeMember();
     world.disk.submit(1, { type: 'append', file: 'log', bytes: utf8('abc') });
     const writer = new ByteWriter();
@@ -137,7 +137,7 @@ describe("a member's simulated world", () => {
 });
 
 describe('random streams', () => {
-  it('extra draws from one stream do not change other streams (D1)', () => {
+  it('consuming extra values from one stream does not affect other streams (D1)', () => {
     const sampleAfter = (extraSamples: number): number[] => {
       const random = new RandomStreams(9);
       for (let i = 0; i < extraSamples; i++) random.nextInt(STREAM_IDS.client, 1, 100);

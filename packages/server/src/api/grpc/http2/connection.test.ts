@@ -191,7 +191,7 @@ test('rejects streams beyond the maximum with the retryable REFUSED_STREAM', asy
   expect(payload[3]).toBe(ErrorCode.refusedStream);
 });
 
-test('a closing connection finishes its calls, refuses new ones, and ends', async () => {
+test('a graceful close finishes open streams, rejects new ones, and then closes the socket', async () => {
   const client = dialWithPreface();
   client.send(headers(1), data(1, Buffer.from('before'), 0));
   await client.nextFrame(FrameType.data, 1);

@@ -72,7 +72,7 @@ export class JsonCall {
     } catch (error) {
       this.#fail(error);
     } finally {
-      // Read and ignore the rest of the body, because the connection's next request follows it.
+      // Drain the rest of the body, so that the next request on this connection can be read.
       this.#request.resume();
     }
   }

@@ -1,4 +1,4 @@
-/** Generates the scenario of a seed: a schema, calls, migrations and faults. It depends on nothing but the seed. */
+/** Generates a scenario deterministically from a seed: a schema, calls, migrations and faults. */
 import { Choices, type Feature } from './choices.test-support.ts';
 import type { GeneratedStatement, Script, ScriptStatement } from './script.test-support.ts';
 import { generateSpecialObjects } from './special-objects.test-support.ts';

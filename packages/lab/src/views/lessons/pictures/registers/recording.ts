@@ -55,7 +55,7 @@ export function recordFrames(pastParts: readonly Part[], nextParts: readonly Par
   });
 }
 
-/** Returns how many of the last action's snapshots have been shown after this part. */
+/** Returns how many of the last action's snapshots have been shown once this instruction has run. */
 function countShownMoments(part: Part | undefined, actions: readonly Action[]): number {
   return part !== undefined && 'moments' in part && part.moments !== undefined
     ? part.moments
