@@ -73,7 +73,7 @@ describe('single-decree Paxos, two clients and three servers', () => {
     expect(result.reached[0]?.actions).toHaveLength(8);
   });
 
-  test('a proposer that prefers its own value makes two clients read different values, and is caught (E4)', () => {
+  test('detects that two clients read different values if a proposer prefers its own value (E4)', () => {
     const { violation } = explore(registerSystem(paxos(3, { choose: (_, ownProposal) => ownProposal }), 3, 2));
     expect(violation?.property).toBe('linearizable');
     expect(violation?.actions).toHaveLength(17);

@@ -1,6 +1,4 @@
-/**
- * Searches for the bugs planted in test/services, and formats their failure reports ("stories") as `polder hunt` does.
- */
+/** Searches for the bugs planted in test/services, and formats their failure reports as `polder hunt` does. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatStory, type ProtocolTypes, type Scenario, type Trace } from '@polder/core/simulation';
@@ -33,7 +31,7 @@ export async function findFirstFailureReport(scenario: AnyScenario, maxRuns = 30
 }
 
 /**
- * Expects the failure report (`story`) to have a sentence that matches `pattern` and cites the source line containing
+ * Expects the failure report to have a sentence that matches `pattern` and cites the source line containing
  * `code`. The report must also quote that line.
  */
 export function expectCitesLine(story: string, file: string, code: string, pattern: RegExp): void {

@@ -225,11 +225,12 @@ function insertRepairs(rawFaults: readonly MemberFault[], count: number, generat
   return schedule;
 }
 
-/** The faults that bring a paused or crashed member back. */
+/** The types of the steps that bring a paused or crashed member back. */
 const REVIVING_FAULTS: readonly string[] = ['resume', 'restart'];
 
 /**
- * Whether the fault has any effect. Also updates `haltedMembers`, which maps each halted member to the fault that revives it.
+ * Records the fault in `haltedMembers`, which maps each halted member to the type of recovery that it needs. Returns
+ * whether the fault has any effect.
  */
 function trackEffect(fault: Fault, haltedMembers: Map<number, string>): boolean {
   const { until = fault.type } = FAULTS[fault.type];

@@ -6,7 +6,7 @@ import { TLS_FIELDS } from './tls-config.ts';
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 
-/** The type of a setting. `parse` converts a value, and returns undefined if it is invalid. */
+/** The type of a setting. `parse` converts a value, and returns undefined for an invalid value. */
 interface SettingType {
   readonly expected: string;
   readonly parse: (value: unknown) => unknown;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { formatCount, formatDuration, parseDurationFlag } from './duration.ts';
 
-test('parses durations with units, and formatting round-trips', () => {
+test('parses durations with units, including those that formatDuration prints', () => {
   for (const [text, ms] of [
     ['500ms', 500],
     ['30s', 30_000],

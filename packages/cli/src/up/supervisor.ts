@@ -169,8 +169,8 @@ export class Supervisor {
   }
 
   /**
-   * Whether the register stores have opened with the newly configured buckets (key prefixes with their own consistency
-   * rules). If existing data conflicts with the buckets, only the register store fails, not the member.
+   * Whether every member has opened its registers with the newly configured buckets (key prefixes with their own
+   * consistency rules). If existing data conflicts with the buckets, the registers fail but the member keeps running.
    */
   async #areBucketsOpen(): Promise<boolean> {
     if (this.#options.siblingsPrefix === undefined && this.#options.strongPrefix === undefined) return true;

@@ -22,7 +22,7 @@ const MAX_PREFETCH = 64;
 const PREFETCH_PER_SAMPLE = 4;
 /** Prefetched jobs that have not started after this time are released to other workers. */
 const RELEASE_AFTER_MS = 500;
-/** If the claim did not record a job as started, its start is recorded once it has run this long. */
+/** A job that was not recorded as started when it was claimed gets that record after running this long. */
 const RECORD_START_AFTER_MS = 100;
 /** Maximum jobs per claim. Their payloads are read in one transaction, which is limited to 128 operations. */
 const MAX_CLAIM_SIZE = 100;

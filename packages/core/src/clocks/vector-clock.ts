@@ -47,7 +47,7 @@ export class VectorClock {
     this.slotCounts = counts;
   }
 
-  /** The clock without any event, which is before every other clock. */
+  /** The empty clock, which precedes every other clock. */
   static get empty(): VectorClock {
     return EMPTY;
   }
@@ -134,7 +134,7 @@ export class VectorClock {
     return new VectorClock(this.#membership, counts);
   }
 
-  /** Returns the clock with the larger count of each member. Throws `ClockLimit`. */
+  /** Returns the element-wise maximum of the two clocks. Throws `ClockLimit`. */
   merge(other: VectorClock): VectorClock;
   merge(other: VectorClock, extra?: unknown): VectorClock {
     if (extra instanceof VectorClock) throw invalidArgument('merge takes one clock', 'clock.merge(a).merge(b)');
@@ -230,7 +230,10 @@ export class VectorClock {
     return VectorClock.from(merged);
   }
 
-  /** Fast path for when this clock has all members of the other, as is common after a join. Otherwise returns null. */
+  /**
+   * Fast path for merging a clock whose members are a subset of this clock's, as is common after a member joins.
+   * Returns null if they are not a subset.
+   */
   #tryMergeSubset(smaller: VectorClock): VectorClock | null {
     const ids = this.#membership.ids;
     const subsetIds = smaller.#membership.ids;

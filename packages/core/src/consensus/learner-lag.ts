@@ -1,8 +1,8 @@
 import type { Entry } from './replica.ts';
 
 /**
- * Maximum lag at which a learner may be promoted. This much fits in one message, so the new voter delays commits by at
- * most one round trip.
+ * Maximum lag at which a learner may be promoted. The missing entries then fit in one message, so the new voter delays
+ * commits by at most one round trip.
  */
 const MAX_LAG_ENTRIES = 1024;
 const MAX_LAG_BYTES = 1024 * 1024;

@@ -27,9 +27,7 @@ export interface RegistrationOptions {
   readonly onRegistered: () => void;
 }
 
-/**
- * The grace period, in election timeouts: how long a member that has enough acks keeps waiting for unreachable peers.
- */
+/** How long a member that has enough acks keeps waiting for unreachable peers. */
 const GRACE_TIMEOUTS = 3;
 
 /**
@@ -111,7 +109,10 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     return !this.isRegistered || this.#pendingPeers.length > 0;
   }
 
-  /** Handles registration messages. Returns any other message if its sender may take part, and otherwise null. */
+  /**
+   * Consumes registration messages. Passes any other message through if this member is registered and accepts the
+   * sender's directory. Returns null for a consumed or dropped message.
+   */
   admit(from: number, directory: number, message: Message | RegistrationMessage): Message | null {
     const isInitialPeer = this.#options.initialPeers().includes(from);
     const boundDirectory = isInitialPeer ? this.#bindings.get(from) : undefined;

@@ -74,7 +74,7 @@ export function wrapFrame(channel: number, payload: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Payloads of at least this size are sent without copying. Below it, a copy is cheaper than a second write. */
+/** Payloads of at least this size are sent without copying. For smaller ones, a copy is cheaper than a second write. */
 const ZERO_COPY_MIN_BYTES = 4 * 1024;
 
 interface WrappedFrame {

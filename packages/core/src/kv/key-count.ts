@@ -1,4 +1,4 @@
-/** Counts the keys of a range in bounded steps, and caches counts for the later pages of a paginated read. */
+/** Counts the keys of a range in bounded steps. The result is cached for the later pages of a paginated read. */
 import type { KeyRange } from './bounds.ts';
 import type { StepSize } from './step-size.ts';
 import { VersionWalk } from './version-walk.ts';
@@ -42,8 +42,8 @@ const MAX_CACHED_COUNTS = 1_000;
 const MAX_KEY_BYTES = 1_024;
 
 /**
- * Caches key counts by revision and range. They never go stale, because a revision is immutable. A client that
- * paginates at one revision therefore pays for counting only once.
+ * A cache of key counts, indexed by revision and range. Entries never go stale, because a revision is immutable. A
+ * client that paginates at one revision therefore pays for counting only once.
  */
 export class CountCache {
   readonly #counts = new Map<string, number>();

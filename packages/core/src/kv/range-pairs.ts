@@ -25,7 +25,7 @@ export interface PairSource {
   /** The range of the client's next page, and the number of keys before it. Null if the pairs are not in key order. */
   readonly nextPage: { readonly range: KeyRange; readonly before: number } | null;
   /**
-   * Returns an independent source that starts here. A sorted read returns null, because a copy would have to sort
+   * Returns an independent source that starts at the current position. A sorted read returns null, because a copy would have to sort
    * again.
    */
   copy(): PairSource | null;

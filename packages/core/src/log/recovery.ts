@@ -1,4 +1,4 @@
-/** Reads a log segment by segment. Finds its contents and its end, and detects damage. */
+/** Reads a log one segment at a time, to recover the records, locate the end of the log and detect damage. */
 
 import { assert, defined } from '../base/assert.ts';
 import { ByteReader, equalBytes } from '../base/bytes.ts';

@@ -37,7 +37,7 @@ describe('large values', () => {
     expect(PAGE_BYTES + 2 * MAX_VALUE_BYTES).toBeLessThan(MAX_FRAME_BYTES);
   });
 
-  it('repairs after an anti-entropy audit are also paged to fit into a frame (REG20)', () => {
+  it('anti-entropy repair messages are also paginated to fit into a frame (REG20)', () => {
     expect(largestMessageBytes('weak', ['audit', 'repair'])).toBeLessThan(MAX_MESSAGE_BYTES);
   });
 });

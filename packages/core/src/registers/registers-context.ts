@@ -74,7 +74,7 @@ export const COUNTERS = [
 ] as const satisfies readonly (keyof Counters)[];
 
 interface PendingRecord {
-  /** The write sequence number. The record is durable once the log reports this number. */
+  /** The record is durable once the log reports this number. */
   readonly mark: WriteSequenceNumber;
   readonly record: RegisterRecord;
   readonly continuation: Continuation;
@@ -159,7 +159,7 @@ export class RegistersContext extends Archivable {
     return this.store.countsInQuorum || !this.rules.joinsFirst;
   }
 
-  /** This member's own weight in a quorum: 1 for a voter, 0 for a learner. */
+  /** 1 for a voter, 0 for a learner. */
   get ownVote(): 0 | 1 {
     return this.voters.includes(this.member) ? 1 : 0;
   }

@@ -35,7 +35,7 @@ export const engine: Engine = {
     if (content === null) return { label: '', tone: 'quiet' };
     if (kind === 'proposal') return { label: formatBatch(extractEntries(content)), tone: 'entry' };
     if (kind === 'reply') return labelReply(content);
-    // Prepares sent to the primary stay unlabelled, because the primary made the proposal itself.
+    // A prepare message to the primary gets no label, because the primary made the proposal itself.
     if (kind === 'prepare' && receiver.role !== 'leader') return { label: formatPrepare(sender, content), tone: 'ask' };
     return LABELS[kind] ?? { label: '', tone: 'quiet' };
   },

@@ -15,7 +15,7 @@ export type Opening =
 
 /** The first leader is restarted after this time. */
 const LEADER_RESTART_DELAY_US = 60_000;
-/** If nothing has happened by this time, the run opens at its start. */
+/** If nothing has happened by this time, playback starts at time 0. */
 const MAX_IDLE_US = 1_000_000;
 
 export function findOpening(recording: Recording, { setup, changes }: Plan): Opening {
@@ -48,7 +48,7 @@ function openAtFirstWrite({ history, endUs }: Recording): Opening {
   return endUs < MAX_IDLE_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
 }
 
-/** Opens at the first request or message, because leaderless members are mostly idle until then. */
+/** Starts playback at the first request or message, because leaderless members are mostly idle until then. */
 function openAtFirstRequest({ history, flights, endUs }: Recording): Opening {
   const [atUs] = [history[0]?.time, flights[0]?.sentUs].filter((each) => each !== undefined).sort((a, b) => a - b);
   if (atUs !== undefined) return { type: 'show', atUs };
@@ -56,7 +56,7 @@ function openAtFirstRequest({ history, flights, endUs }: Recording): Opening {
 }
 
 /**
- * The precomputed result of `findOpening` for the Cluster view's default run, so that the page need not search for it.
+ * The precomputed result of `findPlaybackStart` for the Cluster view's default run, so that the page need not search for it.
  */
 export const DEFAULT_OPENING = { restartUs: 156_699, member: 1, atUs: 291_914 } as const;
 

@@ -1,12 +1,12 @@
-/** Builds links that other people can open. An "address" is the URL fragment that encodes what the page shows. */
+/** Builds links that other people can open. The URL fragment encodes what the page shows. */
 
-/** Whether the address refers to the user's own scenario, whose code is served only by that user's `polder lab`. */
+/** Whether the fragment refers to the user's own scenario, whose code is served only by that user's `polder lab`. */
 export function isOwnScenario(address: string): boolean {
   return parseFields(address).has('own');
 }
 
 /**
- * Returns the full link to an address of the page. The link omits the query string, which may contain the server's
+ * Returns the full link for a URL fragment. The link omits the query string, which may contain the server's
  * secret.
  */
 export function shareableLink(address: string): string {
@@ -18,7 +18,7 @@ export function getPublicUrl(): string | null {
   return document.querySelector<HTMLLinkElement>('link[rel=canonical]')?.href ?? null;
 }
 
-/** Returns the full link to an address. `publicUrl` is the lab's public URL, if any. */
+/** Returns the full link for a URL fragment. `publicUrl` is the lab's public URL, if any. */
 export function buildLink(address: string, pageUrl: string, publicUrl: string | null): string {
   const baseUrl = publicUrl === null || isOwnScenario(address) ? pageUrl : publicUrl;
   const [, path] = /^#lessons\b\/?([^?]*)/.exec(address) ?? [];

@@ -12,9 +12,9 @@ let otherStore: RunStore | null = null;
 let openedKey = '';
 
 /**
- * Returns the recording of this plan, or null if it has not yet reached `untilUs`. The calling component re-renders
- * once it has. Only one such run exists at a time, so all views must request the same plan. Errors are shown in
- * `run.notice`.
+ * Returns the recording of this plan, or null until the simulation reaches `untilUs`. At that point the calling
+ * component re-renders. There is only one second run at a time, so all views must request the same plan. Errors are
+ * shown in `run.notice`.
  */
 export function getOtherRecording(run: RunStore, plan: Plan, untilUs: number): Recording | null {
   otherStore ??= createStore(run);

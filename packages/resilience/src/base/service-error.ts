@@ -20,7 +20,7 @@ export function statusOf(value: unknown): number | undefined {
   return response === undefined || response === value ? undefined : statusOf(response);
 }
 
-/** Like `statusOf`, but also looks in AWS's metadata, Google's `code`, and the message. */
+/** Like `getHttpStatus`, but also looks in AWS's metadata, Google's `code`, and the message. */
 export function getErrorStatus(error: object, text: string): number | undefined {
   const { $metadata, code } = error as Fields;
   const { httpStatusCode } = asFields($metadata);

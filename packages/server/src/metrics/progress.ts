@@ -11,8 +11,8 @@ export interface ProgressOptions {
 }
 
 /**
- * Records when this member's log reached each position, for each phase of a proposal. Each phase has a `Watermark`,
- * which maps a position to the time at which it was reached.
+ * Tracks when each log position reached each phase of a proposal on this member. Every phase has a `Watermark`, which
+ * maps positions to times.
  */
 export class LogProgress implements DriverObserver<RaftMessage | PaxosMessage> {
   /** Keyed by the driver's proposal id. The other phases use the log index. */

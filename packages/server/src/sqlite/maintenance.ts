@@ -30,7 +30,7 @@ export class Maintenance {
   readonly #retryAtMs = new Map<Task, number>();
   #scrubbedSlices = 0;
 
-  /** `subprocess` also runs the queries, so a checkpoint always runs between queries, and no query can block it. */
+  /** `subprocess` executes both queries and checkpoints, one at a time, so no query can block a checkpoint. */
   constructor(member: SqliteMember, writeRouter: WriteRouter, subprocess: Subprocess) {
     this.#member = member;
     this.#writeRouter = writeRouter;
@@ -101,7 +101,7 @@ export class Maintenance {
     const { replica } = machine;
     if (!replica.isCheckpointDue || !machine.mayApply) return;
     const job = { type: 'checkpoint', path: replica.path } as const;
-    // If the child process fails, this thread does the whole checkpoint.
+    // If the subprocess fails, this thread does the whole checkpoint.
     await replica.checkpoint(() => this.#subprocess.run(job, { timeoutMs: LONG_TIMEOUT_MS }).catch(() => undefined));
   }
 

@@ -61,7 +61,7 @@ export class LmdbStorage implements MemberStorage {
     return defined(this.#engines.get(name), 'the store is open');
   }
 
-  /** Closes a corrupt store, and quarantines its file if `shouldKeep` is set. Otherwise deletes the file. */
+  /** Closes a corrupt store, and either quarantines or deletes its file. */
   setAside(token: number, name: string, shouldKeep: boolean): void {
     const { directory } = this.#options;
     this.#enqueue(token, async () => {

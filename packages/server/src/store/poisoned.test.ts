@@ -68,7 +68,7 @@ it('a poison entry loses no data: a lone member serves a snapshot, and fixed cod
   failOnApplyingKey('poison');
   await expect(first?.put('poison', '', { timeoutMs: 3_000 })).rejects.toMatchObject({ outcome: 'unknown' });
   await expectMajorityStopped();
-  // A member may reach the poisoned entry before its start completes.
+  // A member may reach the poison entry before its start completes.
   const restarts = await Promise.allSettled(members.map((each) => start(members, each)));
   await expectMajorityStopped(restarts.flatMap((each) => (each.status === 'rejected' ? [each.reason] : [])));
 

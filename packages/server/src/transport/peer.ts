@@ -169,7 +169,7 @@ export class Peer {
     }
   }
 
-  /** Sends the frames that were queued in this tick now, without waiting for the tick to end. */
+  /** Sends the queued frames immediately, instead of at the end of the tick. */
   flush(): void {
     this.#outgoingConnection?.flush();
   }

@@ -19,7 +19,7 @@ export interface Finding extends RunStory {
 
 /** Options of `investigate`. */
 export interface InvestigateOptions {
-  /** Real-time limit for shrinking, in milliseconds. Default: no limit. */
+  /** Wall-clock time limit for shrinking, in milliseconds. Default: no limit. */
   readonly forMs?: number;
   /** Stops shrinking when aborted. */
   readonly signal?: AbortSignal;

@@ -15,8 +15,8 @@ import type {
 } from '@polder/core/simulator';
 
 /**
- * Adds an action to the story (the report of a failed run), attributed to the line that called `Host.here`. May be
- * called later, and repeatedly.
+ * Adds an action to the failure report, attributed to the line that called `Host.here`. May be called later, and
+ * repeatedly.
  */
 export type ReportAction = (action: ProgramAction<string | Uint8Array>) => void;
 
@@ -51,9 +51,8 @@ export interface Host {
   disk(): SimulatedDisk;
   /**
    * Marks a crash point inside a synchronous call. If the `crashInCall` fault hits this point, the method calls
-   * `onCrash`, calls `release`, and throws. Later calls have no effect.
-   * `onCrash` may report a final action. `release` closes the process's handles; peers notice this unless the crash is
-   * a power loss.
+   * `onCrash`, calls `closeHandles`, and throws. Later calls have no effect.
+   * `onCrash` may report a final action. Peers notice the closed handles unless the crash is a power loss.
    */
   step(onCrash: () => void, release?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */

@@ -1,4 +1,4 @@
-/** Tests how a service's SQL statements appear in the failure report of a run. The code calls this report a story. */
+/** Tests how a service's SQL statements appear in the failure report of a run. */
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';

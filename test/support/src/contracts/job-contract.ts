@@ -8,7 +8,7 @@ import { createTestFunction, SkippingClock, type StartWorld } from './world.ts';
 export function jobContract(start: StartWorld): void {
   const it = createTestFunction(start);
 
-  it('jobs start in order of priority, then of age', async (context) => {
+  it('jobs start in priority order, oldest first within a priority', async (context) => {
     const store = await context.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'later', priority: 'high', after: '1h' });

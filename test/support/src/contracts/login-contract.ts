@@ -44,7 +44,7 @@ export function loginContract(name: string, start: () => Promise<ProxiedServer>)
       expect((await failureOf(watchFromRevision)).code).toBe('PermissionDenied');
     });
 
-    it('calls, watches and leases log in again after their token is invalidated', async () => {
+    it('the client logs in again for requests, watches and leases after its token is invalidated', async () => {
       await using store = await openStore({ user: ANN });
       await using lease = await store.lease({ ttl: '6s' });
       await store.put('a/leased', '1', { lease });

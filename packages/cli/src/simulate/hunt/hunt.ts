@@ -55,7 +55,7 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
   );
   terminal.data(flags.json === true ? formatHuntJson(result) : formatHuntSummary(result));
   if (part !== undefined) terminal.progress(formatMergeAdvice(part, flags));
-  // Coverage is not checked per shard (part): an expected event may occur only in other shards.
+  // Coverage is not checked per shard: an expected event may occur only in other shards.
   const missedEvents = part === undefined ? findMissedExpectations(result.report) : [];
   return result.report.violations.length > 0 || missedEvents.length > 0 ? ExitCode.failure : ExitCode.ok;
 }
@@ -158,7 +158,7 @@ class Hunt {
   }
 
   /**
-   * Chooses the violations to shrink: one per rule with --keep-going, otherwise just one. Skips violations that an
+   * Chooses the violations to shrink: one per invariant with --keep-going, otherwise just one. Skips violations that an
    * earlier session has already explained.
    */
   #selectViolations(report: CampaignReport, earlierFailingSeeds: ReadonlySet<number>): readonly FoundViolation[] {

@@ -15,7 +15,7 @@ type Send = (body: unknown) => Promise<BodyReply>;
 
 const MAX_ROUNDS = 8;
 const MAX_REPAIR_ATTEMPTS = 24;
-/** Properties that libraries probe on any object, so reading them does not reveal a field. */
+/** Properties that libraries probe on any object. A read of one does not mean that the service expects such a field. */
 const NOT_A_FIELD =
   /^(?:then|to[A-Z]\w*|length|constructor|inspect|nodeType|pipe|buffer|_.*|\$.*|\d+|is[A-Z]\w*(?:Ref|Schema|Joi|Instance|Builder)\w*)$/;
 /** How Ajv, class-validator, Joi, Yup and Zod name a missing field. */

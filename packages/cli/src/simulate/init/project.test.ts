@@ -53,7 +53,7 @@ test.each([
   expect(sqlFiles && readSchema(project, sqlFiles)).toEqual(files.map(() => 'create table a ();\n'));
 });
 
-test('points addresses at the simulated servers, and copies no value from .env', () => {
+test('rewrites addresses to point to the simulated servers, and copies no value from .env', () => {
   const project = createProject({
     '.env.example':
       'DB_HOST=localhost\nDB_PORT=5432\nREDIS_HOST=cache\nMAIL_HOST=mail\nJWT_SECRET=\nPOSTGRES_URL=127.0.0.1:5433',

@@ -11,7 +11,7 @@ export interface Endpoint {
   readonly isSecure: boolean;
   /**
    * The id of the cluster that advertised the address, or null for a configured address. The client verifies this id,
-   * because an advertised address such as localhost may lead to a different server from the client's host.
+   * because on the client's host an advertised address such as localhost may reach an unrelated server.
    */
   readonly clusterId: bigint | null;
 }

@@ -95,7 +95,7 @@ describe('the batcher', () => {
     expect(sizes).toEqual(expected);
   });
 
-  test('never sends a write aborted while queued, and reports one aborted in flight as unknown', async () => {
+  test('an aborted write is never sent if still queued, and has an unknown outcome if in flight', async () => {
     const { batcher, sizes, firstSent, release } = createHeldBatcher();
     const [earlyAbort, lateAbort] = [new AbortController(), new AbortController()];
     const add = ({ signal }: AbortController) => failureOf(batcher.add(put('a'), { ...LONG_TIMEOUT, signal }));

@@ -118,7 +118,7 @@ describe('the store of a member in this process', () => {
     await member.put('a', '1');
   });
 
-  test('a lock held through a partitioned member is lost before another process acquires it', async () => {
+  test('a client of an isolated member loses its lock before another client acquires it', async () => {
     const {
       network,
       leader,

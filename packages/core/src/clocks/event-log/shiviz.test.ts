@@ -114,11 +114,11 @@ describe('logs of other tools', () => {
     ['the default pattern, named in the file', `${DEFAULT_PARSER}\n\n${DEFAULT_BODY}`],
     ['the default pattern, as an empty first line', `\n\n${DEFAULT_BODY}`],
     ['the default pattern, without a header', DEFAULT_BODY],
-    ['the process first, as GoVector does', `${HOST_FIRST_PARSER}\n\n${HOST_FIRST_BODY}`],
-    ['the process first, without a header', HOST_FIRST_BODY],
+    ['the host line first, as GoVector writes it', `${HOST_FIRST_PARSER}\n\n${HOST_FIRST_BODY}`],
+    ['the host line first, without a header', HOST_FIRST_BODY],
     ['CRLF line endings', DEFAULT_BODY.replaceAll('\n', '\r\n')],
     ['blank lines between events', DEFAULT_BODY.replace('hears', '\n\nhears')],
-    ['zero counts for processes that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
+    ['clock entries of 0 for processes that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
   ])('%s (SV4)', (_, text) => {
     const [parsedTrace] = readLogs(text);
     expect(toComparable(listEvents(parsedTrace?.log as EventLog))).toEqual([
@@ -209,7 +209,7 @@ describe('malformed logs', () => {
       if (result.type === 'malformed')
         return [result.problem.line, result.problem.reason, result.problem.expected.toString()];
     }
-    throw new Error('nothing is wrong');
+    throw new Error('expected a malformed log');
   };
 
   test('an error gives the bad clock’s line number, for any pattern and any trace (SV7, C4)', () => {

@@ -182,7 +182,7 @@ export class Election extends Archivable {
     else this.#backOff();
   }
 
-  /** Called when this member's registration completes. If there has never been a leader, it campaigns early. */
+  /** Called when this member's registration completes. If there has never been a leader, the member campaigns early. */
   onRegistered(): void {
     if (this.#promisedBallot === 0) this.#campaignSoon();
   }
@@ -282,7 +282,7 @@ export class Election extends Archivable {
   }
 
   /**
-   * Sends prepares to newly discovered voters. The candidate makes its own promise last, once every quorum has enough
+   * Sends `prepare` to newly discovered voters. The candidate makes its own promise last, once every quorum has enough
    * promises from peers.
    */
   #prepareOrPromise(candidacy: Candidacy): void {

@@ -66,7 +66,7 @@ describe('a member that granted a lease', () => {
     expect(sendEffects(member.advanceClock(ELECTION_US - 1), 'prepare')).toEqual([]);
   });
 
-  it('promises to a transfer target only if the current leader requested the transfer (R25, PI17)', () => {
+  it('grants a promise to a transfer target only if its leader started the transfer (R25, PI17)', () => {
     const member = new PaxosBench({ leaseReads: true });
     member.accept(2, 5, [entry(1, 5)]);
     expect(grantsPromise(member, 6, 4)).toBe(false);

@@ -122,7 +122,7 @@ describe('a membership change', () => {
     expect(promote(51)).toEqual([]);
   });
 
-  it('makes a leader that is no longer a voter transfer leadership, and stop if removed (R16, PI20)', () => {
+  it('makes a demoted leader transfer leadership, and a removed one stop as well (R16, PI20)', () => {
     const leader = fixedOwnerLeader();
     requestChange(leader, [
       { type: 'promote', id: 4 },
@@ -138,7 +138,7 @@ describe('a membership change', () => {
 });
 
 describe('the initial members', () => {
-  it('accept messages from a member added later, even if the restart list includes it (PI15)', () => {
+  it('accept messages from a later-added member, even if restarted with it in the member list (PI15)', () => {
     const directories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new PaxosBench({
       members: 4,

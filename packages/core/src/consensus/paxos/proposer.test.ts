@@ -110,7 +110,7 @@ describe('the leader in phase 2', () => {
     expect(leader.commitIndex).toBe(previousCommitIndex + 1);
   });
 
-  it('after a peer loses accepted entries, counts it only once it has re-accepted them (PI16)', () => {
+  it('does not count a peer that lost accepted entries until it has re-accepted them (PI16)', () => {
     const leader = new PaxosBench({ members: 5 }).leadAndCommit();
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
@@ -132,7 +132,7 @@ describe('the leader in phase 2', () => {
     expect(leader.commitIndex).toBe(previousCommitIndex + 1);
   });
 
-  it('counts accepts out of order, but applies entries in order (PI6)', () => {
+  it('handles acknowledgements out of order, but applies entries in order (PI6)', () => {
     const leader = new PaxosBench().leadAndCommit();
     const next = leader.commitIndex + 1;
     for (const id of [1, 2]) leader.propose(id, `${id}`);

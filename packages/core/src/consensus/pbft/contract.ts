@@ -15,7 +15,7 @@ export interface Signer {
   digest(bytes: Uint8Array): string;
   /** Returns a signature of at most 128 bytes. */
   sign(bytes: Uint8Array): Uint8Array;
-  /** Returns whether the signature is valid. Returns false if the signer's key is unknown. */
+  /** Returns whether the signature is valid. Returns false if no key is known for `signerId`. */
   verify(signer: number, bytes: Uint8Array, signature: Uint8Array): boolean;
 }
 

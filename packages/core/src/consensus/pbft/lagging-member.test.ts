@@ -34,7 +34,7 @@ describe('a member that has fallen behind', () => {
     expect(cluster.status(4)).toMatchObject({ view: 0, active: true, executed: 1 });
   });
 
-  it('learns the others’ primary even after it has started a view change on its own', () => {
+  it('learns which primary the others follow, even after starting a view change on its own', () => {
     const cluster = new PbftCluster(4, { timing: TIMING });
     cluster.shouldDrop = involvesMember4;
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [4]);

@@ -1,6 +1,6 @@
 /**
- * Manages catch-up scans (`Search`), which find the older changes that a lagging watch has missed. Watches on the same
- * keys share one scan, so that each change is looked up only once.
+ * Manages catch-up searches, which find the older changes that a lagging watch has missed. Watches on the same keys
+ * share one search, so that each change is looked up only once.
  */
 import type { KeyRange } from '../bounds.ts';
 import type { Version, VersionStores } from '../version.ts';
@@ -52,7 +52,7 @@ export class Searches {
       search.readers++;
       return search;
     }
-    // Drop unused searches here, or a client that never reads would keep all searches of its range alive.
+    // Remove unused searches here, or a client that never reads would keep all searches of its range alive.
     this.#removeUnused(range);
     const search = new Search(
       range.keys,
@@ -87,7 +87,7 @@ export class Searches {
     this.dropUnused(range);
   }
 
-  /** Drops unused searches, unless another watch of the range has yet to catch up and may need them. */
+  /** Removes unused searches, unless another watch of the range has yet to catch up and may need them. */
   dropUnused(range: WatchedRange): void {
     if (range.searches.size > 0 && range.watches === range.waiting.size) this.#removeUnused(range);
   }

@@ -23,7 +23,7 @@ export interface WatchLimits {
   readonly recent: RecentLimits;
   /** Limits for one call of `Watch.read`. */
   readonly piece: ReadLimits;
-  /** Limits on the number of changes that catch-up scans hold in memory. */
+  /** Limits on how many changes are buffered by catch-up scans. */
   readonly places: SearchLimits;
 }
 
@@ -102,7 +102,7 @@ export class Watches {
 
   /**
    * Opens a watch. The state machine must have started. Call the watch's `read` until it reports no more events. From
-   * then on, `observe` calls `onNews` at the next change.
+   * then on, `observe` calls `onChange` at the next change.
    */
   open(options: WatchOptions, onNews: () => void): Watch {
     if (this.#watches.size === 0) this.#seenRevision = this.#currentStore().revision;
@@ -132,7 +132,7 @@ export class Watches {
     for (const watch of woken) if (this.#watches.has(watch)) watch.onNews();
   }
 
-  /** Calls `onNews` of every watch, even without a change. */
+  /** Calls every watch's listener, even without a change. */
   notifyAll(): void {
     for (const watch of [...this.#watches]) watch.onNews();
   }
@@ -165,7 +165,7 @@ export class Watches {
 
   /**
    * Called when revisions [from, through] are evicted from the recent changes. If `observe` has not processed them yet,
-   * the affected watches must be woken now. Otherwise every watch would have to search the store.
+   * the affected watches must be woken now. Otherwise every watch would have to scan the store.
    */
   #onEvicted(versions: readonly Version[], from: number, through: number): void {
     this.#searches.onEvicted(versions, from, through);

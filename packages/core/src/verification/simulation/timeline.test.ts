@@ -68,7 +68,7 @@ function pingScenario(usesUnsavedState = false): Scenario<ParticipantTypes> {
 
 const CRASH: Fault = { type: 'crash', member: 1, power: true };
 
-/** Runs without checkpoints. Returns the hash of the saved state right after each of `events`, and the final report. */
+/** Runs without checkpoints. Returns the state hash right after each of `eventNumbers`, and the final report. */
 function runUninterrupted(spec: Scenario<never>['spec'], seed: number, events: readonly number[]) {
   const run = new Run(spec, seed, { record: true });
   const saved = new Map<number, string>();

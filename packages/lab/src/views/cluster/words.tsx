@@ -14,7 +14,7 @@ import { MessagePanel } from './message-panel.tsx';
 export function Sidebar({ run }: ViewProps): JSX.Element | null {
   const scene = run.scene.value;
   const { course, protocol } = run.setup.value;
-  // Runs with generated faults change too often for playback to wait for each caption.
+  // Playback normally pauses for each caption. Runs with generated faults change too often for that.
   const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isShownAsText;
   useEffect(() => (isNarrated ? run.setNarrator(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;

@@ -7,6 +7,7 @@ import type { RunStore } from '../../run/store.ts';
 import { findUnreplicatedAck } from './score.ts';
 import { choosePartition } from './story.ts';
 
+/** An action that the visitor can take, shown as a button. */
 export interface Move extends ActionButtonProps {
   readonly extraClasses: string;
 }
@@ -106,7 +107,7 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
 }
 
 /**
- * Whether some client can get a write confirmed. Its side of the partition needs a majority of running members that can
+ * Whether some client can get a write committed. Its side of the partition needs a majority of running members that can
  * all reach each other.
  */
 function canConfirm({ members, cuts, quorumSize }: Scene): boolean {
@@ -148,7 +149,7 @@ function skipMove(run: RunStore): Move {
     const { recording } = run;
     const nowUs = run.atUs.value;
     const nextElection = recording?.moments.find(({ type, atUs }) => type === 'elected' && atUs > nowUs);
-    // Just after a change, the recording may end before the present moment.
+    // Just after a change, the recording may end before the playback position.
     const toUs = Math.min(plannedUs ?? nextElection?.atUs ?? Infinity, recording?.endUs ?? 0);
     skipCounts.set(run, (skipCounts.get(run) ?? 0) + 1);
     if (toUs > nowUs) run.seek(toUs);

@@ -123,14 +123,17 @@ export function votesFor({ members }: Scene, id: number): string {
     .join();
 }
 
-/** The voters as this member knows them. During joint consensus, those of both configurations. */
+/**
+ * The IDs of the voters in this member's configuration, comma-separated. During joint consensus, both the old and the
+ * new voters.
+ */
 export function votersKnownTo(scene: Scene, id: number): string {
   const all = scene.members.map((each) => each.id);
   const { voters } = member(scene, id).membership ?? { voters: [all] };
   return all.filter((each) => voters.some((group) => group.includes(each))).join();
 }
 
-/** The leaders that reach a quorum. */
+/** The IDs of the leaders that can reach a quorum. */
 export function leaderIds({ members }: Scene): number[] {
   return members.filter(({ hasQuorum }) => hasQuorum).map(({ id }) => id);
 }
@@ -156,7 +159,7 @@ export function allReplicasHave(scene: Scene, ...values: readonly number[]): boo
   return values.every((value) => replicasWith(scene, value).length === scene.members.length);
 }
 
-/** The messages with this label that are sent between the question and the answer. */
+/** The messages with this label that are sent between the lesson's question and the reveal of its answer. */
 export function messagesLabelled({ recording, start: { atUs }, end }: Observation, label: string): Flight[] {
   return recording.flights.filter((each) => each.label === label && each.sentUs >= atUs && each.sentUs <= end.atUs);
 }

@@ -1,5 +1,5 @@
 /**
- * Holds the result of the Load view's simulation of a fleet of clients. A worker recomputes it when the settings
+ * The Load view simulates a fleet of clients. This module holds the result, which a worker recomputes when the settings
  * change.
  */
 

@@ -1,6 +1,6 @@
 /**
- * Computes the layout of a chart, which has a horizontal lane per process and a mark per event. Only visible elements
- * get a shape.
+ * Computes the layout of a chart, which has one horizontal lane per process and one `ChartMark` per event. Only visible
+ * elements get a shape.
  */
 
 import type { Chart, ChartArrow, ChartBar, ChartLane, ChartMark, ChartSpan } from '@polder/core/clocks';
@@ -74,7 +74,7 @@ export interface ConeShape {
 }
 
 export interface Shapes {
-  /** Where the lanes' names end and the diagram begins. */
+  /** The x at which the lane names end and the plot begins. */
   readonly left: number;
   readonly titles: readonly { readonly text: string; readonly y: number }[];
   readonly lanes: readonly LaneShape[];
@@ -135,7 +135,7 @@ export function layOut(chart: Chart, viewport: Viewport, cone: Cone | null): Sha
   };
 }
 
-/** Lays out the lanes. Client lanes get less height than replica lanes, which need space for message arrows. */
+/** Lays out the lanes. Client lanes get less height than process lanes, which need space for message arrows. */
 function layOutLanes(
   { lanes }: Chart,
   { height, scrollTop }: Viewport,

@@ -254,7 +254,7 @@ function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   );
 }
 
-/** The height of the seed strip: `alone` during the search, and `beside` next to the cluster diagram. */
+/** The seed strip is shorter when it shares the stage with the cluster diagram. */
 const SEED_STRIP_HEIGHT = { alone: 150, beside: 40 } as const;
 
 function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun | null }): JSX.Element {

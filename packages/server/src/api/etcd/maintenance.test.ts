@@ -151,7 +151,7 @@ describe('a backup over gRPC', () => {
     expect(concatBlobs(received).equals(firstBackup)).toBe(true);
   });
 
-  it('releases the store if its client reads nothing for a minute', async () => {
+  it('releases its snapshot if the client reads nothing for a minute', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     isClientSlow = true;
     stream.onMessage(new Uint8Array(0));

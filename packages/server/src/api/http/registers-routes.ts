@@ -17,7 +17,7 @@ export const REGISTERS_PATHS: ReadonlyMap<string, 'GET' | 'POST'> = new Map([
   ['/polder/registers/status', 'GET'],
 ]);
 
-/** Fits a session token plus a 1 MiB value, whether the value is in base64 or an escaped string. */
+/** Large enough for a session token plus a 1 MiB value, encoded as base64 or as an escaped string. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024;
 /** Error codes that are the client's fault (HTTP 400). */
 const CLIENT_ERRORS: ReadonlySet<RegisterErrorCode> = new Set([

@@ -15,7 +15,7 @@ import type { ApplyOutcome } from '../state-machine/execution.ts';
 import { type Envelope, unwrapPlain } from './envelope.ts';
 
 export interface CommandCodec<Command, Result> {
-  /** Returns the command in a plain envelope. */
+  /** Encodes the command and wraps it in an envelope without session information. */
   encode(command: Command): Uint8Array;
   decode(result: Uint8Array): Result;
 }

@@ -81,8 +81,9 @@ export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}
 }
 
 /**
- * Runs the provider's new migrations in the order of their names, through `db.migrate`, so all members may call it at the
- * same time. It reads and updates Kysely's own table, so a database can move between Kysely's migrator and this one.
+ * Runs the provider's new migrations in name order. They go through `db.migrate`, so all members may call this function
+ * concurrently. Kysely's own migration table is read and updated, so a database can switch between Kysely's migrator
+ * and this one.
  */
 export async function migrate<Tables>(
   orm: ReplicatedKysely<Tables>,

@@ -1,5 +1,5 @@
 /**
- * Ensures that only one process uses a data directory. The lock file names the holder, and the kernel releases the lock
+ * Ensures that only one process uses a data directory. The lock file identifies the holder, and the kernel releases the lock
  * when the holder dies. On Linux there are two locks. One is an abstract Unix socket named after the directory's inode.
  * The other is a socket inside the directory, so that processes in other containers can see it. On other systems the
  * lock file itself is locked.

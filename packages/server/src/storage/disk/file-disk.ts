@@ -351,8 +351,8 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Waits for free space if the disk is full, and otherwise rethrows the error. Only for writes: a failed sync must
-   * never be retried (see injected bug R24).
+   * Waits for free space if the disk is full, and otherwise rethrows the error. Use this only for writes: a failed sync
+   * must never be retried (see injected bug R24).
    */
   async #waitForSpace(error: unknown): Promise<void> {
     if (!this.#waitsWhenFull || !isOutOfSpace(error)) throw error;

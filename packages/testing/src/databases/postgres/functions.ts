@@ -119,8 +119,8 @@ const MULTIPLEXER_HELPERS = [
       return digest;
     end`,
   ),
-  // Returns the tables in which the running transaction may have deleted rows. Excludes tables that it has locked
-  // against readers.
+  // Returns the tables in which the running transaction may have deleted rows, except those on which it holds an ACCESS
+  // EXCLUSIVE lock.
   defineHelper(
     'written() returns oid[]',
     `begin

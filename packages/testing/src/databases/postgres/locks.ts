@@ -10,13 +10,13 @@ const SHORT_TIMEOUT_MS = 1_000;
 const TIMEOUT_ASSIGNMENT = /\b(?:lock|statement)_timeout\W+(?:to\W+|E')?(\d+ ?[a-z]*)/gi;
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/** Returns the other connections that hold an advisory lock conflicting with the requested lock. */
+/** Returns the other sessions that hold an advisory lock conflicting with the requested lock. */
 export function findAdvisoryHolders(sessions: Iterable<Session>, { key, mode }: Lock, requester: Session): Session[] {
   const conflicts = (held: Lock): boolean => held.key === key && [held.mode, mode].includes('ExclusiveLock');
   return [...sessions].filter((session) => session !== requester && session.locks.some(conflicts));
 }
 
-/** Whether the connection is part of a cycle in the wait-for graph. */
+/** Whether the session is part of a cycle in the wait-for graph. */
 export function isDeadlocked(session: Session): boolean {
   const getBlockers = ({ pauseReason, lockWait }: Session): readonly Session[] =>
     (pauseReason === 'lock' && lockWait?.getHolders()) || [];
@@ -34,7 +34,7 @@ export function getWaitTimeout(timeouts: readonly string[]): { readonly ms: numb
   return Number.isFinite(ms) ? { ms, error: lockMs < statementMs ? LOCK_TIMEOUT : STATEMENT_TIMEOUT } : null;
 }
 
-/** Whether the connection's settings, or one of the statements, limit lock waits to at most `SHORT_TIMEOUT_MS`. */
+/** Whether the session's settings or one of the statements set a lock wait timeout of at most `SHORT_TIMEOUT_MS`. */
 export function hasShortTimeout({ settings }: Session, statements: readonly string[]): boolean {
   const statementTimeouts = statements.flatMap((sql) =>
     [...sql.matchAll(TIMEOUT_ASSIGNMENT)].map(([, value]) => value),

@@ -73,7 +73,7 @@ describe('a crash of the server', () => {
   });
 });
 
-test('an unsupported command fails the run and is named, even if the program catches the error', async () => {
+test('an unsupported command fails the run, even if caught, and the violation names the command', async () => {
   const source = `${IOREDIS_PRELUDE} await client.geoadd('places', 1, 2, 'a').catch(() => {});`;
   const { report } = await runProgram(source, { hosts: { redis: redis() } });
   expect(report.violation?.sentence).toMatch(/The Redis command GEOADD is not simulated/);
@@ -125,7 +125,7 @@ test.each([{ persistence: 'all' }, { keep: 'always' }, { port: 0 }])('rejects th
   expect(() => redis(options as RedisOptions)).toThrow(expect.objectContaining({ code: 'InvalidOptions' }));
 });
 
-test('failure reports quote commands and replies, omit the handshake, and leave other protocols alone', () => {
+test('the decoder formats commands and replies, omits the handshake, and ignores other protocols', () => {
   const decoder = new RespDecoder();
   const decodeAction = (action: 'send' | 'receive', route: string, data: string): unknown =>
     decoder.decode({ type: 'socket', action, peer: '', route, data: Buffer.from(data, 'latin1') })?.data;

@@ -21,7 +21,7 @@ const ENCODING_PRAGMA = /^\s*pragma\s+encoding[\s;]*$/i;
 
 /** What differs between the drivers. */
 export interface Driver {
-  /** Returns the package's error for an extended result code. */
+  /** Creates the error that this driver throws for an extended result code. */
   readonly createError: (code: number, message: string) => Error;
   /** Whether `synchronous` defaults to NORMAL instead of FULL in WAL mode. */
   readonly usesNormalSyncInWal: boolean;
@@ -90,7 +90,7 @@ export class Connection implements Caller {
   #isWal = false;
   /** Whether `synchronous` has been lowered for WAL mode, or null if the program has set it explicitly. */
   #isSyncLowered: boolean | null = false;
-  /** Reports the statement in progress when a crash interrupts it. `nextStep` describes what it was about to do. */
+  /** Reports the current statement as interrupted by a crash. `nextStep` describes what SQLite was about to do. */
   #reportInterrupted: ((nextStep: string) => void) | null = null;
   #ioStepCount = 0;
   #busyHandler = 0;

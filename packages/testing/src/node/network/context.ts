@@ -12,10 +12,7 @@ import type { Network } from './network.ts';
 export interface Handle {
   /** Whether the handle keeps the process alive. */
   keepsAlive(): boolean;
-  /**
-   * Called when the process has ended. It must close the resource as the kernel would, without running application
-   * code.
-   */
+  /** Closes the resource as the kernel would, without running application code. Called when the process has ended. */
   closeResource(): void;
   /**
    * Frees native resources. Called after the member has handled its last simulation event. In contrast, `closeResource`

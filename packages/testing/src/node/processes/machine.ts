@@ -57,7 +57,7 @@ export interface MachineOptions extends Pick<StartOptions, 'polder' | 'print'> {
   readonly host: Host;
   readonly network: Network;
   readonly main: Pick<LaunchOptions, 'code' | 'args' | 'env'>;
-  /** Returns the code of a file that the program starts, or throws. */
+  /** Returns the executable for a file that the program starts, or throws. */
   readonly getCode: (file: string) => Executable;
 }
 

@@ -32,7 +32,7 @@ interface WorkerOptions {
 type PackedMessage = (receiver: RunningProcess) => { readonly data: unknown; readonly ports: readonly MessagePort[] };
 
 /**
- * One end of a channel, which can be transferred between threads. A null in the queue means that the channel is closed.
+ * One end of a channel, which can be transferred between threads. A null in the inbox means that the channel is closed.
  */
 interface ChannelEnd {
   readonly queue: (PackedMessage | null)[];

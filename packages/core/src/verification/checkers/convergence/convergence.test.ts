@@ -4,7 +4,7 @@ import { type OperationTuple, propertyOptions, sequentialHistory, TIMEOUT_MS } f
 import { checkConvergence, checkReplicaStates } from './index.ts';
 
 describe('final reads', () => {
-  test('equal reads after the last write count as converged, whatever was read before', () => {
+  test('the history has converged if the final reads agree, regardless of earlier reads', () => {
     const history = sequentialHistory(
       [0, 'write', 1],
       [1, 'read', null],

@@ -12,8 +12,8 @@ const PLAIN_NODES = 5;
 const JUNCTIONS = 2;
 
 /**
- * A junction is an auxiliary node that connects every node in `before` to every node in `after`. All its edges share
- * one label, as they do in the checkers.
+ * A junction is an auxiliary node that connects each of its sources to each of its targets. All its edges share one
+ * label, as they do in the checkers.
  */
 function buildGraph(
   edges: readonly EdgeTuple[],

@@ -46,7 +46,7 @@ export class KeyHistory {
   /**
    * Returns the first operation that cannot be linearized. `blamedOperation` is where the search of the full history
    * failed. That search may have failed too early, because it also used later responses. So this method bisects to find
-   * the exact point. Returns null if that exceeds `maxStates`.
+   * the exact point. Returns null if one of its searches exceeds `maxStates`.
    */
   findFirstViolation(blamedOperation: number): KeySearchResult | null {
     if (this.#translateToCas(0) === null) return { type: 'invalid', operation: blamedOperation };

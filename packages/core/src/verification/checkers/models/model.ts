@@ -51,8 +51,8 @@ export interface Model<State = unknown> {
   /**
    * Optimization hint: returns the topics that a call produces. A *topic* is any value that expresses a dependency
    * between calls. For example, a write of 5 produces the topic 5, and a read that returns 5 consumes it.
-   * The search linearizes an operation early only if another operation consumes one of its topics and is either
-   * returning or cannot be postponed. If this method is missing or returns undefined, every operation is tried.
+   * The search linearizes an operation early only if a consumer of one of its topics is about to return or cannot be
+   * postponed. If this method is missing or returns undefined, every operation is tried.
    */
   gives?(call: Call): readonly unknown[] | undefined;
   /**

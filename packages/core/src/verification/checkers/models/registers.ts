@@ -7,10 +7,10 @@ import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } fr
  */
 const INITIAL_VALUES = new WeakMap<Model, unknown>();
 
-/** The model of a register, which is initially null. `write v` sets the value, and `read` returns it. */
+/** A register whose initial value is null. `write v` sets the value, and `read` returns it. */
 export const REGISTER: Model<string> = createRegisterModel('register', { read: READS, write: MUTATES });
 
-/** A register with compare-and-set: `cas [old, new]` happens only if the value is `old`. */
+/** A register with compare-and-set: `cas [old, new]` succeeds only if the value is `old`. */
 export const CAS_REGISTER: Model<string> = createRegisterModel('cas-register', {
   read: READS,
   write: MUTATES,

@@ -12,7 +12,9 @@ beforeEach(() => {
 const put = (revision: number, key: string, value = `v${revision}`): ReportedChange => ({ revision, key, value });
 const deletion = (revision: number, key: string): ReportedChange => ({ revision, key, value: null });
 
-/** Reports a new watch. `atLeast` is the highest revision that the member had returned before the request was sent. */
+/**
+ * Records a new watch. `minRevision` is the highest revision that the member had returned before the request was sent.
+ */
 function watch(name: string, from: number | null, revision: number, atLeast = 0): void {
   checker.add({ type: 'watch', watch: name, member: name.slice(0, 2), atLeast, from, revision });
 }
@@ -21,7 +23,7 @@ function notify(name: string, ...changes: readonly ReportedChange[]): void {
   checker.add({ type: 'changes', watch: name, changes, through: changes.at(-1)?.revision ?? 0 });
 }
 
-/** Reports m3's response to the read request `asked`. Each element of `kvs` is [key, value, modRevision]. */
+/** Records m3's response to a read request. Each element of `kvs` is [key, value, modRevision]. */
 function read(
   asked: Extract<MemberReport, { type: 'read' }>['asked'],
   revision: number,

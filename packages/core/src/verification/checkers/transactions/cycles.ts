@@ -11,7 +11,7 @@ const { ww, wr, rw } = LABELS;
 
 /**
  * The shapes of cycles to search for, most serious first. Each gives the label of the first edge and the labels allowed
- * on the other edges. A secondary shape is not searched for in a component that already has a more serious cycle.
+ * on the other edges. Secondary shapes are skipped for components that already have a more serious cycle.
  */
 const SHAPES: readonly (CycleShape & { readonly isSecondary: boolean })[] = [
   { requiredLabels: ww, otherLabels: ww, isSecondary: false },

@@ -18,7 +18,7 @@ describe('model checking of PBFT with a primary that proposes two conflicting ba
     expect(violation?.described).toHaveLength(4);
   });
 
-  it('delivering votes one by one reaches no outcome that batched delivery misses', () => {
+  it('batched vote delivery reaches every outcome that one-by-one delivery reaches', () => {
     const collectOutcomes = (options: EquivocationOptions, maxStates: number): Set<string> => {
       const seen = new Set<string>();
       const model = new EquivocationModel(options);

@@ -149,7 +149,7 @@ describe('PBFT, after a connection to the primary closes', () => {
     expect(getViews(cluster, cluster.ids)).toEqual([1, 1, 1, 1]);
   });
 
-  it('a member without suspicions follows a quorum; lacking a quorum, all await the timeout (PB29)', () => {
+  it('a member that misses the suspicions follows a quorum; without one, all time out (PB29)', () => {
     const views = [4, 7].map((size) => {
       const cluster = new PbftCluster(size);
       cluster.shouldDrop = (_, to, message) => to === 2 && isSuspicionMessage(message);

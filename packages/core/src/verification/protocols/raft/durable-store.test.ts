@@ -112,7 +112,7 @@ describe('members with a durable store', () => {
     expect(getAppliedIndex()).toBeGreaterThanOrEqual(60);
   });
 
-  it('installing a snapshot ends writes that are blocked on disk space as Unknown (R23, R29)', () => {
+  it('writes blocked on a full disk get the outcome Unknown when a snapshot is installed (R23, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, maxOverlayBytes: 2_000, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
     const diskFullMember = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;

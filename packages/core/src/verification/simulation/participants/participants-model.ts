@@ -39,7 +39,7 @@ interface WorldState {
 }
 
 /**
- * One step of the model. `draws` lists the random values that the participant gets in this step, in order. If
+ * One step of the model. `randomValues` lists the numbers that the participant gets in this step, in order. If
  * `isDuplicated` is set, a copy of the delivered message stays in flight.
  */
 type Action = { readonly draws: readonly number[] } & (
@@ -169,7 +169,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     return expanded;
   }
 
-  /** Returns the values to try for the next draw of a step, the largest first. */
+  /** Returns the candidates for a step's next random value, largest first. */
   #pickValues(world: WorldState, action: Action, bound: number): number[] {
     const descendingRange = (count: number): number[] => Array.from({ length: count }, (_, i) => count - 1 - i);
     if (bound <= SAMPLE_COUNT) return descendingRange(bound);
@@ -182,7 +182,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     return samples;
   }
 
-  /** Whether these values of the next draw affect only timer delays, which the model ignores. */
+  /** Whether these candidates for the next random value affect only timer delays, which the model ignores. */
   #onlySetsTimers(world: WorldState, action: Action, values: readonly number[]): boolean {
     return (['least', 'most'] as const).every((fallback) => {
       const delays = new Set<string>();

@@ -1,4 +1,4 @@
-/** Computes the causal slice of a story (the report of a failed run): the steps that its violation depends on. */
+/** Computes the causal slice of a failed run: the steps that its violation depends on. */
 import { plural } from '../../checkers/drawing/describe.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Check } from '../search/check.ts';
@@ -188,12 +188,12 @@ function groupByOperation(history: readonly HistoryEvent[]): (readonly [number, 
   return operations;
 }
 
-/** How many similar moments (lines of a story) are shown. Further repeats are only counted. */
+/** How many similar lines a report shows. The rest are only counted. */
 const MAX_REPEATS = 3;
-/** This many moments at the end are never collapsed. */
+/** This many lines at the end are never collapsed. */
 const ALWAYS_SHOWN_LAST_MOMENTS = 6;
 
-/** Collapses moments that differ from earlier ones only in their numbers. */
+/** Collapses report lines that differ from earlier ones only in their numbers. */
 export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
   const countByPattern = new Map<string, number>();
   const abridged: StoryMoment[] = [];

@@ -1,4 +1,4 @@
-/** Formats a story (the report of a failed run) as plain sentences. */
+/** Formats the report of a failed run as plain sentences. */
 import { formatDuration, labelOperation, toPrintable, truncate } from '../../checkers/drawing/describe.ts';
 import { describeViolation } from '../errors.ts';
 import { describeFault, type Fault } from '../faults/index.ts';
@@ -7,7 +7,7 @@ import type { ClientOperation } from '../workloads/index.ts';
 import { abridge } from './causal-slice.ts';
 import type { StateChange, StoryMessage, StoryStep } from './step.ts';
 
-/** A "moment": one timestamped entry of the report. */
+/** One timestamped line of the report. */
 export interface StoryMoment {
   readonly atUs: number;
   readonly text: string;
@@ -19,7 +19,7 @@ const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
 const SAME_LINE_WINDOW_US = 100;
 
 /**
- * Formats the steps of a protocol, as opposed to those of a Node program. Shortens the result to about `maxMoments`
+ * Formats the steps of a protocol, as opposed to those of a Node program. Shortens the result to about `maxLines`
  * lines.
  */
 export function formatProtocolSteps(
@@ -80,7 +80,7 @@ function formatHeal(repairs: readonly StoryStep[]): string {
   return phrases.length === 0 ? 'The faults end.' : `The faults end: ${formatList(phrases)}.`;
 }
 
-/** Returns the first sentence of a moment without its full stop. Empty if the moment consists of effects only. */
+/** Returns the first sentence of a line without its full stop. Empty if the line consists of effects only. */
 function formatOpening({ atUs, member, event }: StoryStep, lateAfterUs: number): string {
   switch (event.type) {
     case 'asked':

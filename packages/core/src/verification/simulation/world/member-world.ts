@@ -82,7 +82,7 @@ export class MemberWorld extends Archivable implements World {
    * The time of the earliest queued wake-up. If it fires before the member's requested time, another wake-up is queued.
    */
   #queuedWakeUs = Number.POSITIVE_INFINITY;
-  /** The incarnation number. Events that an earlier incarnation queued are ignored. */
+  /** Events that an earlier incarnation queued are ignored. */
   #epoch = 0;
 
   constructor(shared: SharedWorld, member: number, speed: DiskSpeed) {
@@ -171,7 +171,7 @@ export class MemberWorld extends Archivable implements World {
 
   setDrift(driftPpm: number): void {
     this.time.setDrift(this.#shared.nowUs(), driftPpm);
-    // The wake-up in the queue was computed with the old speed.
+    // The wake-up in the queue was computed with the old clock drift.
     this.#queueWake();
   }
 
@@ -199,8 +199,8 @@ export class MemberWorld extends Archivable implements World {
   }
 
   /**
-   * Ends the current incarnation. Some disk operations in progress may still take effect. If `power` is true, the
-   * machine also loses power, so unsynced bytes may be lost.
+   * Ends the current incarnation. Some disk operations in progress may still take effect. In a power loss, unsynced
+   * bytes may be lost.
    */
   crash(power = true): void {
     const randomBelow = (bound: number): number =>

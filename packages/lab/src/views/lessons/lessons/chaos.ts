@@ -63,7 +63,7 @@ export const chaos: PictureLesson<'seeds'> = {
         { type: 'searches', tests: [NO_FAULTS] },
         { type: 'runs', runs: [{ ...NO_FAULTS, title: 'The five replicas in run 1', seed: 1 }] },
       ],
-      caption: say`This Raft has a bug: a leader calls a write saved when only two of five have it. A test runs the cluster 20 times, and checks that nothing saved is lost.`,
+      caption: say`This Raft has a bug: a leader reports a write as saved when only two of five have it. A test runs the cluster 20 times, and checks that nothing saved is lost.`,
       question: {
         prompt: 'No replica stops, and the network works. How many runs fail?',
         options: [
@@ -114,11 +114,11 @@ export const chaos: PictureLesson<'seeds'> = {
         { type: 'runs', runs: [{ ...FAILING_RUN, title: `Run ${SEED}` }] },
         { type: 'run' },
       ],
-      explanation: say`In run 11, the leader ${A} is cut off with ${B}, and calls a write saved. The other three elect ${C}, which has never heard of that write.`,
+      explanation: say`In run 11, the leader ${A} is cut off with ${B}, and reports a write as saved. The other three elect ${C}, which has never heard of that write.`,
       claims: {
         'run 11 fails': (seen) =>
           seen.end.searches[1]?.failedBySeed[SEED - 1] === true && getVerdict(seen, 0)?.hasViolation === true,
-        'a leader that is cut off calls a write saved': (seen) => commitsWhileIsolated(seen, 0),
+        'a leader that is cut off reports a write as saved': (seen) => commitsWhileIsolated(seen, 0),
         'that write is marked as lost': (seen) => commitsWhileIsolated(seen, 0, writesMarkedLost(seen.end, 0)),
         'in the end A and B are cut off, and C leads': ({ end }) =>
           end.timeline?.worlds[0]?.bands.map(({ states }) => states.at(-1)?.state).join() ===

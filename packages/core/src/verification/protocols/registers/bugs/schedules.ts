@@ -1,6 +1,6 @@
 /**
- * Hand-written schedules for the registers. Each returns a description of the violation, or null. Strong, causal and
- * eventual are consistency levels. A tag is the timestamp that orders versions.
+ * Scripted schedules for the registers. Each returns a description of the violation, or null. `strong`, `causal` and
+ * `eventual` are consistency levels. A tag is the timestamp that orders versions.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';
@@ -71,7 +71,7 @@ export function retryAfterOverwrite(rules: Partial<RegisterRules>, recording?: R
     : null;
 }
 
-/** Two members hold a strong write. One of them loses its disk, and the other is partitioned away. */
+/** Two members have stored a strong write. One of them loses its disk, and the other is partitioned away. */
 export function readAfterLostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.shouldDrop = (from, to) => from === 3 || to === 3;
