@@ -1,4 +1,4 @@
-/** Measures the hand-over latency of a lock between two processes, when the next holder is already waiting. */
+/** Measures the handoff latency of a lock between two processes, when the next holder is already waiting. */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

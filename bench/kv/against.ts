@@ -1,4 +1,4 @@
-/** Compares this checkout with another built one, in alternating rounds. */
+/** Compares this checkout with another checkout (which must already be built), in alternating rounds. */
 import { loadavg } from 'node:os';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';

@@ -1,5 +1,5 @@
 /**
- * Reproduces each entry of docs/GALLERY.md. `--update` writes the seeds and failure reports ("stories") to this
+ * Reproduces each entry of docs/GALLERY.md. `--update` writes the seeds and failure reports to this
  * folder's README.
  */
 import { existsSync, readFileSync } from 'node:fs';
@@ -100,7 +100,7 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
 
   test('the README shows the current seeds and failure reports', () => expect(readme).toMatchFileSnapshot(README));
 
-  test('the page lists packages without findings', () => expect(PASSING_SCENARIOS).not.toEqual([]));
+  test('docs/GALLERY.md lists the packages in which no bug was found', () => expect(PASSING_SCENARIOS).not.toEqual([]));
 
   test.each(PASSING_SCENARIOS)('%s violates no invariant in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
     const report = await run(await loadScenario(name), { seeds });

@@ -179,7 +179,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
       await page.getByText('Which rule did they break?').waitFor();
       await expectAccessibleInAllLayouts(page);
       const { hash } = new URL(page.url());
-      // The correct run stays hidden, because it would reveal the answer.
+      // The bug-free run stays hidden, because it would reveal the answer.
       expect(await page.getByRole('region', { name: 'With the rule' }).count()).toBe(0);
       await page.getByRole('button', { name: 'A write is saved only when' }).click();
       await page.getByText(/Without the rule, a client (reads|hears) .*; with the rule, it /).waitFor();

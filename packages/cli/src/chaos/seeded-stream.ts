@@ -8,7 +8,6 @@ export const StreamPurpose = {
   latency: 1,
   partitions: 2,
   operations: 3,
-  // The delays between client requests.
   pace: 4,
   sequential: 5,
   lastWriteWins: 6,

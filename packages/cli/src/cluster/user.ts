@@ -6,7 +6,7 @@ export interface UserOptions {
   /** The user, as NAME or NAME:PASSWORD. */
   readonly user?: string;
   readonly passwordFile?: string;
-  /** Whether all of `user` is the name, even though it contains a colon. By default, the password follows the colon. */
+  /** If true, all of `user` is the name. By default, a colon separates the name from the password. */
   readonly isWholeName?: boolean;
 }
 

@@ -18,7 +18,7 @@ function createFile(name: string, mode: number): string {
   return path;
 }
 
-test('wrong usage exits with 2, explains the problem and prints no data', async () => {
+test('a usage error exits with code 2, explains the problem and prints nothing to stdout', async () => {
   const bin = createFile('node.mjs', 0o644);
   for (const [flags, message] of [
     ['', 'workload'],

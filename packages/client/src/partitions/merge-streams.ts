@@ -9,7 +9,7 @@ interface SettledRead<T> {
 
 /**
  * Yields values as they arrive, each with the index of its source. Applies backpressure: a source is not read again
- * until its last value is consumed. If `staysOnSource` returns true for a value, the next value comes from the same
+ * until its last value is consumed. If `shouldContinueSameSource` returns true for a value, the next value comes from the same
  * source.
  */
 export async function* mergeStreams<T>(

@@ -1,14 +1,15 @@
 /**
- * Quarantines poison jobs. If a worker dies, any of its jobs may have caused the crash. Should such a suspect crash
- * another worker, that worker's other jobs each lose an attempt too. So a suspect's last attempt never shares a worker
- * with another suspect. It also runs alone, as long as other jobs are delayed only briefly (Q8 in SPEC.md).
+ * Quarantines poison jobs. When a worker dies, all of its jobs become suspects, because any of them may have caused the
+ * crash. If a suspect then crashes another worker, that worker's other jobs each lose an attempt too. So a suspect's
+ * last attempt never shares a worker with another suspect. That attempt even gets the worker to itself, provided that
+ * this delays other jobs only briefly (Q8 in SPEC.md).
  */
 import type { JobEntry } from './entries.ts';
 import type { Candidate } from './ready-index.ts';
 
 /**
  * Before a quarantined attempt, a worker drains its other jobs for up to this long. Once the attempt starts, the worker
- * claims nothing else for the same time.
+ * stops claiming jobs for the same duration.
  */
 export const QUARANTINE_MS = 700;
 
@@ -42,8 +43,8 @@ export function applyQuarantine(
   const quarantinedJob = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
   if (quarantinedJob === undefined || heldJobs.some(hasCrashed))
     return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
-  // The first worker in the registry (rank 0) drains its jobs to make room. The others wait longer, and take over if it
-  // cannot claim the job.
+  // The first worker in the registry (rank 0) drains its jobs to make room. The other workers wait longer, and take
+  // over if the first cannot claim the job.
   const waitMs = heldJobs.length === 0 ? 0 : quarantinedJob.firstSeenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
   if (waitMs > 0) return { lanes: rank === 0 ? [] : allowedLanes, retryInMs: waitMs };
   return { ...(hasFreeSlot ? { exclusiveJob: quarantinedJob } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };

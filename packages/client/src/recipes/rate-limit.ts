@@ -13,8 +13,8 @@ import { waitForChange } from './shared/list-and-watch.ts';
 import { isDirectChild } from './shared/waiter.ts';
 
 /**
- * A permit counts against the limit for `per + MARGIN_MS`. The margin covers the time between reserving the permit and
- * using it.
+ * A permit counts against the limit for the window (the `per` option) plus this margin, which covers the time between
+ * reserving the permit and using it.
  */
 const MARGIN_MS = 1_000;
 

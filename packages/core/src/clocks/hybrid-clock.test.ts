@@ -26,7 +26,7 @@ const time: fc.Arbitrary<HybridTime> = fc.record({
 });
 
 function unwrapTime(reading: HybridReading): HybridTime {
-  if (reading.type === 'drift') throw new Error(`refused: ${reading.aheadMs} ms ahead`);
+  if (reading.type === 'drift') throw new Error(`rejected: ${reading.aheadMs} ms ahead`);
   return reading.time;
 }
 

@@ -26,9 +26,9 @@ export class RulesVersion {
   readonly first: number;
   #agreed: number;
 
-  /** `first` is -1 if version 0 already behaves differently from the releases that predate versioning. */
+  /** Pass -1 as `first` if version 0 already behaves differently from the releases that predate versioning. */
   constructor(supported: number, first: 0 | -1 = 0) {
-    assert(Number.isSafeInteger(supported) && supported >= 0, 'a rules version counts from 0');
+    assert(Number.isSafeInteger(supported) && supported >= 0, 'the supported version is a non-negative integer');
     this.supported = supported;
     this.first = first;
     this.#agreed = first;

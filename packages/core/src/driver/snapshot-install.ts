@@ -126,8 +126,8 @@ export class IncomingSnapshotWriter extends Archivable {
   }
 
   /**
-   * Writes a chunk. Returns the reply, or null if the reply must wait for the disk or none is needed. An out-of-order
-   * chunk is dropped, and the reply says where to continue.
+   * Writes a chunk and returns the reply. Returns null if no reply is needed, or if the reply must wait for the disk.
+   * An out-of-order chunk is dropped, and the reply gives the offset to resume from.
    */
   store(chunk: Chunk): ReceiveProgress | null {
     const { index, term, offset, data, done } = chunk;
@@ -349,7 +349,7 @@ export class SnapshotInstaller extends Archivable {
   }
 
   get stage(): SnapshotStage {
-    assert(this.#stage !== null, 'there is a stage');
+    assert(this.#stage !== null, 'a staging area is open');
     return this.#stage;
   }
 

@@ -288,7 +288,7 @@ describe('transactions', () => {
     });
   });
 
-  test('a read at the revision before the transaction does not see its writes (K7)', () => {
+  test('a read at the pre-transaction revision does not see the transaction’s writes (K7)', () => {
     put('a', 'old');
     expect(txn([putOp('a', 'new'), { type: 'range', key: key('a'), revision: 2 }])).toMatchObject({
       response: { responses: [{}, { kvs: [{ value: utf8('old') }] }] },

@@ -319,8 +319,8 @@ export class AntiEntropy extends Archivable {
     }
     if (store.boundDirectory(from) === directory) {
       this.acknowledgeJoin(from);
-      // A peer that lost its log's tail may have no directory id for this member, or an outdated one. It ignores the
-      // response until it learns the current id.
+      // A peer that lost its log's tail may have a missing or outdated directory ID for this member. Such a peer
+      // ignores the response until it learns the current ID.
       if (knownDirectory !== this.#context.directory && this.#peer(from).bound) this.sendJoin(from, 0);
       return;
     }

@@ -66,7 +66,7 @@ export class Feed extends Archivable {
   }
 
   /**
-   * Returns a page that starts at position `from`, skipping versions covered by `seen`. The page ends at about `limit`
+   * Returns a page that starts at position `from`, skipping versions covered by `peerVector`. The page ends at about `limit`
    * versions or `PAGE_BYTES`.
    */
   page(from: number, seen: VectorClock, limit: number): FeedPage {
@@ -119,7 +119,7 @@ export interface CheckpointPiece {
 const POSITION_COST_BYTES = 8;
 
 /**
- * Reads the store as it was at one moment, piece by piece, while the store keeps changing. Before a key changes, the
+ * Reads a point-in-time view of the store, piece by piece, while the store keeps changing. Before a key changes, the
  * store hands its old content to `savePreimage`. So no step has to copy the whole store.
  *
  *   feed   ├── read ──┤◄── position ── unread, or saved as a preimage ──► end ├── changed since ──┤

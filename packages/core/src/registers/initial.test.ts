@@ -37,7 +37,7 @@ describe('initial values', () => {
     expect(readValue(cluster, 1, 'a')).toBe('one');
   });
 
-  it('are replaced by every write, even a weak one or one from a member with a wrong clock (REG17)', () => {
+  it('are overwritten by any write, even a weak one or one from a member with clock skew (REG17)', () => {
     const cluster = createCluster();
     cluster.write(1, 'a', 'weak', 'weak');
     cluster.member(2).wallMs += 60_000;

@@ -4,7 +4,6 @@ import { type Flight, type Link, type LogEntry, latestAt, type MemberState, type
 import { replaceUnquoted } from './replace-unquoted.ts';
 
 export interface SceneEntry extends LogEntry {
-  /** Whether the entry is committed. */
   readonly isSaved: boolean;
   /** Whether an injected bug has lost the entry after it was committed. Set by views. */
   readonly isLost?: boolean;
@@ -55,7 +54,7 @@ export interface Scene {
   readonly members: readonly SceneMember[];
   readonly flights: readonly SceneFlight[];
   readonly cuts: readonly Link[];
-  /** Whether the picture shows terms. Default: only if it is wide. */
+  /** Whether to show term numbers. By default, they appear only in a wide picture. */
   readonly showsTerms?: boolean;
   /** The member that the picture highlights. */
   readonly highlightedMember?: number;
@@ -68,7 +67,7 @@ export function memberName(member: number): string {
   return String.fromCharCode(64 + member);
 }
 
-/** Replaces the members' numbers by the names that they have in the picture. */
+/** Replaces member IDs with their display names. */
 export function replaceIdsWithNames(text: string): string {
   return replaceUnquoted(text, (part) =>
     part.replace(/\b[Mm]embers? (\d+(?:(?:, | and )\d+)*)/g, (_, numbers: string) =>
@@ -226,7 +225,6 @@ function isVoter({ membership }: MemberState, id: number): boolean {
   return membership?.voters.some((group) => group.includes(id)) ?? true;
 }
 
-/** Returns the label of a non-voting member. */
 function nonVoterTitle(state: MemberState, id: number): string {
   if (!state.up || isVoter(state, id)) return '';
   return state.membership?.learners.includes(id) === true ? 'learner' : 'not a member';

@@ -20,7 +20,7 @@ export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX
   const isBusy = useSignal(false);
   useEffect(() => {
     dialog.current?.showModal();
-    // Pauses playback, so that the saved file shows the moment that the user saw.
+    // Pause playback, so that the saved file matches what is on screen.
     const wasPlaying = run.isPlaying.peek();
     run.pause();
     return () => {
@@ -40,7 +40,7 @@ export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX
   return (
     <dialog ref={dialog} class="setup-dialog" aria-labelledby="save-title" onClose={onClose}>
       <h2 id="save-title">Save as a file</h2>
-      <p>{isBusy.value ? 'Preparing the file…' : reason || 'Each file opens without the lab.'}</p>
+      <p>{isBusy.value ? 'Preparing the file…' : reason || 'You do not need the lab to open these files.'}</p>
       <div class="acts">
         {view.hasRun && (
           <ActionButton

@@ -149,7 +149,7 @@ test('a failed call reports its outcome in its status details', async () => {
   await setLinks(members[0], 'clear');
 });
 
-test('a write with an unknown outcome returns its tag, and a status that clients do not retry', async () => {
+test('an indeterminate write returns its tag and a non-retryable status', async () => {
   const tag = '1.0@1.1.1';
   const unknownOutcomeError = new RegisterError('NoMajority', 'unknown', { reached: [1], tag });
   const error = await withGrpcErrors(() => Promise.reject(unknownOutcomeError)).catch(

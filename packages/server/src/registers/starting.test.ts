@@ -42,7 +42,7 @@ describe('a member of a new cluster', () => {
     },
   );
 
-  it('lets queued requests fall back to a weaker level, be cancelled, or fail on close', async () => {
+  it('a queued request can degrade to a weaker level, be cancelled, or fail when the member closes', async () => {
     const member = await start('a');
     const { registers } = member;
     const controller = new AbortController();

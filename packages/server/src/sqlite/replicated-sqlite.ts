@@ -50,8 +50,8 @@ export interface Transaction<Args extends unknown[], Result> {
   /** Resolves once the transaction is durable on a majority and visible at this member. */
   (...args: Args): Promise<Result>;
   /**
-   * Returns the same transaction with a timeout or a signal. Either one ends the wait, but the transaction may still
-   * commit.
+   * Returns the same transaction with a timeout or an abort signal. After a timeout or an abort, the transaction may
+   * still commit.
    */
   within(options: CallOptions): (...args: Args) => Promise<Result>;
 }
@@ -212,7 +212,8 @@ export class ReplicatedSqlite extends HostedMember {
 
   /**
    * Runs the pending migrations in order, each atomically and once per cluster. A plain string is identified by its
-   * content, ignoring line endings. Throws `MigrationFailed` or `MigrationRefused`, and after ten minutes `Timeout`.
+   * content, ignoring line endings. Throws `MigrationFailed`, `MigrationRefused` or `Timeout` (by default after ten
+   * minutes).
    */
   async migrate(migrations: string | Migration | readonly Migration[], options: MigrateOptions = {}): Promise<void> {
     checkArgument(typeof migrations === 'string' ? WELL_FORMED_STRING : MIGRATIONS, migrations, 'migrations');
@@ -263,8 +264,8 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Returns the rows of one `select`, which runs in a child process. Use it for slow queries: it does not block the
-   * event loop, and its timeout interrupts it.
+   * Runs one `select` in a child process and returns the rows. Use this for slow queries: the event loop is not
+   * blocked, and a timeout interrupts the query.
    */
   async query(
     text: string,
@@ -301,8 +302,8 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Runs `read` against the database file. Retries if the file was removed meanwhile, by a snapshot from the leader or
-   * by the conversion of a legacy database.
+   * Runs `read` against the database file. Retries if the file was replaced meanwhile, which happens when the member
+   * installs a snapshot or converts a legacy database.
    */
   async #readFileWithRetry<Value>(
     options: SqliteReadOptions & { timeoutMs: number },

@@ -40,7 +40,7 @@ export interface SpaceMonitorOptions {
 /** etcd's default `--quota-backend-bytes`. */
 export const DEFAULT_QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 /**
- * Writes are rejected when less than this is free (or less than 5% of a small disk). Elections, deletions and
+ * Writes are rejected when free space falls below this (or below 5% on a small disk). Elections, deletions and
  * compactions still need space, and a member stops if its log cannot grow.
  */
 export const RESERVE_BYTES = 64 * 1024 * 1024;

@@ -1,4 +1,4 @@
-/** A store in LMDB without a log, whose checkpoints a test controls. */
+/** An LMDB-backed store without a log. The test decides when to checkpoint. */
 import { createHash } from 'node:crypto';
 import { type DiskResult, encodeVersionUpgrade, PolderError, utf8 } from '@polder/core';
 import {

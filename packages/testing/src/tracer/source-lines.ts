@@ -17,7 +17,7 @@ export interface StackInfo {
   readonly lines: readonly SourceLine[];
   /** Whether the program called the simulator directly, not through a package or Node. */
   readonly isDirect: boolean;
-  /** Whether the program is on the synchronous stack. Otherwise it only awaits the running code. */
+  /** Whether the program is on the synchronous stack. If false, it is at most awaiting the running code. */
   readonly isRunning: boolean;
 }
 

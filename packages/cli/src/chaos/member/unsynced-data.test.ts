@@ -45,7 +45,7 @@ async function syncDirectory(): Promise<void> {
 
 const readContent = (name: string): string => readFileSync(join(dataDirectory, name), 'utf8');
 
-test('a power loss drops unsynced bytes, and a kill drops none', async () => {
+test('a power loss drops unsynced bytes, but a process kill does not', async () => {
   await append('log', 'synced,', true);
   await syncDirectory();
   const unsyncedText = 'x'.repeat(10_000);

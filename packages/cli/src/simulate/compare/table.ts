@@ -1,7 +1,7 @@
 /** Formats a comparison as a table: a row per metric and a column per protocol, with the papers' predictions. */
 import { OBSERVATION_WINDOW_US, OUTAGE_FAULTS, type ProtocolMeasurements } from '@polder/core/simulation';
 
-/** The relative tolerance within which a measured number counts as the expected one. */
+/** The relative tolerance within which a measurement matches the prediction. */
 const TOLERANCE = 0.1;
 
 export function formatComparison(results: readonly ProtocolMeasurements[], markdown: boolean): string {

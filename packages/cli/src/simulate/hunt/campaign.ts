@@ -85,8 +85,8 @@ export class Campaign {
       if (report.violations.length > 0 && !keepGoing) this.#hasFoundViolation = true;
       onChunk(this.progress);
       for (const violation of reproducibleViolations(report)) await onViolation(violation, thread);
-      // A job returns as soon as it finds a violation, so that a crash in a later seed cannot lose the finding.
-      // Continue with the rest of its chunk.
+      // A thread returns as soon as it finds a violation, so that a crash in a later seed cannot lose the finding. The
+      // rest of the chunk has not run yet.
       const remainder = { from: chunk.from + report.seeds, seeds: chunk.seeds - report.seeds };
       chunk = keepGoing && remainder.seeds > 0 ? remainder : this.#claimChunk(msPerSeed, threadCount);
     }

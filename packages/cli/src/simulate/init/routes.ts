@@ -54,7 +54,7 @@ export function mergeRoutes(declared: readonly Route[], documented: readonly Rou
   return [...routes.values()];
 }
 
-/** Returns the routes of an OpenAPI 3 or Swagger 2 document, and none for any other value. */
+/** Returns the routes of an OpenAPI 3 or Swagger 2 document, or an empty array for any other value. */
 export function parseOpenApiRoutes(document: unknown): Route[] {
   const { openapi, swagger, paths, basePath, servers } = Object(document);
   if (openapi === undefined && swagger === undefined) return [];

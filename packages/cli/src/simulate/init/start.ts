@@ -19,10 +19,7 @@ const FLAG_WITH_VALUE = /^(?:-[rewP]|--(?:require|import|loader|env-file|ext|ign
 /** Limits recursion, because scripts may call each other in a cycle. */
 const MAX_DEPTH = 5;
 
-/**
- * Returns the candidate start commands, most likely first. Throws a `CommandError` if there are none. `namedFile` is
- * the entry file, if the user has specified one.
- */
+/** Returns the candidate start commands, most likely first. Throws a `CommandError` if there are none. */
 export function findStartCommands(project: Project, namedFile?: string): [StartCommand, ...StartCommand[]] {
   const toCommands = (path: string, origin: string): StartCommand[] =>
     project.findSourceAndCompiled(path).map((file) => ({ file, args: [], env: {}, origin }));

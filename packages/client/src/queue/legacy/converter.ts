@@ -54,7 +54,7 @@ export class LegacyConverter {
   /** The size of the largest job of the last batch. */
   #maxJobBytes = MAX_BATCH_BYTES / 8;
 
-  /** `alarm` rings when there may be something to convert. */
+  /** `alarm` wakes the worker when there may be jobs to convert. */
   constructor(scope: WorkerScope, index: ReadyIndex, alarm: Alarm) {
     const { wakeups, due, high, low, next, lanes } = scope.keys.legacy;
     this.#scope = scope;

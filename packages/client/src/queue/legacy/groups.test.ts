@@ -22,7 +22,7 @@ beforeEach(() => {
 });
 afterEach(() => clock.stop());
 
-/** Adds a job as a legacy producer would, in the second key layout. `atOnce` is the group's concurrency limit. */
+/** Adds a job as a legacy producer would, in the second key layout. */
 async function addLegacy(value: number, atOnce = 1): Promise<void> {
   const sortKey = sortKeys.create(0);
   const job = { id: sortKey, key: 'ann', atOnce, value };

@@ -1,7 +1,7 @@
 /**
  * Columnar storage for a log's events, so that a million of them fit into memory. An event takes about 55 bytes
- * including its text, plus four bytes per process (the process count is rounded up to a power of two). Its clock is a
- * row of the matrix `clocks`. check-clocks.ts checks the clocks.
+ * including its text, plus four bytes per process (the process count is rounded up to a power of two). Each event's
+ * vector clock is a row of the `clocks` matrix. For validation, see check-clocks.ts.
  */
 import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
@@ -11,7 +11,7 @@ import type { EventId, EventKind } from './event.ts';
 
 /** Maximum number of cells (events × processes) in the clock matrix: 1 GiB. */
 const MAX_CELLS = 2 ** 28;
-/** Counts have 32 bits. No log that fits into memory has that many events. */
+/** Vector clock counters are 32-bit. No log that fits into memory can overflow them. */
 export const MAX_COUNT = 0xffffffff;
 const KINDS: readonly (EventKind | null)[] = [null, 'local', 'send', 'receive'];
 const NO_KEY = 0xffffffff;
@@ -69,7 +69,8 @@ export class EventTable {
   }
 
   /**
-   * Returns the column of a process, adding a column for a new process. Throws `InvalidMemberId` or `EventLogLimit`.
+   * Returns a process's slot (its column in `clocks`), allocating a slot if needed. Throws `InvalidMemberId` or
+   * `EventLogLimit`.
    */
   slotOf(process: string): number {
     const existing = this.#slotByProcess.get(process);
@@ -83,14 +84,14 @@ export class EventTable {
     return slot;
   }
 
-  /** Returns the column of a process, or −1 if the process appears in no event or clock. */
+  /** Returns the slot of a process, or −1 if the process appears in no event or clock. */
   findSlot(process: string): number {
     return this.#slotByProcess.get(process) ?? -1;
   }
 
   /** Adds an event with an empty clock, which the caller fills with `setCount`. Throws `EventLogLimit`. */
   append(slot: number, kind: EventKind | null, key: string | null, text: string, line: number): EventId {
-    assert(slot < this.processes.length, 'a process has its column before its events');
+    assert(slot < this.processes.length, 'the process slot has been allocated');
     if (this.#size === this.capacity) this.#resize(Math.max(16, this.capacity * 2), this.#stride);
     const event = this.#size++;
     this.#processSlots[event] = slot;

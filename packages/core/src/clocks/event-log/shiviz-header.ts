@@ -10,8 +10,8 @@ export interface ShiVizHeader extends ShiVizPatterns {
 const LOOKS_LIKE_PATTERN = /^\^|\(\?<|^\W+$/;
 
 /**
- * Determines the log's patterns. The `patterns` argument takes precedence over the file's two header lines. If neither
- * has a pattern, it is inferred from the layout: event descriptions are either above or below their clocks. Throws
+ * Determines the log's patterns. The `patterns` argument takes precedence over the file's two header lines. As a
+ * fallback, the pattern is inferred from the layout: event descriptions are either above or below their clocks. Throws
  * `UnknownPattern` if the layout is ambiguous.
  */
 export function parseHeader(text: string, patterns: Partial<ShiVizPatterns>): ShiVizHeader {

@@ -21,7 +21,7 @@ const SOURCE_VALIDATOR = createValidator(
 );
 const PATTERNS_VALIDATOR = looseFields({ parser: STRING, delimiter: orNull(STRING) });
 
-/** One run of a system. A file with a delimiter can have several. */
+/** One run of a system. A file can contain several traces, separated by a delimiter. */
 export interface Trace {
   /** The text of the delimiter before the trace; empty if there is none. */
   readonly label: string;
@@ -215,6 +215,6 @@ function noEventsError(parser: string, label: string): PolderError {
   const where = label === '' ? 'the log' : `the trace ${JSON.stringify(label)}`;
   return new PolderError(
     'NoEvents',
-    `${where} has no event that ${parser} matches: give the pattern that its lines follow`,
+    `${where} has no event that ${parser} matches: specify a pattern that matches the log format`,
   );
 }

@@ -19,7 +19,7 @@ const pendingRequestCodec = record<PendingRequest>({
   proposedAtUs: varint,
 });
 
-/** Size at which a batch is full. The last request may take the batch over this size. */
+/** Size at which a batch is full. The last request may push the batch past this size. */
 const BATCH_TARGET_BYTES = 512 * 1_024;
 /** Maximum size of a batch. It fits into one frame together with its commit certificate. */
 export const BATCH_BYTES_MAX = BATCH_TARGET_BYTES + OPERATION_BYTES_MAX;

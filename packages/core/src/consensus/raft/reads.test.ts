@@ -23,7 +23,7 @@ describe('a linearizable read', () => {
     expect(effectsOfType(leader.effects, 'readReady')).toEqual([{ type: 'readReady', id: 1, index: 3 }]);
   });
 
-  it('is never answered by an isolated leader, and ends as NoLeader (R9, RI12)', () => {
+  it('is never answered by an isolated leader, and fails with NoLeader (R9, RI12)', () => {
     const isolatedLeader = (majority: RaftRules['majority']): RaftBench => {
       const leader = new RaftBench({ rules: { majority } }).leadAndCommit();
       leader.read(1);
@@ -87,7 +87,7 @@ describe('a linearizable read', () => {
 });
 
 describe('a proposal', () => {
-  it('ends as Unknown if the leader vanishes after receiving it (R21, R23, RI13)', () => {
+  it('fails with Unknown if the leader disappears after receiving it (R21, R23, RI13)', () => {
     const follower = new RaftBench({ term: 1 });
     follower.append(2);
     expect(sendEffects(follower.propose(1), 'forward', 2)).toHaveLength(1);
@@ -97,7 +97,7 @@ describe('a proposal', () => {
     ]);
   });
 
-  it('ends as Unknown if it is in the log of a deposed leader (R21, R23, RI13)', () => {
+  it('fails with Unknown if it is in the log of a deposed leader (R21, R23, RI13)', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.propose(1);
     leader.append(2, { term: leader.term + 1 });
@@ -106,7 +106,7 @@ describe('a proposal', () => {
     ]);
   });
 
-  it('ends as Unknown if it is committed but cannot be applied because the disk is stalled (R23, RI13)', () => {
+  it('fails with Unknown if it commits but a stalled disk prevents applying it (R23, RI13)', () => {
     const followerWithCommit = (): RaftBench => {
       const follower = new RaftBench({ term: 1 });
       follower.append(2);
@@ -124,7 +124,7 @@ describe('a proposal', () => {
     expect(effectsOfType(healthyFollower.advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([]);
   });
 
-  it('ends as NoLeader if it was never sent, so that the client knows it did not happen (R23, RI13)', () => {
+  it('fails with NoLeader if never sent, so the client knows that it had no effect (R23, RI13)', () => {
     const isolatedMember = new RaftBench();
     expect(isolatedMember.propose(1)).toEqual([]);
     expect(effectsOfType(isolatedMember.advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([

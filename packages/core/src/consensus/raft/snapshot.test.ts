@@ -73,7 +73,7 @@ describe('a snapshot received from the leader', () => {
     expect(follower.lastIndex).toBe(3);
   });
 
-  it('is requested again from the start if it is damaged, while the member keeps running (R17, RI18)', () => {
+  it('is re-requested from offset 0 if damaged, and the member keeps running (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     receiveSnapshot(follower);
     const effects = follower.step({ ...storedEvent, nextOffset: 0 });
@@ -106,7 +106,7 @@ describe('a snapshot received from the leader', () => {
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
   });
 
-  it('makes the local proposals in it end as Unknown, because their results are lost (R23, RI13)', () => {
+  it('fails the local proposals that it covers with Unknown, as their results are lost (R23, RI13)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     follower.append(2);
     follower.propose(1);

@@ -18,7 +18,7 @@ import {
 export const BYZANTINE_FAULTS = ['equivocate', 'silent', 'forge', 'replay', 'stale', 'slow'] as const;
 
 /**
- * - `equivocate`: splits the members into two halves, sends them conflicting messages, and votes with both.
+ * - `equivocate`: splits the members into two halves, sends them conflicting messages, and votes for both versions.
  * - `silent`: sends nothing.
  * - `forge`: impersonates other members.
  * - `replay`: resends old messages.

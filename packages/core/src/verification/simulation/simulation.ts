@@ -83,7 +83,7 @@ export class Simulation<Types extends ProtocolTypes> {
   readonly protocol: Protocol<Types>;
   readonly protocolRun: ProtocolRun<Types>;
   readonly network: SimulatedNetwork;
-  /** Random numbers for the world and the members. */
+  /** Random numbers for the members and their simulated environment. */
   readonly random: RandomStreams;
   /** Random numbers for clients and faults. A replay does not use them. */
   readonly decisions: RandomStreams;
@@ -158,7 +158,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Number of events that reached a running member: frames, due wake-ups, completed disk operations and client
+   * Number of events that reached a running member: frames, timer wake-ups, completed disk operations and client
    * requests.
    */
   get events(): number {
@@ -338,7 +338,7 @@ export class Simulation<Types extends ProtocolTypes> {
     for (const [from, to] of linksBetweenGroups(groups, this.ids)) this.network.block(from, to);
   }
 
-  /** Splits the members into two groups that the seed chooses, cuts the links between them, and returns the groups. */
+  /** Splits the members into two random groups, cuts the links between them, and returns the groups. */
   partitionRandomly(): [number[], number[]] {
     const groups = randomSplit(this.ids, (bound) => this.decisions.nextInt(STREAM_IDS.nemesis, 0, bound));
     this.partition(...groups);
@@ -376,8 +376,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Kills the member's process. Its pending requests are lost. Unless `power` is false, unsynced writes may be lost,
-   * too.
+   * Kills the member's process, losing its pending requests. If `power` is true (the default), this simulates a power
+   * failure, which may also lose unsynced writes.
    */
   crash(id: number, power = true): void {
     checkArgument(

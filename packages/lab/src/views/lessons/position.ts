@@ -77,7 +77,7 @@ export interface StepTimes {
   readonly playbackStartUs: number;
   /** The time at which the question is asked. */
   readonly startUs: number;
-  /** The time at which the answer has finished playing. */
+  /** The time at which the playback that reveals the answer ends. */
   readonly endUs: number;
 }
 

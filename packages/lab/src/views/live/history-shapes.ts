@@ -10,7 +10,7 @@ export interface HistoryShapes {
     readonly type: 'leads' | 'none';
     readonly text: string;
   }[];
-  /** Labels with the length of each leaderless period, where they fit. */
+  /** Labels that show the duration of each leaderless period. Labels that do not fit are omitted. */
   readonly leaderlessLabels: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'end' }[];
   /** The SVG path of the p99 latency curve. Empty if nothing was measured. */
   readonly latencyPath: string;

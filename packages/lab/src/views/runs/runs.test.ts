@@ -368,7 +368,7 @@ test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
   },
 );
 
-test('with many clients, a lane is shared by clients that are active at different times', () => {
+test('when there are many clients, those that do not overlap in time share a lane', () => {
   const fewClients = assignClientLanes([2, 0, 2, 1], 'client');
   expect(fewClients.lanes.map(({ name }) => name)).toEqual(['client 0', 'client 1', 'client 2']);
   const eventClients = Array.from({ length: 20 }, (_, i) => [i, i + 1, i]).flat();

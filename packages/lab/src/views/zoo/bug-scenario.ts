@@ -13,7 +13,7 @@ export type WriteIndexes = Map<string, number>;
 export interface BugScenario {
   /**
    * Returns the scenario that exposes a bug. The replicas report events to the recorder that `getRecorder` returns, and
-   * record each write's log index in `writeIndexes`. With `untilRead`, the run continues after a lost write until a
+   * record each write's log index in `writeIndexes`. With `runsUntilRead`, the run continues after a lost write until a
    * client's read reveals the loss.
    */
   readonly createScenario: (

@@ -11,9 +11,10 @@ const POLL_INTERVAL_MS = 250;
 type LeaderStatus = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStalled' | 'isDiskFull' | 'peersReachable'>;
 
 /**
- * Implements etcd's `hasleader: true` metadata. A client sends it to get an error instead of waiting for a leader.
- * Such clients get the error once this member is partitioned from the majority or has been leaderless for a while. A
- * normal election does not trigger the error, because it is expensive: a Kubernetes API server relists all objects.
+ * Implements etcd's `hasleader: true` metadata, with which a client asks to fail fast instead of waiting for a leader.
+ * Such clients get an error once this member is partitioned from the majority or has been leaderless for a while. A
+ * normal election does not trigger the error, because recovery is expensive: a Kubernetes API server relists all
+ * objects.
  * A watch without that metadata is ended in only one case: this member's disk has stalled, and a peer could take over
  * the watch. If the watch stayed open, a client waiting for a lock would never learn that it holds the lock, and would
  * block all later waiters.

@@ -1,4 +1,4 @@
-/** Authenticates each client, and provides it with services restricted to its user's permissions. */
+/** Authenticates clients. Each client gets services that enforce the authenticated user's permissions. */
 
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { ANONYMOUS, type Caller, isCorruptStore } from '@polder/core/kv';

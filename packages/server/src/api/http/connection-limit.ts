@@ -15,9 +15,9 @@ export const MAX_CONNECTIONS = 32_768;
  */
 const FILE_DESCRIPTOR_FRACTION = 0.75;
 /**
- * Spare connections are accepted beyond the limit. Their number is `limit * fraction`, clamped to `min` and `max`. They
- * serve health checks, and return an error for other requests. Without them, a supervisor would get no response and
- * kill the member needlessly.
+ * Sizes the pool of spare connections, which are accepted beyond the limit: `limit * fraction`, clamped to `min` and
+ * `max`. Spare connections serve health checks and reject other requests. Without this pool, a supervisor would get no
+ * response and kill the member needlessly.
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, fraction: 0.1 };
 const SERVED_BEYOND_LIMIT = [...UNAUTHENTICATED_PATHS, '/polder/status'];

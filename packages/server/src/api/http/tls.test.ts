@@ -162,7 +162,7 @@ test('a client explains certificate problems: expired, from another CA, or for a
   await expect(callStatus(otherHostPort, { ca })).rejects.toThrow('is for DNS:example.org, not for 127.0.0.1');
 });
 
-test('replaced certificates are used for new connections; broken ones are ignored and logged', async () => {
+test('rotated certificates are used for new connections; invalid ones are logged and ignored', async () => {
   const files = { certFile: join(directory, 'live.crt'), keyFile: join(directory, 'live.key') };
   const installCertificate = (from: IssuedFiles): void => {
     copyFileSync(from.certFile, files.certFile);

@@ -212,7 +212,7 @@ export class ReplacementService {
     this.#isChangeInFlight = false;
   }
 
-  /** Applies the changes. Returns null on success. Otherwise returns the error, and a later check retries. */
+  /** Returns null on success, or else the error. A later check retries failed changes. */
   async #change(changes: readonly MembershipChange[]): Promise<PolderError | null> {
     const signal = AbortSignal.any([this.#closeController.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
     try {

@@ -19,9 +19,9 @@ export interface StoredState {
    */
   readonly usesPages: boolean;
   readonly sequence: number;
-  /** Checksum of the database after the batch with that sequence number. */
+  /** Checksum of the database after batch number `sequence`. */
   readonly checksum: number;
-  /** The dedup table: the calls that already have an outcome. */
+  /** The calls that already have an outcome. */
   readonly calls: SessionTable;
   /** The unfinished batch, whose first parts are in a spool file. */
   readonly spool: { readonly batchId: number; readonly bytes: number } | null;

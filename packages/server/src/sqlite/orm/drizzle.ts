@@ -90,8 +90,8 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
 
   /**
    * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance, and may await only the queries
-   * of that instance. By default, `version` includes a hash of the `schema` option. Otherwise a leader with an older
-   * schema could run the call and silently drop the values of new columns.
+   * of that instance. By default, `version` includes a hash of the `schema` option. Without that hash, a leader with an
+   * older schema could run the call and silently drop the values of new columns.
    */
   namedTransaction<Args extends unknown[], Result>(
     name: string,
@@ -116,8 +116,9 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
 }
 
 /**
- * Runs the new migrations of a drizzle-kit folder through `db.migrate`, so all members may call it at the same time. It
- * reads and updates Drizzle's own table, so a database can move between Drizzle's migrator and this one.
+ * Runs the pending migrations in a drizzle-kit folder. This function uses `db.migrate`, so all members may call it
+ * concurrently. It also maintains Drizzle's migrations table, so you can switch between Drizzle's migrator and this
+ * one.
  */
 export async function migrate<Tables extends Schema>(
   { $client: db }: ReplicatedDrizzle<Tables>,

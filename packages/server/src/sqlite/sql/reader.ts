@@ -1,4 +1,7 @@
-/** Runs reads in this process. They see the replicated pages that the member has written to its database file. */
+/**
+ * Runs read-only queries in this process, against the replicated pages that the member has written to its database
+ * file.
+ */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { Connection, ConnectionScope, ITERATOR_PROTOTYPE } from './connection.ts';
 import { openDatabase } from './database.ts';

@@ -122,7 +122,7 @@ class Member {
 
 function waitUntil<Value>(what: string, probe: () => Value | null | false): Promise<Value> {
   const probeUnlessCrashed = (): Value | null | false => {
-    if (hasCrashed) throw new Error('A member exited by itself.');
+    if (hasCrashed) throw new Error('A member exited unexpectedly.');
     return probe();
   };
   return waitFor(what, probeUnlessCrashed, { timeoutMs: 120_000, pollMs: 10 }).catch((error: Error) => {

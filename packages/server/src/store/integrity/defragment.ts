@@ -6,7 +6,7 @@ import type { KvHost } from '../member-store.ts';
 
 const POLL_MS = 20;
 const VERIFY_STEP_BYTES = 256 * 1024;
-/** After this long the file is rewritten even if a compaction is not on disk yet. */
+/** After this timeout, the file is rewritten even if a compaction is not on disk yet. */
 const COMPACTION_TIMEOUT_MS = 60_000;
 
 /** Verifies and rewrites the member's store file, if it has one. Throws the errors of `LmdbEngine.defragment`. */

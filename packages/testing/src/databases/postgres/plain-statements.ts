@@ -1,7 +1,7 @@
 /**
- * Recognizes *plain* statements. Replaying a plain statement has the same effect no matter what other transactions have
- * committed meanwhile. These are plain: reads, `INSERT … VALUES`, and an `UPDATE` or locking `SELECT` that finds one
- * row by a unique key. When in doubt, a statement counts as not plain.
+ * Recognizes replay-safe ("plain") statements: those whose replay has the same effect no matter what other transactions
+ * have committed meanwhile. These are reads, `INSERT … VALUES`, and an `UPDATE` or locking `SELECT` that finds one row
+ * by a unique key. When in doubt, a statement counts as unsafe.
  */
 import { splitStatements } from './sql-script.ts';
 import type { Routines } from './sql-text.ts';
@@ -19,8 +19,8 @@ const IMPURE = /\b(?:select|from|table|conflict)\b|\b(?!(?:now|gen_random_uuid|c
 const EXPOSES_TRANSACTION_ID = /\b(?:txid_\w+|pg_current_\w+|xmin|xmax|ctid)\b/i;
 
 /**
- * Returns the columns, as `table.column`, that must be unique keys for these statements to be plain. Returns null if
- * the statements are not plain regardless of keys.
+ * Returns the columns, as `table.column`, that must be unique keys for these statements to be replay-safe. Returns null
+ * if no unique key would make the statements safe.
  */
 export function getRequiredKeys(sql: string, routines: Routines): string[] | null {
   if (EXPOSES_TRANSACTION_ID.test(sql) || routines.isCalledBy(sql)) return null;

@@ -139,7 +139,7 @@ it.each([
   ],
   ['begin; do $$ begin delete from items; end $$', 'deletes different rows'],
   ['begin; declare c cursor for table items', 'it has a cursor'],
-])('rejects %j, with a reason, if a concurrent write changes its result on replay', async (firstSql, reason) => {
+])('rejects %j and explains why, when a concurrent write changes its result on replay', async (firstSql, reason) => {
   const lastLine = (
     await runConversation('statements', { sql: `${firstSql}\ninsert into items values (7)\ntable items` })
   ).at(-1);

@@ -61,10 +61,7 @@ export class Operator {
     }
   }
 
-  /**
-   * Resumes the queue if its pause state is in doubt. Must be called once no request from the fault phase can still
-   * take effect.
-   */
+  /** Must be called after the fault phase, when none of that phase's requests can still take effect. */
   async settlePause(): Promise<void> {
     if (!this.#isPauseInDoubt) return;
     await this.#simulation.observer.queue.resume();

@@ -254,7 +254,7 @@ describe('simulated stores', () => {
 });
 
 describe('edge cases and inconclusive histories', () => {
-  test('a history without operations, successes or reads is unknown (D5)', () => {
+  test('the verdict is unknown if a history has no operations, no successes or no reads (D5)', () => {
     for (const history of [[], sequentialHistory([0, 'write', 1, 'x', 'info']), sequentialHistory([0, 'write', 1])]) {
       expect(checkCausal(history)).toMatchObject({ result: 'unknown', violations: [] });
     }
@@ -267,7 +267,7 @@ describe('edge cases and inconclusive histories', () => {
     expect(checkCausal(sequentialHistory([0, 'write', null], [1, 'read', null])).reason).toContain('the initial value');
   });
 
-  test('a history that exceeds maxCells is unknown', () => {
+  test('the verdict is unknown if a history exceeds maxCells', () => {
     const verdict = checkCausal(parseSessions('w x 1', 'r x 1'), { maxCells: 3 });
     expect(verdict).toMatchObject({ result: 'unknown' });
     expect(verdict.reason).toContain('raise maxCells');

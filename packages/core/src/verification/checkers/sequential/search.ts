@@ -5,7 +5,7 @@ export type SequentialResult =
   | { readonly type: 'valid'; readonly order: readonly RecordedOperation[] }
   | { readonly type: 'unknown' }
   /**
-   * `order` is the longest order found. `stuck` lists the next operation of each process, with the id of its key's
+   * `order` is the longest order found. `blockedSteps` lists the next operation of each process, with the id of its key's
    * current value.
    */
   | {
@@ -45,6 +45,7 @@ export class SequentialSearch {
   readonly #maxStates: number;
   readonly #positions: number[];
   readonly #isOptionalUsed: boolean[];
+  /** For each key, the id of its current (key, value) pair. */
   readonly #currentPairs: number[];
   readonly #remainingObservers: number[];
   readonly #remainingWriters: number[];

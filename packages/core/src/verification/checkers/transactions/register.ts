@@ -64,8 +64,8 @@ export class RegisterAnalysis {
 
   #indexSteps(transaction: Transaction, updates: Update[]): void {
     /**
-     * The transaction's view of each key. `expected` is the value that its next read must return. `replaced` is the
-     * value that it read before its first write.
+     * The transaction's view of each key. `replacedVersion` is the version that the transaction read before its first
+     * write.
      */
     const localStates = new Map<number, { expected: number; replaced: number | null; hasWritten: boolean }>();
     const ownWrites = new Set<number>();

@@ -22,9 +22,7 @@ export class AcknowledgedWrites {
     if (writes.length > 2 * MAX_VERSIONS_BEHIND) writes.shift();
   }
 
-  /**
-   * Returns how many writes a read missed: those acknowledged by `atUs` that are newer than the returned version `tag`.
-   */
+  /** Counts the writes that a read missed: those newer than `readTag` and acknowledged by `readStartUs`. */
   countNewerThan(key: string, tag: Tag | null, atUs: number): number {
     const writes = this.#writes.get(key) ?? [];
     return writes.filter((write) => write.ackedAtUs <= atUs && compareTags(write.tag, tag) > 0).length;

@@ -32,7 +32,7 @@ const MIN_VOTERS = 3;
 const CHANGE_INTERVAL_US = 350_000;
 /** No changes happen after this time, so that the cluster can settle. */
 const LAST_CHANGE_US = 3_000_000;
-/** Upper bounds on how late a member learns of a decision. The long bound applies to one delay in four. */
+/** Upper bounds on the delay before a member learns of a decision. A quarter of the delays use the long bound. */
 const [SHORT_DELAY_US, LONG_DELAY_US] = [40_000, 700_000];
 
 export class AgreedMembers extends Archivable {

@@ -127,7 +127,7 @@ export class Hosts {
     return this.simulation.member(member).status() ?? expect.fail(`member ${member} is down`);
   }
 
-  /** Writes another key through this member. Returns the key, or null if the member did not acknowledge it. */
+  /** Writes a new key through this member. Returns the key, or null if the member did not acknowledge it. */
   write(member: number): string | null {
     const key = `${member} wrote ${++this.#writeCount}`;
     const id = this.simulation.propose(member, { type: 'put', key: utf8(key), value: utf8('') });
@@ -137,7 +137,7 @@ export class Hosts {
 
   /** Writes three keys, which the member must acknowledge. */
   writeThreeKeys(member: number): readonly string[] {
-    return [1, 2, 3].map(() => this.write(member) ?? expect.fail(`member ${member} acknowledges no write`));
+    return [1, 2, 3].map(() => this.write(member) ?? expect.fail(`member ${member} did not acknowledge the write`));
   }
 
   /** Returns the keys that a running member has. */

@@ -66,7 +66,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     expect([2, 3, 4, 5].flatMap((member) => hosts.reports.get(member) ?? [])).toContain('OtherCluster');
   });
 
-  it('members keep their data if each first ran as a single-member cluster', () => {
+  it('members keep their data if they all started out as separate single-member clusters', () => {
     const hosts = new Hosts(name, { seed: 7 });
     const keys = firstIds(3).map((member) => {
       hosts.start([member], [member]);

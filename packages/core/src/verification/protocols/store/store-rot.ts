@@ -17,7 +17,7 @@ export class StoreRot extends Archivable {
     this.#selector = selector;
   }
 
-  /** Returns the transaction to commit, which is unchanged unless a corruption is planned. */
+  /** Returns the transaction to commit, which is unchanged unless a corruption is pending. */
   maybeCorrupt(engine: Pick<Engine, 'tree'>, transaction: NewTransaction): NewTransaction {
     const selector = this.#selector;
     if (selector === null) return transaction;

@@ -115,15 +115,15 @@ export interface FormatStoryOptions {
   /** Default: 120. */
   readonly widthColumns?: number;
   /**
-   * Maximum number of timestamped entries (moments) in the text. The diagram is limited to the same number of lines.
-   * The latest entries are kept. Default: 40, or 60 for a Node program.
+   * Maximum number of timestamped entries in the text. The diagram is limited to the same number of lines. The latest
+   * entries are kept. Default: 40, or 60 for a Node program.
    */
   readonly maxMoments?: number;
 }
 
 /**
- * Formats the steps of a story as text: a sentence or two for each moment, and a diagram of the messages. For a
- * program, a listing of the source lines replaces the diagram.
+ * Formats a failure report as text: a sentence or two per timestamp, and a diagram of the messages. For a Node program,
+ * a listing of the source lines replaces the diagram.
  */
 export function formatStory(steps: readonly StoryStep[], options: FormatStoryOptions): string {
   const isProgram = hasProgramActions(steps);

@@ -53,8 +53,8 @@ export class FrameNames extends Archivable {
   }
 
   /**
-   * Picks the time from which frames are counted. If a client or fault acted after the previous frame, it is the time
-   * of that action. Otherwise it is the midpoint between the two frames.
+   * Picks the time from which frames are counted: the time of the last client or fault action if that came after the
+   * previous frame, or else the midpoint between the two frames.
    */
   #pickSinceUs(previousUs: number, nowUs: number): number {
     return this.#lastStepUs > previousUs ? this.#lastStepUs : nowUs - ((nowUs - previousUs - 1) >> 1);

@@ -1,4 +1,7 @@
-/** Paths at which etcd 3.4 and 3.5 serve their methods as JSON. They follow no single rule. */
+/**
+ * The paths of the JSON gateway in etcd 3.4 and 3.5. They are listed explicitly because they cannot be derived from the
+ * method names.
+ */
 const PATHS: Readonly<Record<string, readonly (readonly [path: string, method: string])[]>> = {
   'etcdserverpb.KV': [
     ['kv/range', 'Range'],

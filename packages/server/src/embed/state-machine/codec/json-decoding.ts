@@ -5,7 +5,7 @@
 import { text } from '@polder/core';
 import { EMPTY_BYTES } from './json-encoding.ts';
 
-/** A decoding in progress. */
+/** An incremental decoder for one value. */
 export interface StateDecoding<State> {
   /** Consumes the next bytes, in chunks of any size. */
   write(bytes: Uint8Array): void;
@@ -39,7 +39,8 @@ export class JsonDecoding implements StateDecoding<unknown> {
   /** Bytes that are not decoded yet. They begin with an element of the innermost open value. */
   #undecodedBytes: Uint8Array = EMPTY_BYTES;
   /**
-   * The progress of the scan for the end of the first undecoded element. `#depth` is the bracket depth at this offset.
+   * The offset at which to resume scanning for the end of the first undecoded element. `#depth` is the bracket depth at
+   * this offset.
    */
   #scanOffset = 0;
   #depth = 0;

@@ -40,7 +40,7 @@ export interface HostedOnDisk<Command, Result, View> {
   readonly wake: () => void;
 }
 
-/** Starts the member. The caller must then call `host.begin`. */
+/** Starts the member. The caller must then call `host.finishStartup`. */
 export async function startOnDiskHost<Command, Result, View>(
   options: OnDiskOptions<Command, Result, View>,
   environment: MemberEnvironment = {},
@@ -48,7 +48,7 @@ export async function startOnDiskHost<Command, Result, View>(
 ): Promise<HostedOnDisk<Command, Result, View>> {
   const resolved = resolveOptions(options, { ...OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine', 'dataDirectory');
   if (protocolOf(options.consensus).signs) {
-    const message = 'A state on disk needs consensus "raft" or "paxos". The member was not started.';
+    const message = 'A disk-backed state machine needs consensus "raft" or "paxos". The member was not started.';
     throw new PolderError('InvalidOptions', message);
   }
   const { codecs = {}, version, skipEntries: skips = [] } = options;

@@ -1,5 +1,5 @@
 /**
- * A naive replicated store with switches for typical first-attempt bugs. Each key begins with its consistency level:
+ * A naive replicated store with switches for common beginner mistakes. Each key begins with its consistency level:
  * `weak` keys stay on one node, `eventual` keys are replicated in the background, and `strong` operations wait for a
  * majority. Without bugs, strong operations follow Attiya, Bar-Noy and Dolev (1995). Nothing is stored on disk, so
  * faults pause nodes instead of crashing them.
