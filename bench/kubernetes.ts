@@ -335,7 +335,7 @@ async function runWorkload(server: ApiServer, minutes: number, progress: (line: 
       compactTo = await server.fetchRevision();
       nextCompactionMs += COMPACT_EVERY_MS;
       progress(
-        `${((performance.now() - startMs) / 60_000).toFixed(0)} min, ${server.violations.length} faults, ${server.failures.length} failed calls`,
+        `${((performance.now() - startMs) / 60_000).toFixed(0)} min, ${server.violations.length} violations, ${server.failures.length} failed calls`,
       );
     }
     elapsedSeconds++;

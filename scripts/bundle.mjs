@@ -9,7 +9,7 @@ import { rolldown } from 'rolldown';
 const packages = join(dirname(dirname(fileURLToPath(import.meta.url))), 'packages');
 const dist = join(packages, 'cli', 'dist');
 const target = join(dist, 'bundle');
-/** The bundle is written here first, so that an interrupted build leaves the previous command working. */
+/** The bundle is written here first, so that an interrupted build leaves the previous bundle intact. */
 const staging = `${target}.new`;
 
 /** A plugin that keeps each module's original `import.meta.url`, and loads its source map for stack traces. */

@@ -118,7 +118,7 @@ export async function benchSize(progress: Progress, { quick, rows, sizes }: Benc
   if (invalidSize !== undefined)
     throw new Error(`--size must be one of ${[...plan.watches, ...plan.keys].join(', ')}, not ${invalidSize}`);
   const isSelected = (size: number): boolean => sizes.length === 0 || sizes.includes(size);
-  // Watches and the largest stores come first, in case the time budget runs out.
+  // The watch benchmarks and the largest stores run first, in case the time budget runs out.
   for (const watches of plan.watches.filter(isSelected)) await run.measureWithWatches(watches);
   for (const keys of plan.keys.filter(isSelected).toReversed()) await run.measureWithKeys(keys);
   const sortKey = ({ row, size }: RowResult): number => (row === PUTS_ROW ? 0 : size);

@@ -49,7 +49,10 @@ export class Terminal {
     return new Terminal(scratch, namespaceHolder);
   }
 
-  /** Starts a command in the terminal's network namespace, or in the machine's network if `needsRegistry` is set. */
+  /**
+   * Starts a command in the terminal's network namespace. With `needsRegistry`, the command uses the machine's network
+   * instead, so that it can reach the npm registry.
+   */
   start(command: string, { needsRegistry = false } = {}): RunningCommand {
     const nsenterPrefix = [
       'nsenter',

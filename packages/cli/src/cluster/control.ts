@@ -85,7 +85,7 @@ function isMemberAction(text: string | undefined): text is MemberAction {
   return (MEMBER_ACTIONS as readonly (string | undefined)[]).includes(text);
 }
 
-/** Whether the `polder up` that wrote this file is still running. */
+/** Whether the `polder up` that wrote the given cluster file is still running. */
 export async function isSupervisorRunning({ control }: ClusterFile): Promise<boolean> {
   try {
     const response = await fetch(control.url, {

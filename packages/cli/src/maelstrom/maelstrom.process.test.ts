@@ -122,7 +122,7 @@ describe.concurrent('the examples solve their challenges', () => {
     await expectValid('pn-counter', example('counter'), '--node-count 2 --time-limit 0.3 --rate 100');
   });
 
-  test('5: logs over lin-kv', async () => {
+  test('5: Kafka-style logs on top of lin-kv', async () => {
     const flags = '--node-count 2 --concurrency 2n --time-limit 0.8 --rate 300';
     const report = await expectValid('kafka', example('kafka'), flags);
     expect(report.figures['anomalies']).toEqual({});

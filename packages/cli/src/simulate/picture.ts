@@ -43,8 +43,8 @@ export function drawRun(report: DrawableRun): string {
 }
 
 /**
- * Lists the network frames that a trace drops or delays. Returns [] for simulated programs, because their `story`
- * already includes those frames.
+ * Lists the network frames that a trace drops or delays. Returns [] for simulated programs, because `steps` already
+ * includes those frames.
  */
 export function formatFrames(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
   if (hasProgramActions(story)) return [];
@@ -66,7 +66,7 @@ function toHistoryDrawing(report: DrawableRun): HistoryDrawing {
   return { operations, violation, timesUs, faults: computeFaultSpans(faultTimes) };
 }
 
-/** Keeps only the operations that appear in `story`, and annotates each with the member that it was sent to. */
+/** Keeps only the operations that appear in `steps`, and annotates each with the member that it was sent to. */
 function selectRelevantOperations(
   operations: readonly DrawnOperation[],
   history: readonly HistoryEvent[],

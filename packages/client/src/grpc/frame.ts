@@ -89,7 +89,9 @@ export function rejectCompressed(): never {
   throw new GrpcError(GrpcCode.unimplemented, 'grpc: Decompressor is not installed for the message encoding');
 }
 
-/** Reads the length from gRPC's prefix of a message. Throws a GrpcError if it is too large or malformed. */
+/**
+ * Reads the length from a gRPC frame header. Throws a GrpcError if the message is too large or the header is malformed.
+ */
 export function messageLength(bytes: Uint8Array, maxBytes: number): number {
   const flag = bytes[0] as number;
   if (flag > COMPRESSED) throw new GrpcError(GrpcCode.internal, `grpc: received unexpected payload format ${flag}`);

@@ -31,7 +31,8 @@ async function storedValues(): Promise<(string | undefined)[]> {
 }
 
 /**
- * Repartitions. Calls `onCopied` once, after the key is copied to the target but before it is deleted from the source.
+ * Runs `repartition`. Calls `onCopied` once, after the key is copied to the target but before it is deleted from the
+ * source.
  */
 async function repartitionWith(onCopied: (resendCopy: () => Promise<unknown>) => unknown): Promise<void> {
   let isCopied = false;

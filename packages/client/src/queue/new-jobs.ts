@@ -33,8 +33,8 @@ export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
 
 /**
  * Whether the job must be stored in the legacy layout. If its group already has a backlog, the job uses that backlog's
- * layout, to preserve the group's order (Q5 in SPEC.md). Otherwise it uses the legacy layout if legacy workers are
- * running, because they can read no other.
+ * layout, to preserve the group's order (Q5 in SPEC.md). A job without such a backlog uses the legacy layout if legacy
+ * workers are running, because they cannot read the current layout.
  */
 function needsLegacyLayout(job: QueuedJob, probeHits: ProbeHits): boolean {
   if (probeHits.size === 0) return false;
@@ -66,7 +66,7 @@ export async function runLayoutProbes(
   return new Set(probes.filter((_, index) => read[index]?.count !== 0).map(([name]) => name));
 }
 
-/** The jobs of a group must be in the order of their sort keys. */
+/** Builds the operations that store the jobs. Within each group, `jobs` must be ordered by sort key. */
 export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[], probeHits: ProbeHits): Operation[] {
   const operations: Operation[] = [];
   const entries: { readonly keys: QueueKeys; readonly entry: JobEntry }[] = [];

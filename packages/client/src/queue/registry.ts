@@ -15,8 +15,8 @@ import { folderEnd, type QueueKeys } from './keys.ts';
  */
 export const STOPPING = 'stopping';
 /**
- * Maintenance tasks (see `duty.ts`) normally fall to the first worker in the registry (rank 0). The others wait at
- * least this long before taking over, so that workers rarely collide.
+ * Maintenance tasks (see `duty.ts`) are normally run by the first worker in the registry (rank 0). Other workers wait
+ * at least this long before taking over, so that they rarely collide.
  */
 const STANDBY_MS = 150;
 const STANDBY_PER_RANK_MS = 25;

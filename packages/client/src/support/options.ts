@@ -77,7 +77,7 @@ const SHARED_VALIDATORS = {
   },
   user: requireStringFields(['name', 'password']),
   onConnection: requireType('function'),
-  /** The queue page validates this option. */
+  /** Validated by the queue dashboard. */
   queues: () => undefined,
 } satisfies Record<string, Validator>;
 

@@ -30,7 +30,7 @@ test('changing any argument, or the high bits of the counter, flips about half o
   const varySeed = (i: number): [number, number, number, number] => [7 + i, 11, 13, 17];
   const variations: [string, (i: number) => readonly [number, number, number, number]][] = [
     ['seed', varySeed],
-    ['concern', (i) => [7, 11 + i, 13, 17]],
+    ['stream id', (i) => [7, 11 + i, 13, 17]],
     ['key', (i) => [7, 11, 13 + i, 17]],
     ['n', (i) => [7, 11, 13, 17 + i]],
     ['n above 2^32', (i) => [7, 11, 13, 17 + i * 0x100000000]],

@@ -285,7 +285,7 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
     this.#normalize();
   }
 
-  /** Moves to the adjacent chunk if the position has left the current one, and updates the current key. */
+  /** Moves to the adjacent chunk if the offset is outside the current chunk, and updates the current key. */
   #normalize(): void {
     const keys = this.#chunks[this.#chunkIndex]?.keys ?? [];
     if (this.#position >= keys.length || this.#position < 0) {

@@ -78,7 +78,7 @@ export class KvSnapshotInspector implements Sink {
  * 1. The old cluster's sessions and members are dropped.
  *
  * Clients may have seen revisions that the old cluster created after the snapshot. So the restorer bumps the revision
- * by `skippedRevisions`, which must be enough to pass all of them. It also marks the store as compacted up to the new
+ * by `skippedRevisions`, which must be enough to exceed those revisions. It also marks the store as compacted up to the new
  * revision. A client that requests an earlier revision gets an error and must read again.
  */
 export class KvSnapshotRestorer implements Sink {

@@ -57,8 +57,8 @@ export class ClockSkewMonitor extends Archivable {
   }
 
   /**
-   * Records a response. `requestWallMs` identifies the request, and `wallMs` is the peer's clock reading while handling
-   * it.
+   * Records a response. `requestWallMs` identifies the request, and `wallMs` is the peer's wall-clock time when it
+   * handled that request.
    */
   onResponse(peer: number, requestWallMs: number, wallMs: number, now: ClockReadings): void {
     const sentAt = this.#probeSentAt.get(peer);

@@ -123,7 +123,7 @@ describe('siblings', () => {
     for (const id of cluster.ids) expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
-  it('a write that times out before it is durable is unknown, and has no tag to retry with (REG6, REG15)', () => {
+  it('a write that times out before its sync has an unknown outcome and no retry tag (REG6, REG15)', () => {
     const cluster = createCluster();
     cluster.stalledDisks.add(1);
     const write = cluster.writeSibling(1, KEY, 'a');
@@ -275,7 +275,7 @@ describe('siblings', () => {
     for (const id of cluster.ids) expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
-  it('siblings survive a restart, and a save and reload during a write (REG15)', () => {
+  it('siblings survive both a restart and a state reload in the middle of a write (REG15)', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b'), MS);
@@ -339,7 +339,7 @@ export function invalidRequests(): RegisterRequest[] {
   ];
 }
 
-/** Delivers one of the held messages, chosen by `pick`. */
+/** Delivers the held message that `choice` selects. */
 function deliverOne(cluster: RegistersCluster, pick: number): void {
   const position = cluster.heldMessages.length === 0 ? 0 : pick % cluster.heldMessages.length;
   const [message] = cluster.heldMessages.splice(position, 1);

@@ -182,7 +182,9 @@ export class SiblingWriter extends Archivable {
   }
 }
 
-/** Returns a new version's dependencies. It contains other writers' values, so it inherits their dependencies. */
+/**
+ * Returns a new version's dependencies. The version contains other writers' values, so it inherits their dependencies.
+ */
 function collectDependencies(base: Siblings, seen: VectorClock): VectorClock {
   return base.reduce((all, { dot, dependencies }) => {
     const merged = all.merge(dependencies);

@@ -1,6 +1,6 @@
 /**
- * Converts the steps of a run's story (the simulator's report of what happened) to a recording, so that the lab can
- * show a run that was simulated elsewhere.
+ * Converts the steps of a simulation report to a recording, so that the lab can show a run that was simulated
+ * elsewhere.
  */
 import type { Json, StoryStep } from '@polder/core/simulation';
 import {

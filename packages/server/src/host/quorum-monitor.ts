@@ -7,7 +7,7 @@
  *        ▲                                                                            │
  *        └──────────────────────── hears a majority, or a leader ─────────────────────┘
  *
- * During an election the members hear each other, so requests wait for the new leader.
+ * During an election the members still hear from each other, so requests wait for the new leader.
  */
 import { performance } from 'node:perf_hooks';
 import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
@@ -127,7 +127,7 @@ export class QuorumMonitor {
     // Restart the silence timer after a configuration change: the quorum may include peers not yet probed.
     if (configurationIndex !== this.#configurationIndex) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
     this.#configurationIndex = configurationIndex;
-    // Restart it for a new leader too, because a majority has just elected that leader, or still follows it.
+    // Restart the timer for a new leader too, because a majority has just elected that leader, or still follows it.
     if (leader !== 0 && !this.#hasLeader) this.#silenceStartMs = nowMs;
     this.#hasLeader = leader !== 0;
     if (this.#hasLeader) this.#leaderLastKnownAtMs = nowMs;

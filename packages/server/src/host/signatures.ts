@@ -50,9 +50,9 @@ export function createSigner(
 }
 
 /**
- * Caches valid signatures, because verifying one takes a hundred times as long as a hash. Otherwise verifying the votes
- * of a view change would exceed the timeout, and trigger the next view change. Signatures of member `self` need no
- * verification.
+ * Caches valid signatures, because verifying one takes a hundred times as long as hashing it. Without the cache,
+ * verifying the votes of a view change would exceed the timeout and trigger the next view change. Signatures of member
+ * `self` need no verification.
  */
 export function withSignatureCache(self: number, signer: Signing, maxEntries = MAX_CACHED_SIGNATURES): Signing {
   const validSignatures = new Set<string>();

@@ -90,7 +90,7 @@ export interface StoreStatus {
   };
 }
 
-/** Watches on the store's keys. They report changes as this member applies them. */
+/** The interface for watching the store's keys. Watches report changes as this member applies them. */
 export interface StoreWatches {
   /** Whether the member is stopping, so that no more events will come. */
   readonly isStopped: boolean;

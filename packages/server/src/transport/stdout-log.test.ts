@@ -13,7 +13,7 @@ function createPipe(freeBytes: number) {
   return { pipe, log };
 }
 
-test('while the pipe is full, the log buffers whole lines up to a limit, and later reports the drops', async () => {
+test('while the pipe is full, whole lines are buffered up to a limit; drops are reported later', async () => {
   const { pipe, log } = createPipe(10);
   for (let line = 0; line < 100; line++) log.write(`line ${line}\n`);
   pipe.freeBytes = Number.POSITIVE_INFINITY;
@@ -24,7 +24,7 @@ test('while the pipe is full, the log buffers whole lines up to a limit, and lat
   expect(JSON.parse(lines[5] ?? '')).toMatchObject({ level: 40, droppedLines: 95 });
 });
 
-test('the flush at exit gives up on a full pipe, and succeeds once the pipe has room', () => {
+test('the flush at exit times out on a full pipe, and succeeds once the pipe has room', () => {
   const { pipe, log } = createPipe(0);
   log.write('last\n');
   log.flushSync(1);

@@ -66,8 +66,8 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
   /** The number of members that run the program. Only they receive client operations. */
   readonly members: number;
   /**
-   * Performs one client operation and returns its value. If it throws, the outcome is unknown, unless the connection
-   * was refused.
+   * Performs one client operation and returns its value. If this function throws, the outcome is unknown, except that a
+   * refused connection counts as a definite failure.
    */
   readonly operation: (operation: ClientOperation, client: Client) => Promise<Json> | Json;
   /** The name of the protocol in traces. Default: the name of the file. */

@@ -55,7 +55,7 @@ export function lockContract(start: StartWorld): void {
     });
   });
 
-  it('`timeout: 0` tries once, and a waiter that gives up leaves the queue', async (context) => {
+  it('`timeout: 0` tries once, and an aborted waiter leaves the queue', async (context) => {
     const store = await context.open();
     const heldLock = await store.lock('index', { timeout: 0 });
     await expect(store.lock('index', { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });

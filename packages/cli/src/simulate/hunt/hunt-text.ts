@@ -25,8 +25,8 @@ export interface HuntResult {
 }
 
 /**
- * A campaign fails if an expected event (a `sometimes` coverage point) never occurred, but only if it ran at least this
- * many seeds.
+ * Minimum number of seeds at which coverage is enforced. A campaign of this size fails if an expected event (a
+ * `sometimes` coverage point) never occurred.
  */
 export const MIN_SEEDS_FOR_COVERAGE = 100;
 

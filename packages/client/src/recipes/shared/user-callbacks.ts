@@ -1,4 +1,4 @@
-/** Helpers with which queues and schedules call user code. */
+/** Helpers for calling user code from queues and schedules. */
 import { errorText } from './error-text.ts';
 
 /** Records whether a handler accessed its abort signal, and so may have returned early because of it. */

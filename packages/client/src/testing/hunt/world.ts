@@ -36,7 +36,7 @@ export function storeWithBug(baseStore: BasicStore, process: VirtualProcess, inj
 
 export interface Client {
   readonly store: Store;
-  /** Stands still while the process is paused. */
+  /** The process's clock, which stops while the process is paused. */
   readonly clock: Clock;
 }
 

@@ -58,7 +58,7 @@ export class EventLog {
   /** Use `EventLog.from`, `buildEventLog` or `readShiViz`. */
   constructor(table: EventTable, eventsByProcess: readonly Uint32Array[]) {
     if (!(table instanceof EventTable)) throw invalidArgument('An EventLog is not created with new', BUILD_USAGE);
-    assert(eventsByProcess.length === table.processes.length, 'each process has its events');
+    assert(eventsByProcess.length === table.processes.length, 'there is one event list per process');
     this.#table = table;
     this.#eventsByProcess = eventsByProcess;
     this.#find = (process, sequence) => this.find(process, sequence);
@@ -121,8 +121,8 @@ export class EventLog {
       sequence: this.#table.count(event, slot),
       clock: this.#table.clockOf(event),
       kind: this.#table.kindOf(event),
-      key: key < 0 ? null : defined(this.#table.keys[key], 'a key has its text'),
-      text: defined(this.#table.texts[event], 'an event has a text'),
+      key: key < 0 ? null : defined(this.#table.keys[key], 'the key is in the table'),
+      text: defined(this.#table.texts[event], 'the event text is in the table'),
       line: this.#table.lineOf(event),
     };
   }
@@ -178,7 +178,7 @@ export class EventLog {
     const sequence = this.#table.count(event, ownSlot);
     const { clocks, stride } = this.#table;
     const events = this.eventsOf(slot);
-    // Clocks are monotonic, so the counts of `ownSlot` ascend and a binary search works.
+    // Clocks are monotonic, so their entries for `ownSlot` never decrease, and a binary search works.
     let low = this.#table.count(event, slot);
     let high = events.length;
     while (low < high) {
@@ -198,7 +198,7 @@ export class EventLog {
   }
 
   eventsOf(slot: number): Uint32Array {
-    return defined(this.#eventsByProcess[slot], 'a process has a column');
+    return defined(this.#eventsByProcess[slot], 'the process has an event list');
   }
 
   processSlotOf(event: EventId): number {

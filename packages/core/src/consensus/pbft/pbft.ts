@@ -368,7 +368,7 @@ export class Pbft extends Archivable {
 
   /**
    * Whether this member is far behind, as after a restart or a pause. Its requests are then delayed through no fault of
-   * the primary. If it started a view change, no other member would join, and it could not return to the old view.
+   * the primary. If this member started a view change, no other member would join, and it could not return to the old view.
    */
   #isFarBehind(): boolean {
     const wasPaused = this.#nowUs > this.#nextStatusAtUs + this.#timing.viewTimeoutUs / 2;

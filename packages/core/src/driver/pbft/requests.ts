@@ -62,7 +62,7 @@ export interface RequestBatcherOptions
 }
 
 /**
- * Call `begin` first, once the log is read. In each iteration the driver passes on replies, calls `tick` and
+ * Call `begin` first, once the log is read. In each iteration the driver delivers replies, calls `tick` and
  * `takeConfirmed`, and calls `settle` for each request that it answers.
  */
 export class RequestBatcher extends Archivable {

@@ -284,7 +284,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(Math.min(verdictCounts.valid, verdictCounts.invalid)).toBeGreaterThan(0);
   });
 
-  test('the streaming checker is right after every event of random histories (L6)', () => {
+  test('the streaming checker matches brute force after each event of a random history (L6)', () => {
     fc.assert(
       fc.property(randomHistory(model, 6), fc.boolean(), (events, hasManyOpenReads) => {
         // Reads that never return occupy slots. With 40 of them, the other operations need a second bitmask word.
@@ -335,7 +335,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
       const checker = new LinearizabilityChecker(model);
       for (const event of altered) checker.add(event);
       const streamed = checker.verdict().result;
-      // The streaming checker cannot see future results, so it gives up sooner on these models.
+      // The streaming checker cannot see future results, so it exhausts its budget sooner on these models.
       if (streamed === 'unknown' && ['queue', 'append-log', 'text'].includes(model)) continue;
       if (streamed !== verdict.result)
         expect.fail(

@@ -71,7 +71,7 @@ export interface Environment<Outcome> {
   readonly stop: (error: Error) => void;
   /** Called before each activity, and with null when a callback has returned. */
   readonly onActivity?: (activity: Activity | null) => void;
-  /** Whether a story (a step-by-step failure report) is being recorded. If not, the process need not report actions. */
+  /** Whether a step-by-step failure report is being recorded. If not, the process need not report actions. */
   readonly isTold?: () => boolean;
 }
 
@@ -140,7 +140,7 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly answerOf: (outcome: Types['outcome']) => ClientResponse;
   /**
    * Returns the frame that a member receives after a bit flip, or null if the corruption is detected and the frame is
-   * dropped. `word` is a random number that selects the bit. By default, the real transport's checksum detects
+   * dropped. `randomValue` selects the bit. By default, the real transport's checksum detects
    * corruption.
    */
   readonly damage?: (frame: Uint8Array, word: number) => Uint8Array | null;
@@ -224,7 +224,7 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   onCrashed(member: number, power?: boolean): void;
   /** Called when a frame arrives at a member that is down. Default: the frame is lost. */
   onUnreceived?(member: number, from: number, frame: Uint8Array): void;
-  /** Called when a member's disk has lost all or some of its contents, so invariants must no longer rely on them. */
+  /** Called when a member's disk has lost some or all of its data. Invariants must no longer rely on that data. */
   onWiped(member: number): void;
   /** Called before each fault and each repair in a scenario's run. */
   onFault?(fault: Fault): void;

@@ -1,6 +1,6 @@
 /**
  * All lessons, in the order in which they build on each other. To add one, write its file in `lessons/`, list it here,
- * and run lessons.test.ts with `--update`. That test reports where the run contradicts the lesson.
+ * and run lessons.test.ts with `--update`. That test reports where a lesson's text does not match its simulated run.
  */
 import type { AnyLesson } from './lesson.ts';
 import { backoff } from './lessons/backoff.ts';

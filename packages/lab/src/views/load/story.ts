@@ -1,4 +1,4 @@
-/** Builds the Load view's caption (`Story`), which says whether and when the service recovered. */
+/** Builds the Load view's caption, which says whether and when the service recovered. */
 import type { FleetSample } from '@polder/resilience/fleet';
 import { CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 

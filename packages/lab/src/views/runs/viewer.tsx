@@ -1,6 +1,6 @@
 /**
- * The components that show an open file: verdict, controls, diagram and overview. The Runs view and saved reports share
- * them.
+ * The components that show an open file: verdict, controls, diagram and overview. They are used by both the Runs view
+ * and saved reports.
  */
 
 import type { Chart } from '@polder/core/clocks';

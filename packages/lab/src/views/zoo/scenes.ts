@@ -11,10 +11,7 @@ import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
 import type { Difference, Worlds } from '../../worlds/difference.ts';
 import type { StoryMoment } from './story.ts';
 
-/**
- * Adds the clients to a scene, and marks the lost write. `story` is the list of the run's key events. `operations`
- * lists the requests that the client figures display.
- */
+/** Adds the clients to a scene, and marks the lost write. The client figures display the given `operations`. */
 export function decorateScene(scene: Scene, story: readonly StoryMoment[], operations = storyRequests(story)): Scene {
   const { lostWrite = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
   const { members } = markLost(scene, lostWrite);

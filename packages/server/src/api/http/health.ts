@@ -115,7 +115,10 @@ function checkNoSpaceAlarm({ store }: HealthContext): string | null {
   return whyNoSpace === null ? null : `ALARM NOSPACE: ${whyNoSpace}`;
 }
 
-/** A write that waits for free space does not count as a stall here, because a restart would fail on the full disk. */
+/**
+ * Fails if the disk is stalled. A write that waits for free space does not count, because a restart would fail on the
+ * full disk.
+ */
 async function checkDiskStall({ store }: HealthContext): Promise<string | null> {
   const { isDiskStalled, isDiskFull } = store.status();
   return isDiskStalled && !isDiskFull ? DISK_STALLED_MESSAGE : null;

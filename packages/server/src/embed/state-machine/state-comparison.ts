@@ -20,8 +20,8 @@ const DIGEST_BYTES = 6;
 /** Maximum fraction of its time that a member spends computing digests, however large its state is. */
 const MAX_COST_FRACTION = 0.01;
 /**
- * Larger states are compared only if `compareStatesMs` is set. Encoding them could block long enough to trigger an
- * election.
+ * Default size limit for comparisons, because encoding a larger state could block long enough to trigger an election.
+ * Setting `compareStatesMs` lifts the limit.
  */
 const MAX_STATE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_INTERVAL_MS = 5_000;

@@ -130,7 +130,7 @@ export class MembershipReconciler {
     const client = { host: configured.clientHost || own.host, port: configured.clientPort };
     try {
       await perform({ type: 'readdress', member, ...own, client }, this.#stepSignal());
-      logger.info({}, `the other members now know this one by ${own.host}:${own.port}`);
+      logger.info({}, `updated this member's peer address to ${own.host}:${own.port}`);
     } catch (error) {
       logger.warn({}, `cannot update this member's address in the configuration: ${errorMessage(error)}`);
     }

@@ -14,9 +14,7 @@ import { sqliteVersion } from '../sql/database.ts';
 
 /** Target size of a part. It leaves room for one more page's patch within the maximum command size. */
 const PART_BYTES = 768 * 1024;
-/**
- * Maximum total size of the pages that one part patches. It bounds the time to apply a part with many small patches.
- */
+/** Maximum total size of the pages changed by one part. It bounds the time to apply a part with many small patches. */
 const MAX_PART_PAGE_BYTES = 4 * 1024 * 1024;
 const MAX_PARTS_IN_FLIGHT = 4;
 

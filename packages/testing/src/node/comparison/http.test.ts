@@ -31,12 +31,12 @@ const prelude = `
   const redirectHandler = (status) => (request, response) =>
     request.url === '/' ? response.writeHead(status, { location: '/there' }).end('moved') : echo(request, response);
   const encodedHandler = (coding, hex) => (_, response) => response.writeHead(200, { 'content-encoding': coding }).end(Buffer.from(hex, 'hex'));
-  const createWebSocketServer = (then) => http.createServer().on('upgrade', ({ headers }, socket) => {
+  const createWebSocketServer = (onOpen) => http.createServer().on('upgrade', ({ headers }, socket) => {
     const accept = createHash('sha1').update(headers['sec-websocket-key'] + '258EAFA5-E914-47DA-95CA-C5AB0DC85B11').digest('base64');
     socket.write('HTTP/1.1 101 OK\\r\\nUpgrade: websocket\\r\\nConnection: Upgrade\\r\\nSec-WebSocket-Accept: ' + accept + '\\r\\n\\r\\n');
-    then(socket);
+    onOpen(socket);
   });
-  const unmask = (frame) => Buffer.from(frame.subarray(6).map((byte, at) => byte ^ frame[2 + (at % 4)]));
+  const unmask = (frame) => Buffer.from(frame.subarray(6).map((byte, i) => byte ^ frame[2 + (i % 4)]));
 `;
 
 const createDecompressionProgram = (coding: string, bytes: Buffer): string => `
@@ -56,10 +56,10 @@ compareWithNode(
     'a fully received fetch body can be read exactly once, by any method': `await withServer(
       (request, response) => response.setHeader('content-type', 'application/x-www-form-urlencoded').end('\\ufeff[1]'),
       async (url) => {
-        for (const how of ['text', 'json', 'bytes', 'arrayBuffer', 'blob', 'formData']) {
+        for (const method of ['text', 'json', 'bytes', 'arrayBuffer', 'blob', 'formData']) {
           const response = await fetch(url);
-          const copy = how === 'bytes' && response.clone();
-          log(response.bodyUsed, await response[how](), response.bodyUsed, response.body.locked, copy && (await copy.json()));
+          const copy = method === 'bytes' && response.clone();
+          log(response.bodyUsed, await response[method](), response.bodyUsed, response.body.locked, copy && (await copy.json()));
           await response.text().catch(logError);
           log(response instanceof Response, response.constructor.name, response.url === url + '/', response.ok);
         }
@@ -173,9 +173,9 @@ compareWithNode(
       });`,
     'close ends idle connections, and waits for busy ones': `
       await withServer((_, response) => setTimeout(() => response.setHeader('connection', 'close').end('late'), 10), async (url, server) => {
-        const answered = fetch(url).then((response) => response.text());
+        const pendingBody = fetch(url).then((response) => response.text());
         await once(server, 'request');
-        log(await Promise.all([answered, util.promisify(server.close).call(server)]));
+        log(await Promise.all([pendingBody, util.promisify(server.close).call(server)]));
       });`,
     'a large body is echoed intact': `
       await withServer((request, response) => request.pipe(response), async (url) => {
@@ -250,13 +250,13 @@ compareWithNode(
         log(response.status, response.headers.get('location'), await response.text());
         await fetch(url, { redirect: 'error' }).catch(logError);
       });`,
-    'fetch gives up after 20 redirects': `
+    'fetch fails after 20 redirects': `
       let requests = 0;
       await withServer((_, response) => response.writeHead(302, { location: '/' + ++requests }).end(), (url) => fetch(url).catch(logError));
       log(requests);`,
     'fetch drops credentials on a cross-origin redirect': `
-      await withServer(({ headers }, response) => response.end(headers.authorization + ' ' + headers.other), (there) =>
-        withServer((_, response) => response.writeHead(302, { location: there }).end(), async (url) => {
+      await withServer(({ headers }, response) => response.end(headers.authorization + ' ' + headers.other), (targetUrl) =>
+        withServer((_, response) => response.writeHead(302, { location: targetUrl }).end(), async (url) => {
           log(await (await fetch(url, { headers: { authorization: 'secret', other: 'kept' } })).text());
         }));`,
     'fetch decompresses gzip': createDecompressionProgram('gzip', gzipSync('content')),

@@ -1,6 +1,6 @@
 import type { Host } from '../../runtime/host.ts';
 
-/** Fills a view with bytes that depend on the seed. */
+/** Fills a view with pseudorandom bytes derived from the simulation's seed. */
 export function fillRandom<T extends ArrayBufferView>(host: Host, view: T): T {
   const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
   for (let offset = 0; offset < bytes.length; offset += 4) {

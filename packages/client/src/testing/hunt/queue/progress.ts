@@ -24,8 +24,8 @@ const SUSPICIOUS_WAIT_MS = 600;
  */
 const MAX_PREFETCHED_MS = 3_000;
 /**
- * How long a worker may stop claiming jobs because of a quarantine. A job is quarantined on its last attempt if an
- * earlier attempt lost its worker.
+ * How long a quarantine may keep a worker from claiming jobs. A job is quarantined on its last attempt if an earlier
+ * attempt lost its worker.
  */
 const MAX_QUARANTINE_MS = 1_400;
 

@@ -177,7 +177,7 @@ describe('leadership', () => {
     }
   });
 
-  it('the leader outbids a ballot that a member promised to a crashed candidate (M7)', () => {
+  it('the leader picks a higher ballot than one promised to a crashed candidate (M7)', () => {
     const cluster = startCluster({ seed: 5, members: 3 });
     expect(write(cluster, 'before')).toBe(true);
     const leader = cluster.leader();

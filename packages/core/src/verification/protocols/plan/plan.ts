@@ -24,7 +24,7 @@ const STREAMS = { outages: 11, probes: 12 } as const;
 export interface PlanReport {
   readonly seed: number;
   readonly members: number;
-  /** Time from the first request to the last answer, in microseconds. */
+  /** Time from the first request to the last response, in microseconds. */
   readonly simulatedUs: number;
   readonly memberOutages: number;
   /** Number of partitions between regions. */

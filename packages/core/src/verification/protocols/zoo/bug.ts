@@ -72,7 +72,7 @@ export interface BugInjector<Change, BuggyConfig, Types extends ProtocolTypes> {
   readonly search: (buggyConfig: BuggyConfig) => Scenario<Types>;
 }
 
-/** The definition of an injected bug. Its ID begins with the rule that it violates, and `also` lists further rules. */
+/** The definition of an injected bug. Its ID begins with the main rule that it violates. */
 export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes>
   extends Pick<Bug, 'breaks' | 'source'> {
   readonly also?: readonly string[];
@@ -168,7 +168,7 @@ export interface DetectOptions {
   readonly from?: number;
   /** Maximum number of seeds to run. Default: 1,000. */
   readonly seeds?: number;
-  /** Called after each seed. Return `false` to give up. */
+  /** Called after each seed. Return `false` to stop the search. */
   readonly onSeed?: (tried: number) => boolean | undefined;
 }
 

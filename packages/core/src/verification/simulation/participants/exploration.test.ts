@@ -7,7 +7,7 @@ interface State {
   randomValues: number[];
 }
 
-/** Explores one member that draws random numbers when its timer expires. */
+/** Explores one member that generates random numbers when its timer expires. */
 function explore(
   drawNumbers: (self: Self<Message>) => number[],
   bounds: ExplorationBounds = {},

@@ -52,7 +52,7 @@ export const EVENTS_PER_HASH = 1_000;
 export interface RunOptions {
   /** Whether to record a trace. */
   readonly record?: boolean;
-  /** The trace to replay instead of drawing faults and operations from the seed. */
+  /** The trace to replay instead of generating faults and operations from the seed. */
   readonly trace?: Trace;
   /** Called at each fault, including the repairs at the end. */
   readonly onFault?: (atUs: number, fault: Fault) => void;
@@ -85,7 +85,7 @@ export class Run<Types extends ProtocolTypes> {
   #view: LiveView<Types>;
   #trace: Trace | null;
   #tracePlayer: TracePlayer<Types> | null = null;
-  /** The value of `simulation.turns` at the last failed convergence check, or -1 if there was none. */
+  /** The simulation's batch count (`turns`) at the last failed convergence check, or -1 if there was none. */
   #lastUnsettledTurn = -1;
 
   constructor(spec: Spec<Types>, seed: number, options: RunOptions = {}) {
@@ -318,7 +318,7 @@ export class Run<Types extends ProtocolTypes> {
     }
   }
 
-  /** Whether the members have settled. Cached until some member handles another batch of events (a turn). */
+  /** Whether the members have settled. Cached until some member handles another batch of events. */
   #isSettled(): boolean {
     const { turns } = this.simulation;
     if (turns === this.#lastUnsettledTurn) return false;

@@ -29,8 +29,8 @@ interface ObservedRun<Types extends ProtocolTypes>
 }
 
 /**
- * An event that reached a member and waits for the member's next turn (batch of events). `cause` is the ID of the step
- * that led to it, or -1.
+ * An event that reached a member and waits to be handled in the member's next batch. `cause` is the ID of the step that
+ * led to the event, or -1.
  */
 interface Arrival {
   readonly event: WorldEvent;
@@ -49,7 +49,7 @@ interface MemberRecord {
   isLeader: boolean;
   /** The values that the member has begun to write, each with its name and step. */
   pendingWrites: { readonly name: string; readonly value: Json; readonly step: number }[];
-  /** Whether the current turn has reported callbacks. They identify exactly which event is being handled. */
+  /** Whether the current batch has reported callbacks. They identify exactly which event is being handled. */
   hasCallbacks: boolean;
 }
 
@@ -62,7 +62,7 @@ interface InFlightMessage {
   readonly arrivalsUs: number[];
 }
 
-/** Records the story of a run. Create it before the run's first step, and call `observe` before you read the steps. */
+/** Records a step-by-step report of a run. Create it before the run's first step, and call `observe` before you read the steps. */
 export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly steps: StoryStep[] = [];
   readonly #run: ObservedRun<Types>;
@@ -91,7 +91,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly #actionSteps = new Map<number, number>();
   /** The step of the client's invocation, by request ID. */
   readonly #stepByRequest = new Map<number, number>();
-  /** What each member's latest crash did to its files. The story shows this after the fault. */
+  /** What each member's latest crash did to its files. The report shows this after the fault. */
   readonly #losses = new Map<number, readonly StoryEvent[]>();
 
   constructor(run: ObservedRun<Types>) {
@@ -174,7 +174,6 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     // Record state changes first, because they happened before the action.
     this.#recordChanges(member);
     const { name, lines, byClient, isFollowed } = report;
-    // `asked` is the step in which a client invoked the operation. A `did` event holds the program's action in `deed`.
     const asked = this.#stepByRequest.get(report.operation) ?? -1;
     const [previous = -1, sent = -1] = [report.after, report.sent].map((number) => this.#actionSteps.get(number));
     const sendStep = this.steps[sent];
@@ -215,7 +214,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       case 'onStart':
         return [this.#recordStart(member, record, deepCopy(firstArg))];
       case 'onOperation': {
-        // An earlier callback of this turn may have emptied the inbox.
+        // An earlier callback of this batch may have emptied the inbox.
         const invocationStep =
           takeArrival(record, ({ type }) => type === 'request')?.cause ??
           this.#stepByRequest.get(Number(firstArg)) ??
@@ -248,7 +247,10 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     return this.#addStep(member, causes, { type: 'started', stored, lost });
   }
 
-  /** Finishes the current event: queues an arrival for the member's next turn, or records a turn's state changes. */
+  /**
+   * Finishes the current event. An arrival is queued for the member's next batch. At the end of a batch (a `turn`
+   * event), the member's state changes are recorded.
+   */
   #finishEvent({ timeUs, event }: QueuedEvent): void {
     const { simulation } = this.#run;
     if (event.type === 'timer') return;
@@ -288,7 +290,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     return message?.step ?? -1;
   }
 
-  /** Records the arrivals that a member handles in its turn, unless callbacks report them more precisely. */
+  /** Records the arrivals that a member handles in its current batch, unless callbacks report them more precisely. */
   #drainInbox(member: number): void {
     const record = this.#getRecord(member);
     const arrivals = record.inbox;

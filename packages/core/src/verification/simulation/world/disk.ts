@@ -153,9 +153,7 @@ export class SimulatedDisk extends Archivable {
     return this.#crashPointCounts;
   }
 
-  /**
-   * Schedules a crash at crash point number `step` (1-based), in the next event that has at least `step` crash points.
-   */
+  /** Schedules a crash at `crashPoint` (1-based), in the next event that has at least that many crash points. */
   interruptAt(step: number, power: boolean): void {
     this.#armedCrash = { step, power };
   }
@@ -198,7 +196,7 @@ export class SimulatedDisk extends Archivable {
 
   /** Flips one bit, even if it is durable, as bit rot does. */
   corrupt(file: string, offset: number, bit = 0): void {
-    defined(this.#directory.get(file), 'only a file that exists can rot').flip(offset, bit);
+    defined(this.#directory.get(file), 'the file to corrupt exists').flip(offset, bit);
   }
 
   /**
@@ -413,7 +411,7 @@ class Content extends Archivable {
   }
 
   flip(offset: number, bit: number): void {
-    assert(offset < this.visible.length, 'only a byte that exists can rot');
+    assert(offset < this.visible.length, 'the byte to corrupt is within the file');
     this.visible.flip(offset, bit);
     if (offset < this.#durable.length) this.#durable.flip(offset, bit);
   }

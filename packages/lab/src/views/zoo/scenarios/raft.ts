@@ -29,7 +29,7 @@ const BASIC_RAFT_RULES: Partial<RaftRules> = {
   checksQuorum: () => false,
 };
 
-/** Returns an invariant whose violation the picture can show. Stale reads are found by the history checker. */
+/** Returns an invariant whose violation the cluster view can show. Stale reads are found by the history checker. */
 function invariantFor({ guarantee }: ZooBug): { readonly rule: string } {
   return guarantee === 'saved writes stay' ? raft.leaderCompleteness : raft.electionSafety;
 }
@@ -81,7 +81,7 @@ function forgetCommitOnRestart(replica: Replica<RaftMessage>): Replica<RaftMessa
   return replica;
 }
 
-/** Whether the picture can show the violation. Two leaders are only visible if both are still leading. */
+/** Whether the cluster view can show the violation. Two leaders are only visible if both are still leading. */
 function isViolationVisible({ simulation }: AnyRun, report: RunReport, writeIndexes: WriteIndexes): boolean {
   const { violation } = report;
   if (violation?.rule === 'Election Safety') {

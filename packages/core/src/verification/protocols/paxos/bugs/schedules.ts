@@ -198,10 +198,7 @@ export function assertNoStaleRead(cluster: PaxosCluster, member: number, latestV
   throw new Violation('Linearizability', sentence, cluster.nowUs);
 }
 
-/**
- * Returns a cluster of size `members`, led by member 1. The first `initial` members are voters and the rest are
- * learners.
- */
+/** Returns a cluster led by member 1. The first `voterCount` members are voters and the rest are learners. */
 function newClusterWithLearners(
   sabotage: PaxosSabotage,
   seed: number,
