@@ -6,7 +6,7 @@ import { readResidentBytes } from '../kv/cluster.ts';
 import { track, untrack } from '../kv/running.ts';
 import type { Commands, QueueCommands, QueueSubject, RequestOf, ResponseOf, Subject } from './commands.ts';
 
-/** A handle to a client that runs in a child process. */
+/** A handle to a child process that runs the benchmark's subject: the client library being measured. */
 export class SubjectProcess<CommandMap = Commands> {
   readonly #child: ChildProcess;
   readonly #exitRejection: Promise<never>;

@@ -65,7 +65,7 @@ function staticPagesPlugin(): Plugin {
     enforce: 'post',
     generateBundle(_, bundle) {
       const [lab, lesson] = [bundle['index.html'], bundle['lessons/index.html']];
-      if (lab?.type !== 'asset' || lesson?.type !== 'asset') throw new Error('The lab has no page.');
+      if (lab?.type !== 'asset' || lesson?.type !== 'asset') throw new Error('The bundle lacks an HTML template.');
       const templates = { lab: String(lab.source), lesson: String(lesson.source) };
       for (const [fileName, source] of renderPages(templates, githubPagesUrl(process.env['GITHUB_REPOSITORY']))) {
         const existingAsset = bundle[fileName];

@@ -2,7 +2,7 @@ import { BREAK_HEADING, CLUSTER_GROUPS, type CommandGroup } from './cluster-grou
 
 const VERIFY_HEADING = 'Commands to verify histories and protocols:';
 
-/** All commands, in the order of the help. */
+/** All commands, in the order in which `--help` lists them. */
 export const GROUPS: readonly CommandGroup[] = [
   ...CLUSTER_GROUPS,
   { heading: BREAK_HEADING, commands: ['chaos'], load: async () => (await import('./chaos/program.ts')).addChaos },

@@ -46,7 +46,10 @@ export type EtcdRequest<Name extends EtcdMethod> = ReturnType<Methods[Name]['req
 export type EtcdResponse<Name extends EtcdMethod> = ReturnType<Methods[Name]['response']['decode']>;
 
 export interface EtcdClientOptions extends Pick<ConnectOptions, 'tls' | 'user' | 'onConnection'> {
-  /** If false, requests fail as soon as no member is reachable. By default they wait for one until their timeout. */
+  /**
+   * If false, requests fail immediately when no member is reachable. By default they wait for a member until they time
+   * out.
+   */
   readonly waitForReady?: boolean | undefined;
   /** If false, members without a leader are used too. They serve only stale reads. Default: true. */
   readonly needsLeader?: boolean | undefined;

@@ -23,7 +23,7 @@ export interface KeepLeaseOptions {
   readonly id: bigint;
   /** The TTL that the server granted. */
   readonly ttlMs: number;
-  /** The time at which the grant was requested. A `Moment` is a stopwatch started at that time. Default: now. */
+  /** A stopwatch that was started when the grant was requested. By default, it starts now. */
   readonly asked?: Moment | undefined;
   /**
    * Sends one keep-alive. Resolves with the granted TTL in milliseconds, or 0 if the server has no such lease. If no
@@ -31,7 +31,7 @@ export interface KeepLeaseOptions {
    * still counts. `signal` is aborted when a response is no longer needed.
    */
   readonly renew: (signal: AbortSignal) => Promise<number>;
-  /** Revokes the lease. It also resolves if the server has no such lease. */
+  /** Revokes the lease. Must resolve even if the server has no such lease. */
   readonly revoke: (signal: AbortSignal) => Promise<void>;
   /** Maximum time that `close` waits for `revoke`. Default: 2 s. */
   readonly closeMs?: number | undefined;
@@ -42,8 +42,8 @@ export interface KeepLeaseOptions {
   /** Creates the abort reason for the lease's `lost` signal. Default: a `ClientError`. */
   readonly lossError?: LossErrorFactory | undefined;
   /**
-   * Aborted when the store is closed. The lease then counts as lost, with this signal's reason. It is not revoked,
-   * because the work that it protects may still be running.
+   * Aborted when the store is closed. The lease then counts as lost, with this signal's reason. The lease is not
+   * revoked, because the work that it protects may still be running.
    */
   readonly signal?: AbortSignal | undefined;
 }

@@ -29,7 +29,7 @@ const ENDINGS: Readonly<Record<string, RegExp>> = {
 describe.skipIf(lacksChromium)('the end of a lesson', () => {
   const lab = serveLab();
 
-  test('ENDINGS lists every lesson', async () => {
+  test('the table of linked views lists every lesson', async () => {
     const page = await lab.open('#lessons');
     await page.locator('.contents').waitFor();
     const links = await Promise.all((await page.locator('.contents a').all()).map((a) => a.getAttribute('href')));

@@ -67,8 +67,8 @@ export class MemberListener {
   }
 
   /**
-   * Waits until the member is serving. The status `alone` means that the member gave up on catching up with its peers.
-   * That status is logged, because the member's reads may then be stale.
+   * Waits until the member is serving. The catch-up status `alone` means that the member started serving without
+   * catching up with its peers. That status is logged, because the member's reads may then be stale.
    */
   async #waitUntilServing(client: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !client.closed) {

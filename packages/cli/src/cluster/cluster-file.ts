@@ -29,6 +29,7 @@ export interface ClusterFile {
   readonly version: number;
   /** The cluster's name. Members reject peers that present a different name. */
   readonly cluster: string;
+  /** Whether fault injection is enabled. */
   readonly breakable: boolean;
   /** The process ID of `polder up`, or 0 while the cluster is stopped. */
   readonly pid: number;

@@ -3,7 +3,7 @@ import type { Certificates } from '@polder/client';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 
-/** Paths of PEM files, with etcdctl's names. */
+/** Paths of PEM files. The fields are named after etcdctl's flags. */
 export interface CredentialFiles {
   readonly cacert?: string;
   readonly cert?: string;

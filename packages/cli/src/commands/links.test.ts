@@ -10,7 +10,7 @@ test('a partition blocks all links between the groups, at both ends, and none wi
   expect(plan.get('c')).toEqual([block('a'), block('b')]);
 });
 
-test('with --one-way, only messages from the earlier group are lost', () => {
+test('with --one-way, only messages from the first group to the second are lost', () => {
   const plan = planPartition([['a'], ['b']], true);
   expect(plan.get('a')).toEqual([{ peer: 'b', direction: 'out', mode: 'block' }]);
   expect(plan.get('b')).toEqual([{ peer: 'a', direction: 'in', mode: 'block' }]);

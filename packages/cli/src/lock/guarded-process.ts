@@ -1,6 +1,6 @@
 /**
- * Runs a command that must not outlive a lock. It gets its own process group, so that signals also reach its child
- * processes.
+ * Runs a command that must not outlive a lock. The command gets its own process group, so that signals also reach its
+ * child processes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ const POLL_MS = 20;
 const HAS_PROCESS_GROUPS = process.platform !== 'win32';
 
 /**
- * A watchdog script that kills the command's process group when its own stdin closes. Stdin closes whenever this
+ * A script that kills the command's process group when the watchdog's stdin closes. That happens whenever the `polder`
  * process dies, even from SIGKILL.
  */
 const WATCHDOG = "process.stdin.resume().on('close', () => process.kill(-process.argv[1], 'SIGKILL'))";

@@ -14,9 +14,9 @@ export function tuneV8(): void {
   // generation. Those objects would keep the rest of the request alive, and each minor GC would take three times as
   // long.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // Run minor GCs earlier, to shorten them. Each copies the newest log entries and changes, and pauses every request.
-  // By default V8 waits until the young generation is 80% full. Going below 25% barely shortens the pauses further, and
-  // costs CPU.
+  // Run minor GCs earlier, to shorten them. Each minor GC pauses all requests while it copies the newest log entries
+  // and key changes. By default V8 waits until the young generation is 80% full. Going below 25% barely shortens the
+  // pauses further, and costs CPU.
   setFlagsFromString('--minor-gc-task-trigger=25');
   // Optimize functions sooner. Most of a member's functions run once per batch and take few of their branches. With
   // V8's default of 3,000, a member with few clients would run partly optimized code for tens of thousands of requests,

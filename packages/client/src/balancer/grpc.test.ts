@@ -93,7 +93,7 @@ test('retries an idempotent call once on each remaining backend, and never retri
   expect(callCounts(backends)).toEqual([1, 1, 1]);
 });
 
-test('calls avoid a backend that fails, and one that cannot be reached', async () => {
+test('calls avoid failing and unreachable backends', async () => {
   const [good, bad, stopped] = [await startBackend(), await startBackend(status.INTERNAL), await startBackend()];
   stopped.stop();
   const client = connect(balancer([good.address, bad.address, stopped.address]));

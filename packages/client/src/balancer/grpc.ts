@@ -89,7 +89,7 @@ class BackendsResolver implements experimental.Resolver {
 
   updateResolution(): void {
     this.#unsubscribe ??= this.#backends.subscribe(() => this.#update());
-    // The channel must not be called back before this function has returned.
+    // Notify the channel asynchronously: its listener must not run before `updateResolution` returns.
     this.#backends.ready().then(
       () => this.#update(),
       (error: unknown) => this.#fail(error),

@@ -12,7 +12,7 @@ test('an object that only looks like markup is not inserted as markup', () => {
   expect(html`${{ markup: '<script>' }}`.markup).not.toContain('<script>');
 });
 
-test('the headers forbid foreign scripts, frames, forms and content sniffing', () => {
+test('the headers forbid external scripts, framing, cross-origin form posts and content sniffing', () => {
   const required = ["default-src 'none'", "form-action 'self'", "base-uri 'none'", "frame-ancestors 'none'"];
   expect(HEADERS['content-security-policy'].split('; ')).toEqual(expect.arrayContaining(required));
   expect(HEADERS).toMatchObject({

@@ -18,7 +18,7 @@ export interface NotAMemberMessage {
   readonly number: number;
 }
 
-/** Cluster ids are below this value. Its multiples serve as flags. */
+/** Exclusive upper bound of cluster ids. The bits above an id hold flags. */
 const ID_RANGE = 2 ** 48;
 /**
  * The upper 16 bits of a cluster id are a checksum of the initial member list. The lower 32 come from the first
@@ -55,7 +55,7 @@ export interface ClusterIdentityOptions {
 
 /**
  * Tracks this member's cluster id, and rejects messages from other clusters. Two clusters can have the same name, the
- * same member numbers, and even logs that agree in index and term. So the cluster id includes the random id of the
+ * same member IDs, and even logs that agree in index and term. So the cluster id includes the random id of the
  * first leader's data directory.
  *
  * The first leader generates the id. The other members adopt it along with that leader's first entries. The id becomes

@@ -53,7 +53,7 @@ const writeJobCodec = record<WriteJob>({
 });
 
 /**
- * Writes this member's own snapshot in pieces, while the member keeps running:
+ * Writes this member's own snapshot in chunks, while the member keeps running:
  *
  *   create the file ──► truncate ──► append … (sync) … append ──► sync ──► rename ──► syncDirectory ──► written
  *
@@ -123,7 +123,8 @@ export class SnapshotWriter extends Archivable {
   }
 
   #append(job: WriteJob): null {
-    // An empty write yields to the driver, so that other work can run between two slices of the preparation.
+    // The encoder prepares its data in slices. An empty write yields to the driver, so that other work can run between
+    // slices.
     if (!job.encoder.prepare())
       return this.#runStep(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
     const bytes = job.encoder.read(this.#pieceBytes);

@@ -29,8 +29,7 @@ export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<neve
 }
 
 /**
- * The records of one group commit. `mark` is the sequence number of its last write. If the records include a snapshot
- * record, the snapshot is adopted once they are durable.
+ * The records of one group commit. If they include a snapshot record, the snapshot is adopted once they are durable.
  */
 export interface WriteGroup {
   records: LogRecord[];

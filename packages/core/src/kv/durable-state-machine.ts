@@ -56,7 +56,7 @@ export interface DurableKvOptions {
    * most one entry. Default: 64 MiB.
    */
   readonly maxOverlayBytes?: number;
-  /** The newest rules version that this member can execute. Default: the newest that the program knows. */
+  /** The newest version of the execution rules that this member supports. Default: the newest in this release. */
   readonly supportedRules?: number;
   /** Called synchronously when a read detects damage. The owner should then schedule a driver iteration. */
   readonly onDamage?: () => void;
@@ -209,8 +209,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     if (this.#storage.setAside === undefined)
       throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
     const store = this.#currentStore;
-    // Do not keep an empty, undamaged store. It may have been created after a restart in place of the quarantined file,
-    // and must not overwrite that file.
+    // Do not keep an empty, undamaged store: a restart may have created it after the damaged file was quarantined, and
+    // keeping it would overwrite that file.
     const keepFile = store === null || store.durable.index > 0 || store.damage !== null;
     this.#currentStore = null;
     this.#isQuarantined = true;
@@ -365,7 +365,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#machine.appliedIndex();
   }
 
-  /** The rules versions. `agreed` is 0 until the store is open. */
+  /** The version numbers of the execution rules. `agreed` is 0 until the store is open. */
   get rules(): KvStateMachine['rules'] {
     const { first, agreed } = this.#machine.rules;
     return { first, agreed, supported: this.#storeOptions.supportedRules };
@@ -375,7 +375,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#machine.revision();
   }
 
-  /** The versions of the current store. Adopting a peer's snapshot replaces this object. */
+  /** The key versions in the current store. Adopting a peer's snapshot replaces this object. */
   get versions(): VersionedStore {
     return this.#machine.versions;
   }

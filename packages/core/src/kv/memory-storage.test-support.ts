@@ -5,7 +5,7 @@ import { MemoryEngine } from './memory-engine.ts';
 import type { Storage } from './storage.ts';
 
 export class MemoryStorage implements Storage {
-  /** Durable transactions by engine. */
+  /** The durable transactions of each store, by store name. */
   readonly stores = new Map<string, Transaction[]>();
   /** Tokens of the operations whose outcome has not been delivered yet, oldest first. */
   readonly pendingTokens: number[] = [];

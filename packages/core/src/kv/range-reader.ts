@@ -67,7 +67,7 @@ export class RangeReader {
     return pairs;
   }
 
-  /** Counts the rest of the range, beyond the point where fetching pairs stopped. */
+  /** Counts the keys in the part of the range that the pair source did not scan. */
   #countRest(view: VersionsView): void {
     const { walked = 0, rest = this.#range } = this.#pairs ?? {};
     if (this.#counter === null) {

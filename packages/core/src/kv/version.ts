@@ -34,7 +34,7 @@ export interface VersionStores {
 }
 
 /**
- * Whether compaction has made the version obsolete. Versions written at revision `compacted` itself are kept, because a
+ * Whether compaction has made the version obsolete. Versions written at `compactedRevision` itself are kept, because a
  * watch may start there.
  */
 export function isCompacted({ modRevision, endRevision }: Version, compacted: number): boolean {

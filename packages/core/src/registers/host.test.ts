@@ -26,7 +26,7 @@ describe('a failing registers host', () => {
     machine.step();
     expect(machine.outcomes.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
     expect(machine.completedOperations.length).toBe(completedCount);
-    // Only the retry is rejected. The outcome of the original write stays unknown.
+    // A retry of write 2 is rejected too, but reports `Unknown`, because the original write may have taken effect.
     const failedWrite = machine.outcomes.get(2);
     const tag = failedWrite?.type === 'Unknown' ? failedWrite.tag : null;
     const options = { level: 'strong', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;

@@ -18,7 +18,6 @@ export function createGenericEngine(scenario: AnyScenario): Engine {
   };
 }
 
-/** Returns the scenario without faults. */
 function withoutFaults({ spec }: AnyScenario, members: number): AnySpec {
   const { replicas, thinkUs = MAX_THINK_TIME_US } = spec.options;
   const options = {

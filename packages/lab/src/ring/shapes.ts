@@ -8,7 +8,7 @@ import { type ClientShape, clientShapes } from './clients.ts';
 import { chordEndpoints, type Layout, lerp, type Point, type ReplicaPosition } from './layout.ts';
 import { fractionToBank, getRiver, type River } from './river.ts';
 
-/** How a replica is styled. `alone` is a leader that cannot reach a quorum. */
+/** The style `alone` marks a leader that cannot reach a quorum. */
 export type Look = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
 
 export interface CellShape extends Point {

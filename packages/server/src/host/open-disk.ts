@@ -9,8 +9,8 @@ import { checkReplacementOptions, isUnusableDirectory, mayReplaceItself } from '
 import type { HostOptions } from './options.ts';
 
 /**
- * Opens the disk for a member's log. Without a directory, the log is in memory. A self-replacing member quarantines
- * files that it cannot use. Throws `InvalidOptions` and the errors of `FileDisk.open`.
+ * Opens the disk for a member's log. Without a directory, the log is in memory. If the member is allowed to replace
+ * itself, unusable files are quarantined. Throws `InvalidOptions` and the errors of `FileDisk.open`.
  */
 export async function openDisk(options: HostOptions, fileSystem: FileSystem): Promise<FileDisk | MemoryDisk> {
   checkReplacementOptions(options);

@@ -94,14 +94,17 @@ export interface EmbeddedOptions {
    * setting. A crashed leader is then replaced only after a full election timeout. Default: off.
    */
   readonly leaseReads?: boolean;
-  /** Log requests that take longer than this, with the time that each phase took. Default: 500; null: log none. */
+  /**
+   * Threshold above which a request is logged as slow, with the duration of each phase. Null disables this logging.
+   * Default: 500.
+   */
   readonly slowRequestMs?: number | null;
   /**
-   * Log messages and important events to files for `polder trace`, each with a vector clock (docs/CAUSALITY.md). This
-   * slows the member down, so use it only while investigating.
+   * Records the member's messages and important events, each with a vector clock, in files for `polder trace`
+   * (docs/CAUSALITY.md). This slows the member down, so use it only while investigating.
    */
   readonly eventLog?: EventLogOptions;
-  /** Log level of pino, which writes to stdout. Default: "silent". */
+  /** The log level. Logs are written to stdout by pino. Default: "silent". */
   readonly logLevel?: string;
   /** A destination for log output instead of stdout, such as a writable stream. Each call gets one line of JSON. */
   readonly logTo?: { write(line: string): void };

@@ -55,7 +55,7 @@ export type RegisterWriteOptions = RequestOptions &
   (
     | (WeakerOptions & { readonly degradeTo?: never; readonly tag?: never })
     | (StrongOptions & { readonly tag?: never })
-    /** `tag` retries an earlier write whose outcome was unknown. */
+    /** To retry a write whose outcome was unknown, pass its `tag`. */
     | { readonly level: 'strong'; readonly degradeTo?: never; readonly tag?: string }
   );
 
@@ -213,7 +213,7 @@ export class RegistersClient {
     return buildRegistersStatus(this.#service, this.#addressesOf, this.#selfId);
   }
 
-  /** Returns why the registers have failed, or null if they work or this member has none. */
+  /** Returns why the register store has failed, or null if it is healthy or this member does not run one. */
   failure(): string | null {
     return this.#service?.failure?.message ?? null;
   }

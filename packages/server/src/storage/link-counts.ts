@@ -18,10 +18,7 @@ const LARGE_LEVEL_ENTRIES = 64;
 const MAX_CACHED_LINKS = 10_000;
 const verifiedLinksByView = new WeakMap<ReadView, Set<string>>();
 
-/**
- * Checks that a link's count matches its level. `level` is the level that the link points to, and `stored` is the
- * link's value. Throws `CorruptStore`.
- */
+/** Checks that a link's count matches the level that the link points to. Throws `CorruptStore`. */
 export function verifyLink(view: ReadView, tableName: string, level: Uint8Array, stored: Uint8Array): void {
   const expected = decodeCount(stored);
   const cacheKey = `${tableName} ${Buffer.from(level).toString('latin1')} ${expected}`;

@@ -43,7 +43,7 @@ export class ReadView {
   }
 
   retain(): ReadView {
-    assert(!this.#hasEnded, 'a view that has ended is not read');
+    assert(!this.#hasEnded, 'cannot retain a view that has ended');
     this.#refCount++;
     return this;
   }

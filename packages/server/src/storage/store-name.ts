@@ -3,5 +3,5 @@ export function isStoreName(name: string): boolean {
   return /^store-[0-9]+-[0-9]+$/.test(name);
 }
 
-/** The file name under which the last corrupt store is kept for diagnosis. It is never opened again. */
+/** The file name under which the last corrupt store is kept for diagnosis. The member never opens that file again. */
 export const DAMAGED_STORE = 'damaged-store';

@@ -88,7 +88,7 @@ export interface LinkRule {
   readonly lie?: ByzantineFault;
 }
 
-/** Applies link faults. A member exposes this to its clients only if it allows fault injection. */
+/** Applies link faults. A member exposes this interface to its clients only if fault injection is enabled. */
 export interface Faults {
   apply(rules: readonly LinkRule[]): void;
   /** The current faults, such as `m2 out block`. This is a wire format: `/polder/status` serves it to programs. */

@@ -21,8 +21,8 @@ const TOGGLE_SERVER_SOURCE = `
   }).listen(80);`;
 
 /**
- * This check ignores operations with unknown outcomes, so a client timeout can fail it even if the service behaved
- * correctly.
+ * This check ignores operations with unknown outcomes. After a client timeout, the check can therefore fail even if the
+ * service behaved correctly.
  */
 const alternationCheck = check('Toggles alternate', (history) => {
   const surplus = history.filter(({ type }) => type === 'ok').reduce((sum, { value }) => sum + (value ? 1 : -1), 0);

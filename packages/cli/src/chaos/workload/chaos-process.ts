@@ -78,7 +78,7 @@ export class ChaosProcess {
     return this.#process.pid !== null;
   }
 
-  /** Returns why the fault cannot be injected, or null. */
+  /** Injects a fault. Returns null on success, or the reason why the fault cannot be injected. */
   async apply(fault: ProcessFault): Promise<string | null> {
     switch (fault.type) {
       case 'killProcess':
@@ -110,7 +110,6 @@ export class ChaosProcess {
     return null;
   }
 
-  /** Clears all faults of the process. */
   repair(): void {
     for (const proxy of this.#proxies) proxy.setCut(null);
     this.#clock = UNSHIFTED_CLOCK;

@@ -3,13 +3,13 @@ import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import { folderEnd } from '../keys.ts';
 
 /**
- * The size of the first page. Later pages are as large as the job sizes allow. Fewer reads are cheaper, because on
- * every read the store counts all keys under the prefix.
+ * The size of the first page. Later pages grow up to about `PAGE_BYTES`. A few large reads are cheaper than many small
+ * ones, because on every read the store counts all keys under the prefix.
  */
 const FIRST_PAGE_SIZE = 100;
 const PAGE_BYTES = 2_000_000;
 
-/** Yields the entries under the key prefix `folder` in order. The caller will consume at most `maxNeeded` entries. */
+/** Yields the entries under `prefix` in order. The caller will consume at most `maxNeeded` entries. */
 export async function* scanFolder(
   readPage: (span: Span, limit: number) => Promise<RangeResult>,
   folder: string,

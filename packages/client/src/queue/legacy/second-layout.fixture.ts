@@ -2,8 +2,8 @@
 export const SECOND_LAYOUT_MS = 1798348131166;
 
 /**
- * The keys and values of a queue written by release ed9b8186. It has waiting jobs with and without keys and priorities,
- * as well as delayed, retrying and failed jobs. One job was running when its worker died.
+ * The store entries of a queue written by release ed9b8186. The queue has waiting jobs with and without group keys and
+ * priorities, as well as delayed, retrying and failed jobs. One job was running when its worker died.
  */
 export const SECOND_LAYOUT: readonly (readonly [key: string, value: string])[] = [
   ['queues/mail/due/001798348130596-00006fzbhpvp6', '{"id":"A/1","value":"first"}'],

@@ -1,5 +1,5 @@
 /**
- * Generates the README of the zoo, the catalogue of injected bugs (`npm run commands`). Seeds and violations are
+ * Generates the README of the zoo, the catalogue of injected bugs (run `npm run commands`). Seeds and violations are
  * copied from the current README. To use new results instead, update MEASURED_ON and run:
  *
  *   npx polder zoo --json > zoo.json

@@ -139,7 +139,7 @@ it('sends no password to an advertised address that belongs to another cluster',
   server = await ScriptedServer.start();
 });
 
-it('replaces an idle connection that a router has silently dropped, before a write is lost on it', async () => {
+it('replaces an idle connection that was silently dropped, before any write uses that connection', async () => {
   const proxy = await FaultyProxy.start(Number(server.address.split(':')[1]));
   const events: string[] = [];
   const onConnection = ({ type }: ConnectionEvent): void => void events.push(type);

@@ -60,7 +60,7 @@ export class Leadership extends Archivable implements ReadLeader {
   quorumDeadlineUs = 0;
   /** Index of the newest configuration that this leader has proposed, or 0. */
   #configurationIndex = 0;
-  /** A member that replies to this round or a later one has learned that the current configuration is chosen. */
+  /** A reply to this round or a later one shows that the sender knows the current configuration to be chosen. */
   #configurationRound = NO_REPLY + 1;
   /** Request ID of the membership change in progress, or 0 if there is none. */
   #changeId = 0;

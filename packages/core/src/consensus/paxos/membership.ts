@@ -109,8 +109,8 @@ export class Membership extends Archivable {
 
   /**
    * Adopts the first leader's member list even before it is known to be chosen, because bootstrapping members must
-   * agree on who owns which ballot. Returns whether that list differs from this member's own list. Later configurations have
-   * fixed-owner ballots, and take effect once they are chosen.
+   * agree on who owns which ballot. Returns whether that list differs from this member's own list. Later configurations
+   * take effect only once they are chosen: they are proposed in ballots whose owner does not depend on the member list.
    */
   adoptInitialConfiguration(entry: Entry): boolean {
     if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_FIXED_OWNER_BALLOT)
@@ -142,8 +142,8 @@ export class Membership extends Archivable {
 
   /**
    * Classifies a sender; `heard` means that its messages are accepted. A removed member may not know of its removal
-   * yet, and at most one data directory may use a member ID. `reported` lists the configurations received in phase 1
-   * replies, any of which may have been chosen.
+   * yet, and at most one data directory may use a member ID. `reportedConfigurations` come from phase 1
+   * replies; any of them may have been chosen.
    */
   classifySender(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';

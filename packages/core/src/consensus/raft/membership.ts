@@ -98,7 +98,7 @@ export class Membership extends Archivable {
 
   /**
    * Whether the member is a voter in the last committed configuration or in any later one. A departing voter may hold
-   * the only copy of the newest configuration, so the cluster may need it to lead once more (zoo rule R16; dissertation
+   * the only copy of the newest configuration, so that voter may have to lead once more (zoo rule R16; dissertation
    * §4.2.2).
    */
   isPossibleVoter(id: number): boolean {

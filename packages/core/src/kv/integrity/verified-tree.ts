@@ -27,7 +27,7 @@ export interface TreeContext {
   readonly name: string;
   readonly format: EntryFormat;
   readonly verifiesNeighbours: boolean;
-  /** True if `get` is used only to follow references from another tree. A miss then indicates damage. */
+  /** Whether every key passed to `get` is a reference from another tree. A miss then indicates damage. */
   readonly isReferenced: boolean;
   /** Whether a key's value can be overwritten. */
   readonly isMutable: boolean;
@@ -130,7 +130,10 @@ export class VerifiedTree implements Tree {
     });
   }
 
-  /** Adds about `maxBytes` of entries to a tally, which may have begun on an older version of the tree. */
+  /**
+   * Adds about `maxBytes` of entries to a tally (a running key count and digest). The tally may have been started on an
+   * older version of the tree.
+   */
   advance(tally: Tally, maxBytes: number, visit?: (entry: FingerprintedEntry) => void): TallyStep {
     return this.#withDamageReporting(() => {
       let sizeBytes = 0;

@@ -1,13 +1,13 @@
 /**
  * Finds the older changes that a lagging watch has missed. If `ChangeHistory` covers them, the search
- * reads only the history. Otherwise it reads every version of these keys, because the store is ordered by key, not by time. It
+ * reads only the history. Otherwise it reads every version in the key range, because the store is ordered by key, not by time. It
  * works in small steps, and writes continue between them.
  *
  *   change history ── fully read ────────────────────► done: changes in the order in which they happened
  *     └── the next change has been evicted ──► current versions ──► past versions ──► done
  *
  * A version that is superseded during the search moves from `current` to `past`. Scanning `current` first finds it once
- * or twice, but never misses it. All lagging watches of these keys share one search.
+ * or twice, but never misses it. All lagging watches of a key range share one search.
  */
 import { AssertionError, assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
@@ -80,7 +80,7 @@ export class Search {
     return this.#foundChanges.size;
   }
 
-  /** Reads at most `maxVersions` versions; a large one counts as several. */
+  /** Reads at most `maxVersions` versions. A version with a large value counts as several. */
   advance(stores: VersionStores, maxVersions: number): void {
     let remaining = maxVersions;
     while (remaining > 0 && this.#stage !== 'done') {
@@ -177,5 +177,5 @@ export function loadVersion({ current, past }: VersionStores, found: FoundChange
     const version = past.get(pastKey(candidateGeneration, key, revision, sub));
     if (version !== undefined) return version;
   }
-  throw new AssertionError('a version that is not compacted exists');
+  throw new AssertionError('an uncompacted version must still be in the store');
 }

@@ -15,6 +15,7 @@ import { ANOMALIES } from './transactions/model.ts';
 interface Example {
   readonly section: string;
   readonly name: string;
+  /** The last word after the opening code fence. For causal consistency, it names the model. */
   readonly language: string;
   readonly lines: readonly string[];
 }

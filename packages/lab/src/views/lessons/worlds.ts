@@ -1,6 +1,6 @@
 /**
  * A lesson step can show two runs ("worlds") side by side: one in which the replicas follow a protocol rule, and one in
- * which they break it. The page's own run is one of the two.
+ * which they break it. One of the two is the run that the page is already playing.
  */
 
 import type { Plan } from '../../run/messages.ts';

@@ -12,6 +12,7 @@ const TRIALS = 4_000;
 
 /** Measures request latencies on this view's network. The replica that a client contacts responds immediately. */
 export function measureLatencies(members: number): Latencies {
+  // The delays of the WARS model: write (w), acknowledgement (a), read (r) and read response (s).
   const localReplica = { w: [], a: [], r: [], s: [] };
   const remoteReplica = { w: [LATENCY], a: [LATENCY], r: [LATENCY], s: [LATENCY] };
   const replicas = Array.from({ length: members }, (_, i) => (i === 0 ? localReplica : remoteReplica));

@@ -1,6 +1,6 @@
 /**
  * The state of the zoo view, which searches for a seed that exposes an injected bug. The failing run is then presented
- * as a story: a sequence of captioned key events, called moments.
+ * as a sequence of captioned key events.
  */
 
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
@@ -29,7 +29,7 @@ export interface FailingRun {
   readonly seed: number;
   /** The replica that received each request, in order. Older links list only the last requests. */
   readonly receivers: readonly number[];
-  /** The bug whose rule the user has guessed, or empty. */
+  /** The ID of the bug that the user picked in the quiz, or empty. */
   readonly guess: string;
 }
 
@@ -52,7 +52,10 @@ export function parseFailingRun(viewState: string): FailingRun | null {
   };
 }
 
-/** Returns four bugs, whose rules are the quiz's options. The seed determines the position of the correct one. */
+/**
+ * Returns the quiz's four options: the actual bug and three distractors. The seed determines the position of the actual
+ * bug.
+ */
 export function quizOptions({ bug, seed }: FailingRun): readonly ZooBug[] {
   const answers = bug.distractors.map((id) => findBug(id)).filter((each) => each !== undefined);
   const position = (seed * 7 + ZOO_BUGS.indexOf(bug)) % 4;
@@ -85,7 +88,7 @@ export function describeOutcome(
 
 /** Later than the end of any failing run. */
 const FAR_FUTURE_US = 1e10;
-/** Playback starts this many message latencies before the next moment of the story, and pauses at that moment. */
+/** Playback starts this many message latencies before the next key event, and pauses at that event. */
 const LEAD_IN_LATENCIES = 3;
 
 export class Hunt {
@@ -93,7 +96,7 @@ export class Hunt {
   readonly search: Search;
   /** The bug of the current or last search. */
   #searchedBug: { readonly bug: ZooBug; readonly isSecret: boolean } | null = null;
-  /** True from when a run is found until playback has moved to its first moment. */
+  /** True from when a run is found until playback has moved to its first key event. */
   #isNewRun = false;
   /** Whether the user has just guessed, and is waiting for the side-by-side comparison. */
   readonly #hasJustGuessed = signal(false);
@@ -104,7 +107,7 @@ export class Hunt {
   /** The failing run that the picture shows, or null. */
   readonly failingRun: ReadonlySignal<FailingRun | null>;
   readonly story: ReadonlySignal<readonly StoryMoment[]>;
-  /** The index of the current moment in the story. */
+  /** The index of the current key event. */
   readonly momentIndex: ReadonlySignal<number>;
   readonly isOver: ReadonlySignal<boolean>;
   /** The run, compared with the same run without the bug; null until both are known. */
@@ -148,7 +151,7 @@ export class Hunt {
     const { failingRun, story } = this;
     const disposers = [
       effect(() => {
-        // Opening a link simulates only up to the link's timestamp, but the story needs the whole run.
+        // Opening a link simulates only up to the link's timestamp, but finding the key events needs the whole run.
         if (failingRun.value !== null && story.value.length === 0 && this.#run.recording !== null)
           this.#run.simulateToEnd();
         if (story.value.length > 0 && this.#isNewRun) this.showMoment(0);
@@ -210,13 +213,12 @@ export class Hunt {
     this.#hasJustGuessed.value = id !== '';
   }
 
-  /** Replays the story and clears the guess. */
+  /** Clears the guess, and returns to the first key event. */
   replayStory(): void {
     this.guess('');
     this.showMoment(0);
   }
 
-  /** Jumps to a moment of the story. */
   showMoment(index: number): void {
     this.#showAt(this.story.peek()[index]?.atUs ?? 0);
   }
@@ -228,7 +230,7 @@ export class Hunt {
     this.#run.seek(atUs);
   }
 
-  /** Plays on to the next moment, or jumps there if playback is already under way. */
+  /** Plays on to the next key event, or jumps there if playback is already under way. */
   playToNextMoment(): void {
     const now = this.#run.atUs.peek();
     const nextMoment = this.story.peek().find(({ atUs }) => atUs > now);

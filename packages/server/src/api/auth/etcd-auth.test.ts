@@ -3,7 +3,10 @@ import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
 import { recordAuthTranscript } from '../../testing/auth-transcript.ts';
 
-/** The responses of etcd 3.4.23. */
+/**
+ * The responses of etcd 3.4.23. Each line has the caller (`nobody` if unauthenticated), the method and the result.
+ * `some` is the name of a role.
+ */
 const ETCD_RESPONSES = `
 nobody: Auth/AuthEnable 9 etcdserver: root user does not exist
 nobody: Auth/UserAdd 3 etcdserver: user name is empty

@@ -20,8 +20,8 @@ export interface Services {
 }
 
 /**
- * Wraps the services with the permission checks of one client; `store` is that client's view. Methods are wrapped one
- * by one, so that adding a method without a permission check is a compile error.
+ * Wraps the services with the permission checks of one client; `store` is that client's view of the store. Methods are
+ * wrapped individually, so that adding a method without a permission check is a compile error.
  */
 export function guardServices(
   store: Store,

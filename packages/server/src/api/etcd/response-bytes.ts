@@ -64,7 +64,7 @@ export function encodeWatchResponsePrefix(header: HeaderFields, watchId: bigint,
 export function encodeSnapshotResponsePrefix(remainingBytes: number, blobBytes: number): Uint8Array {
   writer.clear();
   writeNumber(2, remainingBytes);
-  // The version that can restore the file. Fields may come in any order.
+  // The etcd version needed to restore the snapshot. Protobuf allows field 4 to precede field 3.
   writeBytes(4, utf8(ETCD_VERSION));
   writeTagAndLength(3, blobBytes);
   return writer.finish();

@@ -96,7 +96,7 @@ describe('a slow client', () => {
     other.close();
   });
 
-  test('has its watches cancelled if it resets a stream without reading it, and no error is logged', async () => {
+  test('that resets an unread stream has its watches cancelled, and no error is logged', async () => {
     const session = connect(`http://127.0.0.1:${listener.port}`);
     const stream = session.request({
       ':method': 'POST',

@@ -14,7 +14,7 @@ export interface MachineCodecs<Command, Result, State> {
   readonly state: StateCodec<State>;
 }
 
-/** Works like `machine.apply`. Throws `NotDeterministic`. */
+/** Applies a command to both `machine` and a copy, and returns the result. Throws `NotDeterministic`. */
 export function applyTwice<Command, Result, State, View>(
   machine: ReplicatedStateMachine<Command, Result, State, View>,
   create: () => ReplicatedStateMachine<Command, Result, State, View>,

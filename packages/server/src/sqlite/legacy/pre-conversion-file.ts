@@ -6,7 +6,10 @@ import { renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
 
-/** Returns where the legacy database is kept after the conversion: in the data directory, one level above its store. */
+/**
+ * Returns where the legacy database is kept after the conversion: in the data directory, which is the parent of the
+ * store directory.
+ */
 export function preConversionPath(legacyPath: string): string {
   return join(dirname(dirname(legacyPath)), 'before-conversion.db');
 }

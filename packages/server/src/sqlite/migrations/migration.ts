@@ -29,8 +29,8 @@ export interface MigrationProgress {
 
 export interface MigrateOptions extends CallOptions {
   /**
-   * The name of the last migration that an existing database already has. That migration and all earlier ones are
-   * recorded without being run.
+   * The name of the last migration that has already been applied to an existing database. That migration and all
+   * earlier ones are recorded without being run.
    */
   readonly baseline?: string;
   /** Called when the stage changes, and twice a second. */

@@ -342,7 +342,7 @@ test('a read-only directory is rejected, and the error says how to fix it', asyn
   await disks.pop()?.close();
   chmodSync(root, 0o755);
   chmodSync(path, 0o555);
-  // Root may write everywhere, so the test runs as another user for a moment.
+  // The root user can write anywhere, so the test temporarily switches to another user.
   const isRoot = process.geteuid?.() === 0;
   if (isRoot) process.seteuid?.(65_534);
   try {

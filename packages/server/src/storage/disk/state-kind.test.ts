@@ -82,7 +82,7 @@ describe('a data directory', () => {
   });
 });
 
-it('key-value store members reject a peer that runs a custom state machine, and keep working', async () => {
+it('members of a key-value store reject a peer that runs a custom state machine, and keep working', async () => {
   const network = new LocalNetwork();
   const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
   const timing = { electionTimeoutUs: 100_000, heartbeatUs: 10_000 };

@@ -89,7 +89,10 @@ class WindowsFile implements OpenFile {
   }
 }
 
-/** Syncs a directory if it could be opened for writing, as etcd does. Otherwise Windows offers no way to sync it. */
+/**
+ * A directory handle. Windows can sync a directory only if it was opened for writing, which etcd also relies on. If
+ * that is denied, `sync` does nothing.
+ */
 class WindowsDirectory extends WindowsFile {
   constructor(handle: FileHandle) {
     super(handle, 0);

@@ -107,7 +107,7 @@ test('a damaged snapshot is repaired without replacing the member', async () => 
   await expectRepaired(await start('m3'), 1, [m1, m2]);
 });
 
-test('a member rejects Defragment during a repair, and caches the users from the repair snapshot', async () => {
+test('a member rejects Defragment while under repair, and caches the auth data that the repair brings', async () => {
   const { m1, m2, m3, start, findStoreFile, directory } = await startCluster({});
   await post(m3, 'maintenance/defragment');
   await Promise.all([m1, m2, m3].map((member) => member.close({ handOver: false })));

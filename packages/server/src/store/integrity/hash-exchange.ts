@@ -33,7 +33,7 @@ export interface HashExchangeOptions {
     onFrame: (from: number, directoryId: number, frame: Uint8Array) => void,
   ) => Network;
   readonly isMember: (id: number) => boolean;
-  /** Opens a view of this member's versions, or returns null if they must not be read now. */
+  /** Opens a view of this member's key versions, or returns null if the store must not be read now. */
   readonly openView: () => HashableView | null;
   /** Resolves when this member has reached a revision. */
   readonly waitForRevision: (revision: number, signal: AbortSignal) => Promise<void>;

@@ -73,7 +73,7 @@ export class Vfs {
   /** The open files, by the address of their `sqlite3_file`. */
   readonly #files = new Map<number, File>();
   readonly #ioMethodsAddress: number;
-  /** The process whose lock caused the most recent lock request to be denied. */
+  /** The process that held the conflicting lock when a lock request was last denied. */
   #blockingProcess: SqliteProcess | null = null;
   #temporaryFileCount = 0;
 

@@ -108,7 +108,10 @@ function rethrow(error: unknown): void {
   if (error instanceof Error) throw error;
 }
 
-/** Returns a subclass of Node's stream class that uses the simulated `fs`. Some packages call it without `new`. */
+/**
+ * Returns a subclass of Node's stream class that uses the simulated `fs`. The subclass is a plain function, because
+ * some packages call the constructor without `new`.
+ */
 function createStreamClass(name: 'ReadStream' | 'WriteStream', fs: Exports): FsFunction {
   const RealStream = real[name];
   function Stream(this: unknown, path: unknown, rawOptions: unknown): unknown {

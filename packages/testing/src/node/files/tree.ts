@@ -88,7 +88,7 @@ export class OverlayTree {
 
   /**
    * Whether a missing directory is created on demand. This applies wherever a real machine could mount a volume:
-   * outside the start directory and /tmp.
+   * anywhere except under the start directory or /tmp.
    */
   isCreatedOnDemand(path: string): boolean {
     return !isInside(path, this.#programFiles.startDirectory) && !isInside(path, '/tmp');

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../support/clock.ts';
 
-/** Random choices from the seeded source of a clock. */
+/** Makes random choices using the seeded `clock.random()`. */
 export class Random {
   readonly #clock: Pick<Clock, 'random'>;
 

@@ -90,7 +90,7 @@ test('the messages of all checkers use client names', () => {
   }
 });
 
-test('drawings show names as text, within their width', () => {
+test('drawings escape client names, and keep long names within the maximum width', () => {
   const operations = pairOperations(
     readHistory(jsonLines(['<b>ann', 'write', 1], ['名'.repeat(60), 'read', 1])).events,
   );

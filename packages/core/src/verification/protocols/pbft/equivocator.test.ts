@@ -23,7 +23,7 @@ describe('members that receive the command `equivocate`', () => {
     values.map((value) => cluster.sendRequest(member, { f: 'write', key: 'x', value }));
   const getExecutedCounts = (): number[] => cluster.status().map((status) => status?.executed ?? 0);
 
-  it('an equivocating primary gets nothing executed, and is replaced (B1, PB2)', () => {
+  it('no request executes under an equivocating primary, which is then replaced (B1, PB2)', () => {
     write(1, 1);
     cluster.run(SECOND / 100);
     cluster.control(1, { type: 'equivocate' });

@@ -106,7 +106,8 @@ function allFaults(...extraFaults: readonly FaultSource[]): Swarm {
 
 /**
  * Tells most members that their connection to one peer, usually the primary, has closed. Without `mayFail`, this is
- * always a false alarm. With `mayFail`, three times out of four the peer really crashes or the primary is cut off.
+ * always a false alarm. With `mayFail`, the failure is real three times out of four: the peer crashes, or the primary
+ * is cut off.
  */
 export function closedConnections({ mayFail }: { readonly mayFail: boolean }): FaultSource {
   return createFaultSource('closed connections', 2, (context, draw) => {

@@ -1,6 +1,6 @@
 /**
- * Records a schedule, which is a hand-written event sequence. The result is a "story": the same step-by-step failure
- * report that a random run produces.
+ * Records a run of a schedule (a hand-written event sequence). The result is the same step-by-step failure report that
+ * a random run produces.
  */
 
 import type { Json } from '../../simulation/protocol.ts';
@@ -31,7 +31,7 @@ export class Recording {
     if (changes.length > 0) this.add(atUs, member, { type: 'changed', changes }, cause);
   }
 
-  /** Ends the recording, and returns the steps that belong in the story. */
+  /** Ends the recording, and returns the steps that belong in the report. */
   finish({ rule, sentence, atUs }: TracedViolation): readonly StoryStep[] {
     this.flush();
     this.add(Math.max(atUs, this.steps.at(-1)?.atUs ?? 0), 0, { type: 'violation', rule, sentence });

@@ -188,7 +188,7 @@ describe('a participant', () => {
     expect(world.simulation.stopped.get(1)?.message).toContain('EIO');
   });
 
-  it('may send only messages that its protocol lists, and none to itself', () => {
+  it('may send only the message types that its protocol declares, and never to itself', () => {
     const { simulation } = new RecorderWorld(1);
     const misconfigured = new Simulation({ protocol: createRecorderProtocol(2, { messages: [] }), seed: 1 });
     misconfigured.run(10 * MS);

@@ -64,8 +64,9 @@ export const eventCodec = messages<WorldEvent>(
 const queuedEventCodec = record<QueuedEvent>({ timeUs: varint, sequence: varint, event: eventCodec });
 
 /**
- * A binary heap of events, ordered by time. Ties go to timers, then to the lower sequence number. Timers have a
- * separate counter, so that replaying the decisions of clients and faults does not change the order of member events.
+ * A binary heap of events, ordered by time. Among simultaneous events, timers come first, and then the sequence number
+ * decides. Timers have a separate counter, so that replaying client and fault decisions does not change the order of
+ * member events.
  */
 export class EventQueue extends Archivable {
   #heap: QueuedEvent[] = [];

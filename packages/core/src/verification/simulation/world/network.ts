@@ -99,7 +99,7 @@ export class SimulatedNetwork extends Archivable {
   readonly #options: NetworkOptions;
   #conditions: NetworkConditions = NORMAL_NETWORK;
   #blockedLinks: Uint8Array;
-  /** Number of frames that were sent, for each kind on each link. */
+  /** Number of frames sent in each flow. A flow consists of the frames of one kind on one link. */
   readonly #sentCountByStream: Uint32Array;
   /** For each link, the time at which it finishes transmitting the frames queued so far. */
   readonly #linkFreeAtUs: Float64Array;

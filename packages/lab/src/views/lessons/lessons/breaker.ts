@@ -10,7 +10,7 @@ const runUntil = (untilS: number): Part => ({ type: 'run', untilS });
 
 const [UPPER_WORLD, LOWER_WORLD] = [0, 1] as const;
 const getWorld = ({ end }: ShownFrames<Frame>, world: number): World => end.worlds[world] as World;
-/** The calls that begin while the answer is shown. */
+/** Returns the calls that start while the answer to the step's question is animated. */
 const shownCalls = (seen: ShownFrames<Frame>, world: number): readonly Call[] =>
   getWorld(seen, world).calls.filter(({ fromMs }) => fromMs > seen.start.atMs && fromMs <= seen.end.atMs);
 const countSent = (seen: ShownFrames<Frame>, world: number): number =>
