@@ -96,7 +96,7 @@ export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
   );
   const asyncScenario = createScenario(nodes({ name: 'tickets', members: 3, program: asyncDispenser }));
   const totals = { machine: { events: 0, us: 0 }, async: { events: 0, us: 0 } };
-  // Rounds alternate, so that other load on the machine slows both equally. The first round warms up.
+  // Alternate between the two styles, so that background load slows both equally. The first round is a warm-up.
   for (let round = 0; round <= ROUNDS; round++) {
     for (const [name, subject] of [['machine', stateMachineScenario] as const, ['async', asyncScenario] as const]) {
       const before = process.cpuUsage();
@@ -131,5 +131,5 @@ function createScenario<Types extends ProtocolTypes>(
 export function formatAsyncMembers({ machineEventsPerSecond, asyncEventsPerSecond }: AsyncMembersReport): string {
   const share = Math.round((100 * asyncEventsPerSecond) / machineEventsPerSecond);
   const speeds = `${Math.round(asyncEventsPerSecond)} and ${Math.round(machineEventsPerSecond)} events per second of CPU time`;
-  return `asynchronous members run at ${share} % of the speed of the same state machine: ${speeds}`;
+  return `asynchronous members run at ${share} % of the speed of the equivalent state machine: ${speeds}`;
 }

@@ -77,7 +77,7 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
   return { load: describeMachine().load, rows };
 }
 
-/** Returns the flags that give a member its keys, if the protocol needs any. */
+/** Returns a member's signing key flags, generating the key files on first use. Only PBFT needs them. */
 export function createKeyFlags(protocol: string, members: number, member: string, root: string): string[] {
   if (protocol !== 'pbft') return [];
   const publicKeysFile = join(root, 'public-keys');

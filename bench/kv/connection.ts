@@ -1,4 +1,4 @@
-/** `bytes` is the size of the response message, or null if the request failed. */
+/** `responseSize` is in bytes, or null if the request failed. */
 export type ResponseCallback = (bytes: number | null) => void;
 
 /** The protocol-independent interface through which the load generator sends requests. */

@@ -54,7 +54,7 @@ for (const name of ['cockatiel', 'opossum', 'p-retry']) {
     results.after.requests > results.before.requests
   ) {
     hasMismatch = true;
-    console.log('  they differ');
+    console.log('  MISMATCH: the two versions behave differently');
   }
 }
 process.exitCode = hasMismatch ? 1 : 0;

@@ -1,4 +1,4 @@
-/** Tests every library in every scenario. Each test has its own process, because a library may hang or crash it. */
+/** Tests every library in every scenario. Each test runs in its own process, because a library may hang or crash. */
 import { execFile } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';

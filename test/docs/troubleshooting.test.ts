@@ -71,7 +71,7 @@ test('each documented or exempt code exists in the source', () => {
 test('each message appears verbatim in the source', () => {
   // Join long messages that are concatenated from several literals.
   const allSource = sources.join('\n').replaceAll(/['`] \+\s+['`]/g, '');
-  // Skip cells in parentheses. They describe a message instead of quoting it, because its text varies.
+  // Skip cells in parentheses: they describe messages whose text varies, rather than quoting them.
   const verbatimRows = rows.filter(({ message }) => !message.startsWith('('));
   const parts = verbatimRows.flatMap(({ message }) => message.split('…').map((part) => part.trim()));
   expect(parts.filter((part) => !allSource.includes(part))).toEqual([]);

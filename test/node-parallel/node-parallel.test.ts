@@ -29,7 +29,7 @@ it('each Node test passes, hits an unsupported API, or differs for a known reaso
   expect(differing.filter(([name]) => !expectedDifferences.includes(name))).toEqual([]);
   expect(
     passed.filter(([name]) => expectedDifferences.includes(name)),
-    'these no longer differ',
+    'tests in KNOWN_DIFFERENCES that now pass',
   ).toEqual([]);
   // Guard against a simulator that passes by rejecting most tests as unsupported.
   expect(passed.length).toBeGreaterThan(0.8 * passingInNode.length);

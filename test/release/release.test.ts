@@ -61,12 +61,12 @@ test('no two Compose services build the same tag', () => {
   expect(new Set(tags).size).toBe(3);
 });
 
-test('the changelog of a version has at most 500 words', () => {
+test('each changelog section has at most 500 words', () => {
   for (const section of readRepoFile('CHANGELOG.md').split('\n## '))
     expect(countWords(section)).toBeLessThanOrEqual(500);
 });
 
-test('every package is published, after its dependencies', () => {
+test('all packages are published, in dependency order', () => {
   expect(PACKAGES.toSorted()).toEqual(readdirSync(join(root, 'packages')).toSorted());
   for (const [index, { dependencies }] of packages.entries()) {
     const earlierPackages = packages.slice(0, index).map(({ name }) => name);

@@ -117,7 +117,7 @@ const REPLAYABLE: Record<string, CallStyle> = {
   'an init with getters': withInit(new InitWithGetters()),
   'an init that inherits': withInit(Object.create(DELETE)),
   'a null init': withInit(null),
-  'undefined members': withInit({ method: undefined, headers: undefined, body: undefined }),
+  'an init with undefined properties': withInit({ method: undefined, headers: undefined, body: undefined }),
   'an init that changes': (call, url) =>
     mutateAfterUse(
       { ...DELETE },
@@ -259,7 +259,7 @@ describe('service().fetch sends what the global fetch sends', () => {
     expect(await observe(callStyle, markIdempotent(users.fetch), 'fail')).toEqual({ result: '503 done', requests });
   });
 
-  test.each(Object.entries(REJECTED))('invalid calls reject without a request or a retry: %s', async (_, callStyle) => {
+  test.each(Object.entries(REJECTED))('an invalid call is rejected without being sent or retried: %s', async (_, callStyle) => {
     const expected = await observe(callStyle, fetch as FetchLike);
     expect(expected).toEqual({ result: expect.stringMatching(/Error$/), requests: [] });
     const users = service('users', LONG_TIMEOUT);
@@ -267,7 +267,7 @@ describe('service().fetch sends what the global fetch sends', () => {
     expect(users.counters().retries).toBe(0);
   });
 
-  test('using a dispatcher set on the init, on its prototype or on a Request', async () => {
+  test('uses a dispatcher set on the init object, on its prototype or on a Request', async () => {
     let dispatchCount = 0;
     const dispatcher = {
       dispatch: () => {

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 const createdDirectories = new Set<string>();
 
 /**
- * Creates an empty directory. Under Vitest, it is removed after the current test file. Otherwise it is removed when the
- * process exits.
+ * Creates an empty directory. Under Vitest it is removed after the current test file; outside Vitest, when the process
+ * exits.
  */
 export function temporaryDirectory(): string {
   if (createdDirectories.size === 0) process.once('exit', removeTemporaryDirectories);

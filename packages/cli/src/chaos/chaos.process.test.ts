@@ -68,7 +68,7 @@ test('the README’s fault script runs on a real cluster without data loss, then
   expect(readFileSync(result.files.timeline, 'utf8')).toContain('member 1 loses power');
 });
 
-test('no stale state is served after all members restart or a new one joins', async () => {
+test('no stale state is served after all members restart or a new member joins', async () => {
   const path = join(directory, 'restarts.json');
   const script = [
     { type: 'join' },
@@ -127,7 +127,7 @@ test('the jobs workload passes when a worker and a lock holder pause for longer 
   expect(result.summary.join()).toMatch(/told of [1-9]\d* lost locks? and [1-9]\d* lost job/);
 });
 
-test('the jobs workload detects an ignored job.held, a lost job, and an ignored loss of a lock', async () => {
+test('the jobs workload detects a missing job.held check, a lost job, and use of a lost lock', async () => {
   vi.stubEnv('MISTAKES', 'yes');
   const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
   expect(code, output).toBe(1);
@@ -148,7 +148,7 @@ test('the jobs workload finds a job that stalls while workers are idle', async (
   expect(result.failures).toContainEqual(expect.stringMatching(/^The job p\d\.1-1 stalled: it was ready from /));
 });
 
-test("a workload's process is killed, paused and cut off, and its clock is shifted", async () => {
+test('a workload process can be killed, paused, partitioned, and have its clock shifted', async () => {
   // The heal-all step waits until operations succeed, so the process is running again before the next fault.
   const healAll = { type: 'heal', all: true };
   const { code, output, result } = await runWorkload('probe', [

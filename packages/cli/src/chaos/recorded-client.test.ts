@@ -124,7 +124,7 @@ test('a write counts as failed if it was never sent or was rejected', async () =
   });
 });
 
-test('only reads are retried once the request has been sent (R23)', async () => {
+test('after a request has been sent, a read is retried but a write is not (R23)', async () => {
   const [unavailable] = AMBIGUOUS_ERRORS as [ErrorStatus];
   errorStatuses = [unavailable];
   expect(await runOperation('read')).toBe('ok');

@@ -26,7 +26,7 @@ export class Timeline {
     this.#startedMs = performance.now();
   }
 
-  /** `member` is the target of the fault, if it has exactly one. */
+  /** `member` is given if the fault targets exactly one member. */
   recordFault(text: string, member?: string): void {
     const { clock } = this.#getLane(FAULTS_LANE).receive(this.#receivedClock, `${this.elapsedText}: ${text}`);
     if (member !== undefined) this.#getLane(member).receive(clock, `${this.elapsedText}: ${text}`);

@@ -16,7 +16,7 @@ export function formatStartCommand({ directory, file }: LocalCluster, breakable 
   return [polderCommand(), 'up --data', shellQuote(directory), ...flags].join(' ');
 }
 
-/** Whether the process exists. A cluster file uses pid 0 for no process. */
+/** Whether the process exists. In a cluster file, pid 0 means that there is no process. */
 export function isAlive(pid: number): boolean {
   if (pid === 0) return false;
   try {
@@ -30,7 +30,7 @@ export function notRunningMessage(cluster: LocalCluster, breakable?: boolean): s
   return `The cluster is not running. To start it again with its data: ${formatStartCommand(cluster, breakable)}`;
 }
 
-/** Explains why a fault was rejected, and how to allow it. */
+/** Tells the user that fault injection is off, and how to enable it. */
 export function faultInjectionOffMessage(cluster: LocalCluster): string {
   return `Fault injection is off. Restart this cluster with: ${formatStartCommand(cluster, true)}`;
 }

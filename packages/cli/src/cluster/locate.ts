@@ -15,7 +15,7 @@ export interface ClusterFlags extends CredentialFiles, UserOptions {
 
 /** A cluster's members, as far as the command knows them. */
 export interface LocatedCluster {
-  /** The cluster of `polder up`, or null if only endpoints are known. */
+  /** The cluster that `polder up` started, or null if only endpoints are known. */
   readonly local: LocalCluster | null;
   readonly members: readonly { readonly name: string; readonly url: string; readonly pid: number | null }[];
 }

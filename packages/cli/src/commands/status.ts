@@ -15,7 +15,7 @@ export type MemberState = 'healthy' | 'partitioned' | 'joining' | 'failed';
 export interface StatusRow {
   readonly name: string;
   readonly state: MemberState;
-  /** `learner` is a follower without a vote. `joining` waits to be added. */
+  /** A `learner` is a non-voting follower. A `joining` member is waiting to be added. */
   readonly role: string | null;
   readonly term: number | null;
   readonly commit: number | null;
@@ -27,7 +27,7 @@ export interface StatusRow {
   readonly pid: number | null;
   /** Why the member rejects writes for lack of space. null if it accepts them or is unreachable. */
   readonly whyNoSpace: string | null;
-  /** Why the CORRUPT alarm affects the member. null if it does not, or if the member does not answer. */
+  /** The reason for the member's CORRUPT alarm. Null if it has no such alarm or is unreachable. */
   readonly whyCorrupt: string | null;
   readonly isDiskStalled: boolean;
   /**

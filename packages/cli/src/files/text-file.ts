@@ -34,7 +34,7 @@ export function readTextFile(path: string, advice = 'Split the file.', maxBytes:
   }
 }
 
-/** Reads the end of a log of any size, for display. The first character may be damaged. */
+/** Reads the last `maxBytes` of a log, for display. The cut may fall inside a multi-byte character. */
 export function readLogEnd(path: string, maxBytes: number): string {
   const file = openSync(path, 'r');
   try {
@@ -79,7 +79,7 @@ function readChunk(file: number, chunk: Buffer): number {
       return readSync(file, chunk, 0, chunk.length, null);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
-      // On Windows the end of a pipe is an error.
+      // Windows reports the end of a pipe as an error.
       if (code === 'EOF') return 0;
       if (code !== 'EAGAIN') throw error;
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PIPE_POLL_MS);

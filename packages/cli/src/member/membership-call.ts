@@ -6,7 +6,7 @@ import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-word.ts';
 
-/** The cluster rejected the change, and nothing has changed. */
+/** The cluster rejected the request, so its membership is unchanged. */
 export class MembershipRejection extends CommandError {
   readonly code: string;
 

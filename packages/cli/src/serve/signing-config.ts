@@ -3,7 +3,7 @@ import type { MemberConfig } from '@polder/server';
 import { readTextFile } from '../files/text-file.ts';
 import { usageError } from './member-list.ts';
 
-/** A name and a key in base64, separated by spaces. */
+/** A member name, whitespace, and a base64-encoded key. */
 const KEY_LINE = /^(\S+)\s+([A-Za-z0-9+/=]+)$/;
 
 /**

@@ -9,7 +9,7 @@ import {
   type RunReport,
 } from '@polder/core/simulation';
 
-/** A fault that is still in effect. `until` is the type of the fault event that will end it. */
+/** A fault that is still in effect. `endedBy` is the type of the fault event that will end it. */
 type OpenSpan = FaultSpan & { readonly until: string };
 
 /** Returns the spans, sorted by start time. A fault that is never repaired lasts until the end of the run. */

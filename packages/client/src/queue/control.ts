@@ -172,7 +172,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     return { waiting: legacy === null ? waiting : [...waiting, legacy], running };
   }
 
-  /** Like `find`, but skips the scan of legacy jobs if a newer job is waiting. */
+  /** Like `find`, but skips the scan of legacy jobs if a job in the current layout is waiting. */
   async #findNewest(id: string, includeRunning: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();
     const jobs = await this.#lookup.find(id, includeRunning);

@@ -71,8 +71,8 @@ export class Dispatcher<T> {
   }
 
   /**
-   * Must be called whenever the queue may have been resumed. It resets the local view of the ready index, which dropped
-   * the entries that could not be claimed during the pause.
+   * Must be called whenever the queue may have been resumed. Resets the local view of the ready index, because that
+   * view dropped the entries that could not be claimed during the pause.
    */
   onResumed(): void {
     this.#index.reset();

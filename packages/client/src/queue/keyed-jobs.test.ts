@@ -53,7 +53,7 @@ test.each(['normal', 'high', 'low'] as const)(
   },
 );
 
-test.each([0, 1])('keyed jobs run while worker %i is draining a long job', async (stoppingIndex) => {
+test.each([0, 1])('keyed jobs run while worker %i waits for a long job before it stops', async (stoppingIndex) => {
   const queue = connect().queue<string>('a');
   const stop = new AbortController();
   const started: string[] = [];
@@ -143,7 +143,7 @@ test('oldestReadyAgeMs includes a keyed job not yet seen by a worker, unless its
   expect((await control.counts()).oldestReadyAgeMs).toBeGreaterThanOrEqual(60 * SECOND);
 });
 
-test('a burst of replacing adds on a slow store keeps the last value, and only one reports isNew', async () => {
+test('concurrent add() calls with replace keep the last value, and only one reports isNew', async () => {
   const queue = connect(randomLatency).queue<number>('a');
   const added = await Promise.all(
     Array.from({ length: 1_000 }, (_, index) => queue.add(index, { id: 'draft', replace: true })),
@@ -196,9 +196,9 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
 });
 
 test.each([
-  ['an earlier time keeps', 0, 'aabc'],
-  ['a later time forfeits', '2h', 'abca'],
-])('rescheduling a job in backoff to %s its position in its group (Q5)', async (_, after, expected) => {
+  ['an earlier time keeps its position', 0, 'aabc'],
+  ['a later time forfeits its position', '2h', 'abca'],
+])('during backoff, rescheduling a job to %s in the group (Q5)', async (_, after, expected) => {
   const queue = connect().queue<string>('a');
   await queue.addAll(['a', 'b', 'c'].map((id) => ({ id, value: id, key: 'ann' })));
   const started: string[] = [];
@@ -213,7 +213,7 @@ test.each([
 });
 
 test.each([false, true])(
-  'jobs of a key start in the commit order of their transactions (backlog: %s) (Q5)',
+  'jobs with the same key start in transaction commit order (backlog: %s) (Q5)',
   async (hasBacklog) => {
     const store = connect();
     const queue = store.queue<string>('a');

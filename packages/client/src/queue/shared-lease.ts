@@ -4,8 +4,8 @@ import type { Lease } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
 
 /**
- * The maximum number of times that one lease is handed out. When a lease expires, the store deletes all its keys in one
- * step, so their number must be bounded.
+ * The maximum number of uses of one lease. When a lease expires, the store deletes all its keys in one step, so the
+ * number of keys must be bounded.
  */
 const MAX_USES = 1_000;
 
@@ -16,10 +16,7 @@ export class SharedLease {
   readonly #reuseWindowMs: number;
   #current: { readonly lease: Promise<Lease>; readonly requestedAt: Moment; uses: number } | null = null;
 
-  /**
-   * A lease is handed out for `reuseWindowMs` after it was granted, so each key lives for at least `ttlMs -
-   * reuseWindowMs`.
-   */
+  /** A lease is reused for up to `reuseWindowMs`, so each key lives for at least `ttlMs - reuseWindowMs`. */
   constructor(context: RecipeContext, ttlMs: number, reuseWindowMs: number) {
     this.#context = context;
     this.#ttlMs = ttlMs;

@@ -1,11 +1,11 @@
 /**
  * A *sort key* orders a job among the waiting jobs. It consists of a timestamp, a separator and a unique suffix. With
- * the separator `_`, the job is delayed until that time. Otherwise the timestamp only determines the order, so that a
+ * the separator `_`, the job is delayed until that time. With `-`, the timestamp only determines the order, so that a
  * producer with a fast clock does not delay its jobs.
  */
 import type { Clock } from '../support/clock.ts';
 
-/** Digits of the timestamp, which is enough until the year 33658. */
+/** Number of digits in the timestamp. Fifteen suffice until the year 33658. */
 const TIME_DIGITS = 15;
 const COUNTER_DIGITS = 5;
 const PROCESS_DIGITS = 8;
@@ -25,7 +25,7 @@ export class SortKeyGenerator {
     this.#clock = clock;
   }
 
-  /** Returns the sort key of a job that is due in `afterMs`. */
+  /** Returns the sort key of a job that is due in `delayMs`. */
   create(afterMs: number): string {
     const nowMs = this.#clock.wallMs();
     if (afterMs > 0) return `${formatTime(nowMs + afterMs)}_${this.nextSuffix()}`;
@@ -76,7 +76,7 @@ export function ownerRank(sortKey: string, workerCount: number): number {
   return Math.floor((hash / 2 ** 32) * workerCount);
 }
 
-/** Whether moving a job from the sort key `from` to `to` leaves it due no later than before. */
+/** Whether a rescheduled job is due at or before its old due time. */
 export function isDueNoLater(to: string, from: string): boolean {
   return parseTimestamp(to) <= parseDueMs(from);
 }

@@ -44,7 +44,7 @@ export async function transact<T>(
   for (let attempts = 0; ; attempts++) {
     if (signal?.aborted) throw abortError(signal);
     const attempt = new Attempt(store, () => ({ signal, timeout: remainingMs() }));
-    // With `once`, half of the remaining time is reserved for resolving an unknown outcome.
+    // With the `once` option, half of the remaining time is reserved for resolving an unknown outcome.
     const requestOptions = (): RequestOptions => ({ signal, timeout: once ? remainingMs() / 2 : remainingMs() });
     const remainingAtStartMs = remainingMs();
     try {
@@ -95,6 +95,7 @@ class Attempt implements Transaction {
    * transaction is limited.
    */
   readonly #readConditions = new Map<string, Condition>();
+  /** Conditions that the caller passed to `include`, such as `lock.held`. */
   readonly #includedConditions: Condition[] = [];
   /** The buffered writes, by key. */
   readonly #writes = new Map<string, Step>();

@@ -122,7 +122,7 @@ describe.each([
     expect([singleMember.bench.status().leader, multiMember.bench.status().leader]).toEqual([0, 2]);
   });
 
-  it('adopts and first persists the id of a cluster with the same initial members (RI36, PI22)', () => {
+  it('persists the cluster id before any entry, if the initial members match (RI36, PI22)', () => {
     const { ownId, rivalId } = tentativeIds([1, 2, 3]);
     const subject = startRegistered();
     subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], ownId);
@@ -137,7 +137,7 @@ describe.each([
     expect(subject.bench.status()).toMatchObject({ leader: 3, cluster: rivalId });
   });
 
-  it('ignores a bootstrap with a different member list once it has an entry (RI36, PI22)', () => {
+  it('once its log has an entry, ignores a bootstrap with a different member list (RI36, PI22)', () => {
     const subject = startRegistered();
     subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], tentativeIds([1, 2, 3]).ownId);
     subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3, 4, 5], 8)], tentativeIds([1, 2, 3, 4, 5]).ownId);
@@ -160,7 +160,7 @@ describe.each([
       ).toEqual([]);
       expect(waitingMember.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
       waitingMember.receiveFromLeader(2, 3, [], 8);
-      expect(waitingMember.bench.status().leader, 'the leader of a third cluster').toBe(0);
+      expect(waitingMember.bench.status().leader, 'ignores a leader of another cluster').toBe(0);
       waitingMember.receiveFromLeader(2, 3, [], 7);
       expect(waitingMember.bench.status().leader).toBe(2);
     }

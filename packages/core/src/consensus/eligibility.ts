@@ -54,8 +54,8 @@ export class Eligibility extends Archivable {
   }
 
   /**
-   * Whether this member may start an election. An impaired member may, but only as a last resort: it could be the only
-   * member whose log is recent enough to win.
+   * Whether this member may start an election. An impaired member campaigns only as a last resort, because it could be
+   * the only member whose log is recent enough to win.
    */
   get mayCampaign(): boolean {
     if (!this.knowsMembers) return false;

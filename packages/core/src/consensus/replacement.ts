@@ -32,7 +32,7 @@ export function replacementStageOf(context: Uint8Array): ReplacementStage | null
   return (hasStage ? STAGES[context[STAGE_PREFIX.length] ?? -1] : null) ?? null;
 }
 
-/** Returns the context with its stage replaced. With null, only the host's own part remains. */
+/** Returns the context with its stage replaced. A null `stage` removes it, leaving only the host's own data. */
 export function withReplacementStage(context: Uint8Array, stage: ReplacementStage | null): Uint8Array {
   const hostContext = replacementStageOf(context) === null ? context : context.subarray(STAGE_BYTES);
   if (stage === null) return hostContext;
@@ -76,7 +76,8 @@ export type ReplacementStatus = Pick<
 >;
 
 /**
- * A process that asks to replace a member. It has that member's name and address, and the host has authenticated it.
+ * A newcomer that is requesting admission. It has the name and address of the member that it replaces, and has been
+ * authenticated by the host.
  */
 export interface Applicant {
   /** The ID of the member to be replaced. */
@@ -89,16 +90,13 @@ export interface Applicant {
 
 export type ReplacementRejection = 'NotLeader' | 'ChangeUnderWay' | 'MixedVersions' | 'OtherReplacement' | 'TooSoon';
 
-/** Tells the process at a member's address how the committed configuration lists that member. */
+/** A member's entry in the committed configuration, sent to whichever process runs at that member's address. */
 export interface ReplacementNotice {
   readonly cluster: number;
   readonly member: number;
   /** The member's directory id, or 0 for an initial member. */
   readonly directory: number;
-  /**
-   * Whether all current members are initial members. If not, a wiped initial member may never get enough replies to
-   * register.
-   */
+  /** If false, a wiped initial member may never get enough replies to register. */
   readonly isOriginal: boolean;
 }
 
@@ -123,8 +121,8 @@ export class Replacements extends Archivable {
   readonly #intervalUs: number;
   readonly #rules: ReplacementRules;
   /**
-   * When this process first observed each replacement. It serves as an upper bound on the admission time, so no other
-   * member's clock is needed.
+   * The time at which this process first observed each replacement. That time is an upper bound on the admission time,
+   * so no other member's clock is needed.
    */
   #firstSeenAtUs = new Map<number, number>();
 

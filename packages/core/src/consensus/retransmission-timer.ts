@@ -35,7 +35,6 @@ export class RetransmissionTimer extends Archivable {
     this.#lastResponseUs = nowUs;
   }
 
-  /** `bytes` is the size of what would be retransmitted. */
   hasExpired(nowUs: number, timeoutUs: number, bytes: number): boolean {
     return (bytes > CHEAP_RETRANSMISSION_BYTES ? this.#responsiveDurationUs : nowUs - this.#startedAtUs) >= timeoutUs;
   }

@@ -33,7 +33,7 @@ export interface SnapshotReceiverOptions<Message> {
  *
  *   chunk ──► stored beside the state ──► … ──► all stored ──► installed in place of the state
  *
- * Each step reports the progress to the leader. Until the installation is over the replica must not append, commit or campaign.
+ * Each step reports the progress to the leader. During installation, the replica must not append, commit or campaign.
  * The exception is a snapshot at or below the commit index, which replaces a lost state and leaves the log alone.
  */
 export class SnapshotReceiver<Message> extends Archivable {

@@ -28,7 +28,7 @@ export const CHECKPOINT_RULES: CheckpointRules = { mayForget: (durable) => durab
 
 export interface CheckpointOptions {
   /**
-   * Interval after which applied changes are written. Default: 1 s. Each checkpoint delays the log's own syncs, and its
+   * Interval after which applied changes are written. Default: 1 s. Frequent checkpoints delay log syncs, and their
    * only benefit is a shorter replay at the next start.
    */
   readonly checkpointUs?: number;
@@ -38,7 +38,6 @@ export interface CheckpointOptions {
 
 const CHECKPOINT_US = 1_000_000;
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
-/** Delay before another attempt when the disk was full. */
 const RETRY_US = 1_000_000;
 const FIRST_STORE = 'store-0-0';
 /** The store operation in progress. `making` creates a staged store, and `settingAside` quarantines a damaged store. */
@@ -235,7 +234,7 @@ export class Checkpoints extends Archivable {
     }
   }
 
-  /** Drops the received part, because it was damaged. */
+  /** Discards the partly staged snapshot after it was damaged or could not be written. */
   discard(): void {
     this.#machine.discardStage();
     this.#clearPeerSnapshot();

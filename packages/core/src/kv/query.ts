@@ -136,7 +136,7 @@ function closeVersions({ current, past }: VersionsView): void {
 export function runQuery(state: KvState, query: KvRequest, countCache: CountCache): KvResult | LongRange | LongQuery {
   if (query.type !== 'client') return runAuthorizedQuery(state, query, countCache, null);
   const { caller, request } = query;
-  // For `leaseList`, check only the login here. Permission for each lease's keys is checked while listing.
+  // For `leaseList`, check only authentication here. Permission for each lease's keys is checked while listing.
   const rejection = checkPermission(state, caller, request.type === 'leaseList' ? AUTHENTICATED_PROBE : request);
   return rejection === null
     ? runAuthorizedQuery(state, request, countCache, caller)

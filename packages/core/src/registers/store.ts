@@ -227,7 +227,7 @@ export class Store extends Archivable {
     return null;
   }
 
-  /** Yields the keys that start with `prefix` and come after `after`, in order. The store must not change meanwhile. */
+  /** Yields the keys that start with `prefix` and follow `afterKey`, in order. The store must not change meanwhile. */
   *keys(prefix = '', after: string | null = null): Generator<string> {
     for (const key of this.#sortedKeys.keysFrom(after !== null && after > prefix ? after : prefix)) {
       if (!key.startsWith(prefix)) return;
@@ -333,7 +333,7 @@ export class Store extends Archivable {
     return { ...piece, isLast };
   }
 
-  /** Adds a piece to a store that contains only other pieces of the same checkpoint. */
+  /** Loads one piece of a checkpoint. The store must hold nothing but other pieces of that checkpoint. */
   #restorePiece({ standing: metadata, uncovered, held: keyStates }: CheckpointPiece): void {
     if (metadata !== null) this.#metadata = copyMetadata(metadata);
     for (const version of uncovered) this.#awaitingDependencies.set(formatDot(version), version);
@@ -370,7 +370,9 @@ export class Store extends Archivable {
     this.#metadata.collectedThrough = laterTag(this.#metadata.collectedThrough, tag);
   }
 
-  /** Returns about `limit` versions from the change feed, starting at `from`. Skips those covered by `seen`. */
+  /**
+   * Returns about `limit` versions from the feed, starting at position `from`. Skips those that `peerVector` covers.
+   */
   page(from: number, seen: VectorClock, limit: number): FeedPage {
     return this.#feed.page(from, seen, limit);
   }
@@ -573,7 +575,7 @@ export class Store extends Archivable {
   }
 }
 
-/** Orders like `<`, which is the same on every machine. */
+/** Compares strings with `<`, so that the order does not depend on the locale. */
 function compareCodeUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

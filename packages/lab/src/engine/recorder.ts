@@ -56,11 +56,11 @@ type Status = ProtocolTypes['status'] &
     readonly configuration?: Configuration;
   };
 
-/** How many entries of a log are kept for the picture. */
+/** How many log entries per member are kept for display. */
 const MAX_LOG_ENTRIES = 16;
 /** Maximum characters in one line of a member's state. */
 const MAX_LINE_LENGTH = 300;
-/** How far along its link a lost message is drawn before it disappears. */
+/** The fraction of its path that a lost message travels on screen before it disappears. */
 const LOST_AT_FRACTION = 0.4;
 
 export class Recorder implements Watcher {
@@ -100,7 +100,7 @@ export class Recorder implements Watcher {
     return part;
   }
 
-  /** Called after each event that the run had not reached before. */
+  /** Called after each new event, but not after events that are re-executed following a rewind. */
   onEvent(): void {
     const run = this.#getRun();
     const { simulation } = run;
@@ -263,7 +263,7 @@ export class Recorder implements Watcher {
     return isEarlier || this.#pendingPart.faults.some(isSameFault) || this.recording.faults.some(isSameFault);
   }
 
-  /** Called when a member votes for a candidate whose election is not decided yet. */
+  /** Called when `voter` votes for a candidate whose election is not decided yet. */
   onVote(member: number, voter: number): void {
     if (!this.#isNewStep) return;
     const { votes } = this.#states[member] ?? NEW_MEMBER;

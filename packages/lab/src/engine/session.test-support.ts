@@ -1,4 +1,4 @@
-/** An in-process engine for tests. It handles messages only when the test calls `settle`. */
+/** An engine for tests. It handles messages only when the test calls `settle`. */
 import type { ToEngine, ToPage } from '../run/messages.ts';
 import { type Engine, RunStore } from '../run/store.ts';
 import { Session } from './session.ts';

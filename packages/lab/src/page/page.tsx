@@ -63,7 +63,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   );
 }
 
-/** Opens a dropped file in the Runs view, whichever view is open. */
+/** Opens a dropped file in the Runs view, regardless of the current view. */
 async function openFile(run: RunStore, file: File): Promise<void> {
   const { openDroppedFile } = await import('../views/runs/view.tsx');
   openDroppedFile(run, file);
@@ -214,7 +214,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   );
 }
 
-/** The list of views. In a narrow window it is a menu, which the browser opens and closes. */
+/** The list of views. In a narrow window it collapses into a native popover menu. */
 function ViewMenu({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
   // The URL contains the server's secret if and only if the server is connected to a real cluster.
   const hasRealCluster = new URLSearchParams(location.search).has('secret');

@@ -135,7 +135,7 @@ function parseChange(type: string, rest: string, members: number): Change {
   };
   const parseLink = (text: string): Link => {
     const [from, to] = text.split('-').map(parseMember);
-    if (from === undefined || to === undefined || from === to) throw malformedLinkError(`"${text}" is not a link`);
+    if (from === undefined || to === undefined || from === to) throw malformedLinkError(`"${text}" is not a pair of members`);
     return [from, to];
   };
   const parseMembers = (text: string): number[] => (text === '' ? [] : text.split('-').map(parseMember));
@@ -165,13 +165,13 @@ function parseChange(type: string, rest: string, members: number): Change {
       return { type, from, to, dueUs, arrivesUs };
     }
     default:
-      throw malformedLinkError(`"${type}" is not a change`);
+      throw malformedLinkError(`"${type}" is not a known change type`);
   }
 }
 
 function parseNumber(text: string | null | undefined, max: number): number {
   const number = /^\d{1,13}$/.test(text ?? '') ? Number(text) : Number.NaN;
-  if (!(number <= max)) throw malformedLinkError(`"${text ?? ''}" is not a number up to ${max}`);
+  if (!(number <= max)) throw malformedLinkError(`"${text ?? ''}" is not an integer from 0 to ${max}`);
   return number;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The client operations of a run. The picture shows them as speech bubbles of two figures, Ann and Ben, beside the
+ * The client operations of a run. The lab shows them in the speech bubbles of two avatars, Ann and Ben, beside the
  * replicas.
  */
 import type { HistoryEvent } from '@polder/core/checkers';
@@ -21,7 +21,7 @@ export interface ClientOperation {
   readonly end: { readonly atUs: number; readonly type: HistoryEvent['type'] } | null;
 }
 
-/** Returns the operations in invocation order. `members` lists the replica that received each operation. */
+/** Returns the operations in invocation order. `targetMembers[i]` is the replica that received operation `i`. */
 export function listOperations({ history }: Recording, members: readonly number[]): readonly ClientOperation[] {
   const invocations = history.filter(({ type }) => type === 'invoke');
   return invocations.map(({ index, process, f, key, value, time }, i) => {
@@ -43,14 +43,14 @@ export function formatKeyValue(value: unknown, key = 'x'): string {
   return value === null || value === undefined ? 'nothing' : `${key} = ${JSON.stringify(value)}`;
 }
 
-/** The figures' names, from left to right. */
+/** The avatars' names, from left to right. */
 const FIGURES = ['Ann', 'Ben'] as const;
 
 const endTime = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITIVE_INFINITY;
 
 /**
- * Assigns each operation to a figure, as an index into `FIGURES`. A client keeps its figure. A new client gets the
- * figure on the side of its replica, unless that figure is waiting for a response and the other figure is free.
+ * Assigns each operation to an avatar, as an index into `AVATARS`. A client always keeps its avatar. A new client gets
+ * the avatar nearest to its replica, unless that avatar is waiting for a response and the other one is idle.
  */
 export function assignFigures(operations: readonly ClientOperation[], members: number): number[] {
   const figures: number[] = [];
@@ -58,8 +58,8 @@ export function assignFigures(operations: readonly ClientOperation[], members: n
   for (const { process, member, invokedAtUs } of operations) {
     const isWaiting = (figure: number): boolean =>
       operations.some((other, i) => figures[i] === figure && endTime(other) > invokedAtUs);
-    // Replica 1 is in the middle, so either figure will do. If another request starts at the same time, leave that
-    // request its nearest figure.
+    // Replica 1 is in the middle, so either avatar will do. If another request starts at the same time, avoid the
+    // avatar that it prefers.
     const simultaneous = operations.find((other) => other.invokedAtUs === invokedAtUs && other.member !== 1);
     const preferredFigure =
       member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
@@ -72,7 +72,7 @@ export function assignFigures(operations: readonly ClientOperation[], members: n
   return figures;
 }
 
-/** Returns the two figures at this time. Responses up to `sinceUs` are no longer shown. */
+/** Returns the state of both avatars at `atUs`. Responses received at or before `sinceUs` are hidden. */
 export function clientsAt(
   operations: readonly ClientOperation[],
   members: number,

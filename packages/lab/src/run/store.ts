@@ -18,7 +18,7 @@ const LOOKAHEAD_US = 400_000;
 /** Lost messages remain visible for this many seconds. */
 const LINGER_SECONDS = 0.9;
 /**
- * The Dare (the lab's opening challenge) plays this many times faster, because users follow the clients rather than
+ * Playback speed multiplier for the Dare (the lab's introductory challenge), where users follow the clients rather than
  * each message.
  */
 const DARE_SPEED = 2.3;
@@ -65,7 +65,7 @@ export class RunStore {
   #isOpenAcknowledged = false;
   #requestedUntilUs = 0;
   #speedUsPerSecond = 0;
-  /** Whether playing stopped because the run was over. */
+  /** Whether playback stopped because the run was over. */
   #stoppedAtEnd = false;
   /** The furthest playhead position that the user has seen in the current run. */
   #furthestSeenUs = 0;
@@ -78,9 +78,9 @@ export class RunStore {
   readonly selection = signal('');
   /** The current view's own state, which is stored in the URL. */
   readonly viewState = signal('');
-  /** An error message for the user. Empty if there is none. */
+  /** Shown to the user. Empty if there is no error. */
   readonly notice = signal('');
-  /** The result of the last `explain` call: what the members did just before that moment. */
+  /** The result of the last `explain` call: what the members did just before the playhead's time. */
   readonly explanation: ReadonlySignal<readonly string[]>;
   readonly #explanation = signal<readonly string[]>([]);
   readonly setup: ReadonlySignal<Setup> = computed(() => this.#plan.value.setup);
@@ -268,7 +268,7 @@ export class RunStore {
     this.#engine.send({ type: 'change', atUs, change });
   }
 
-  /** Whether this change is still in the future: playback has never reached it. */
+  /** Whether playback has never reached this change. */
   isPlanned({ atUs }: TimedChange): boolean {
     return atUs > Math.max(this.#atUs.value, this.#furthestSeenUs);
   }
@@ -281,7 +281,7 @@ export class RunStore {
     this.change({ type: 'start', member });
   }
 
-  /** Cuts exactly these links. */
+  /** Cuts these links and restores all others. */
   cut(links: readonly Link[]): void {
     this.change({ type: 'cut', links });
   }

@@ -1,4 +1,4 @@
-/** Encodes traces of `polder hunt` for links, with deflate and base64url. */
+/** Encodes a `polder hunt` trace with deflate and base64url, so that it can be embedded in a link. */
 import type { OwnScenario } from './own-scenario.ts';
 import type { ProtocolId, Setup } from './setup.ts';
 import { PROTOCOLS } from './setup.ts';

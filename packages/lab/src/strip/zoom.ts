@@ -22,7 +22,7 @@ export function zoomSpan(
   return { fromUs, toUs: fromUs + lengthUs };
 }
 
-/** Scrolls a span so that it contains `atUs`, near its start. */
+/** If `atUs` is outside the span, scrolls the span so that `atUs` is near the left edge. */
 export function scrollSpanTo(span: Span, atUs: number): Span {
   if (atUs >= span.fromUs && atUs <= span.toUs) return span;
   const lengthUs = span.toUs - span.fromUs;

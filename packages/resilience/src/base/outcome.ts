@@ -14,7 +14,7 @@ export interface Success<T> {
   readonly value: T;
   /** Set when a fallback or a stale cache supplied the value. */
   readonly degraded?: Degradation;
-  /** Set when `retry` or `hedge` considers the value a failure but may make no further attempt, and so returns it. */
+  /** Set when `retry` or `hedge` returns a value that it considers a failure, because no more attempts are allowed. */
   readonly gaveUp?: GiveUpReason;
 }
 
@@ -49,7 +49,7 @@ class PolicyError<Code extends ResilienceCode> extends Error {
 
   static {
     this.prototype.name = 'ResilienceError';
-    // Rejections created without a stack trace still print their name and message as `stack`.
+    // An error created without a stack trace still has a `stack` property, which holds its name and message.
     Object.defineProperty(this.prototype, 'stack', {
       configurable: true,
       get(this: Error) {

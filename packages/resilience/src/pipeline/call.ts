@@ -170,7 +170,7 @@ export class Call {
     return this.attempt > 1 || (this.options?.parent?.repeats ?? false);
   }
 
-  /** Returns the options with which a branch runs its inner frame once. */
+  /** Returns the options that a branch passes to one run of its inner frame. */
   innerOptions(context: Context, signal: AbortSignal): CallOptions {
     return { ...this.options, parent: context, signal, attempt: context.attempt, failure: this.error };
   }
@@ -214,7 +214,7 @@ export class Call {
     else this.fail(error);
   }
 
-  /** Takes over the outcome of a branch. */
+  /** Copies the outcome of a branch into this call. */
   #adoptOutcome(outcome: Outcome<unknown>): void {
     if (!outcome.ok) {
       this.fail(outcome.error);

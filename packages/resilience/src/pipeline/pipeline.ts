@@ -152,7 +152,7 @@ export interface RejectedSlot extends Disposable {
 }
 
 /**
- * A slot acquired with `tryAcquire`. The first call of `succeed`, `fail` or `release` frees it, and later ones are
+ * A slot acquired with `tryAcquire`. The first call to `succeed`, `fail` or `release` frees the slot; later calls are
  * ignored.
  */
 export class Slot implements Disposable {
@@ -183,6 +183,7 @@ export class Slot implements Disposable {
   /** Frees the slot without reporting a success or a failure. */
   release(): void {
     if (this.#isFreed) return;
+    // `handleEvent` is the call's abort listener, so this counts as a cancellation by the caller.
     this.#call.handleEvent();
     this.#free();
   }
@@ -197,7 +198,7 @@ export class Slot implements Disposable {
   }
 }
 
-/** Enters the admission stages in order. If a stage rejects the call, leaves the stages already entered. */
+/** Enters the admission stages in order. If a stage rejects the call, unwinds the stages already entered. */
 export function tryAcquireSlot(stages: readonly Stage[], runtime: Runtime, reporter: Reporter): SlotResult {
   const call = new Call(runtime, reporter, undefined, false);
   call.immediate = true;

@@ -22,7 +22,7 @@ export interface Backoff {
 }
 
 /**
- * Returns the backoff delay after `failures` failed attempts. `previousMs` is the previous delay, or 0 for the first.
+ * Returns the backoff delay after `failures` failed attempts. `previousMs` is the previous delay, or 0 if none.
  */
 export function backoffMs(backoff: Backoff, failures: number, previousMs: number, random: () => number): number {
   const isValid = isBackoff(backoff) && areNonNegative(failures, previousMs) && typeof random === 'function';
@@ -103,7 +103,7 @@ export class RetryBudget {
     this.#tokens = this.burst;
   }
 
-  /** Credits one first attempt. */
+  /** Deposits `ratio` tokens. Call this for each first attempt. */
   deposit(): void {
     const tokens = this.#tokens + this.ratio;
     this.#tokens = tokens < this.burst ? tokens : Math.max(this.burst, this.#tokens);
@@ -116,7 +116,7 @@ export class RetryBudget {
     this.#tokens = Math.max(this.#tokens, Math.min(this.burst, this.#tokens + accruedTokens));
   }
 
-  /** Withdraws the token for one retry, if there is one. Without `now`, no time-based refill happens first. */
+  /** Withdraws one token if available, and returns whether it did. If `now` is given, refills the bucket first. */
   tryWithdraw(now?: number): boolean {
     if (now !== undefined) this.refill(now);
     // Allows for rounding: five times 0.2 may add up to slightly less than 1.

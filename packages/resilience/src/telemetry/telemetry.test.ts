@@ -122,7 +122,7 @@ describe('OpenTelemetry', () => {
   });
 });
 
-describe('the Prometheus text', () => {
+describe('Prometheus output', () => {
   test('has one header per metric, and one line per pipeline and policy', async () => {
     const { runtime } = new VirtualPlatform();
     const pipelines = registry();

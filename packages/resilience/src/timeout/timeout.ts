@@ -81,8 +81,8 @@ class TimeoutStage extends SlowPathStage {
 
 /**
  * The timer of a single call. Timers are not shared, because a shared timer would run in the async context of the first
- * call. It would also be lost if that call's HTTP request ended on Cloudflare Workers, or if a test removed its fake
- * timers.
+ * call. A shared timer would also be lost if that call's HTTP request ended on Cloudflare Workers, or if a test removed
+ * its fake timers.
  */
 class CallTimer {
   readonly outerDeadline: number;

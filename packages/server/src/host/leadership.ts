@@ -6,7 +6,7 @@ import type { CallOptions } from './calls.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 import type { ResolvedOptions } from './options.ts';
 
-/** How long a closing leader waits for its successor. */
+/** How long a leader that is shutting down waits for its successor. */
 const HAND_OVER_TIMEOUT_MS = 1_000;
 /** Long enough for the successor to lose one election, and for another election to follow. */
 const TRANSFER_TIMEOUT_MS = 5_000;
@@ -57,7 +57,7 @@ export async function transferLeadership(
   return host.leader() ?? host.addressesOf(successor) ?? self;
 }
 
-/** Transfers leadership before a leader closes. It gives up after a second. */
+/** Tries for up to a second to transfer leadership before a leader shuts down. */
 export async function handOver(host: LeadershipHost): Promise<void> {
   if (protocolOf(host.options.consensus).signs) return;
   if (host.status().role !== 'leader' || findSuccessor(host, null) === undefined) return;

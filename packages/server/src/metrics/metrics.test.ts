@@ -150,7 +150,7 @@ describe('a member’s metrics', () => {
     expect(sumSamples('etcd_server_is_leader')).toBe(1);
   });
 
-  it('a method name that a client made up never appears in the metrics', async () => {
+  it('an unknown gRPC method name never appears in the metrics', async () => {
     const client = await Client.connect(leader);
     await expect(client.call('made.Up/Name', RangeRequest)).rejects.toThrow();
     await client.close();

@@ -1,4 +1,4 @@
-/** Creates the data directory of a new cluster's member from a database file. */
+/** Restores a database file into a data directory for a member of a new cluster. */
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { mkdir, open, realpath } from 'node:fs/promises';
@@ -18,7 +18,7 @@ import { Replica } from './pages/replica.ts';
 import { isCorruption } from './sql/database.ts';
 import { Subprocess } from './subprocess/subprocess.ts';
 
-/** Name of the replicated state. Members compare it to check that they run the same kind of state machine. */
+/** Members compare this name to check that they run the same kind of state machine. */
 export const STATE_NAME = 'sqlite';
 /**
  * The files to copy. A WAL may hold commits that the main file lacks, and a rollback journal may be needed to undo an
@@ -34,7 +34,7 @@ export interface RestoreSqliteOptions extends CallOptions {
   readonly file: string;
   /** The directory to create. If it already exists, it must be empty. */
   readonly dataDirectory: string;
-  /** The name under which the member will be started. Default: "m1", the name of a single member. */
+  /** The name under which the member will be started. Default: "m1", as in a single-member cluster. */
   readonly name?: string;
   /** The cluster name with which the members will be started. Default: "polder". */
   readonly cluster?: string;

@@ -1,7 +1,7 @@
 /**
  * Writes LMDB transactions whose operations are queued in steps, so that a large transaction does not delay requests.
  *
- * LMDB starts a thread a moment after the first operation. The thread executes whatever is queued, and commits as soon as
+ * LMDB starts a thread shortly after the first operation. The thread executes whatever is queued, and commits as soon as
  * nothing is left. This class therefore delays the thread until everything is queued:
  *
  *   queue some operations ── yield ── queue some more ── … ── start the thread ── durable
@@ -12,14 +12,14 @@ import type { RootDatabase } from 'lmdb';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import { resolveCause } from './lmdb-errors.ts';
 
-/** The part of LMDB's environment object that the library's types lack. */
+/** An internal method of LMDB's environment object, missing from the library's type declarations. */
 interface Env {
   startWriting?(...args: readonly unknown[]): void;
 }
 
 /**
- * LMDB options that the writer needs and the library's types lack. Without them, LMDB blocks the event loop to wait for
- * its thread once 300,000 operations are queued.
+ * Required LMDB options that are missing from the library's type declarations. Without these options, LMDB blocks the
+ * event loop to wait for its thread once 300,000 operations are queued.
  */
 export const QUEUE_OPTIONS: object = { eventTurnBatching: false, batchStartThreshold: Number.POSITIVE_INFINITY };
 

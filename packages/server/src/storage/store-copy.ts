@@ -29,14 +29,13 @@ type EntryLocation = readonly [table: string, key: Uint8Array];
 export class StoreCopy {
   readonly file: LmdbFile;
   readonly #path: string;
-  /** The last copied key of each table that has been started, or null if the table is complete. */
+  /** The last copied key of each table. Null if the table is fully copied, and absent if copying has not started. */
   readonly #cursors = new Map<string, Uint8Array | null>();
-  /** Entries that the transaction in progress writes. */
+  /** Entries written by the current transaction. */
   #pendingWrites: EntryLocation[] = [];
-  /** Entries that finished transactions have written since the last round began. */
+  /** Entries written by transactions that have settled since the last round began. */
   #changedEntries: EntryLocation[] = [];
 
-  /** `path` is the path of the store to copy. */
   constructor(path: string, trees: readonly string[]) {
     this.#path = path;
     this.file = new LmdbFile(defragPath(path), trees);

@@ -96,7 +96,7 @@ describe('a file that is too large to verify at every start', () => {
     ['duplicates', -4, 0x04],
     ['a table', -4, 0x02],
   ])(
-    'reports CorruptStore if a flipped flag bit claims that an LMDB node contains %s (T10)',
+    'reports CorruptStore if a bit flip marks an LMDB node as containing %s (T10)',
     async (_, offset, bit) => {
       const path = join(temporaryDirectory(), 'store-0-0');
       const key = utf8('the only key');

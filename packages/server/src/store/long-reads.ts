@@ -9,8 +9,8 @@ import type { CallOptions } from '../host/calls.ts';
 const MAX_KEYS = 2_000_000;
 
 /**
- * Calls `step` once per event loop iteration until it returns a value. Each step should take about a millisecond.
- * Throws what `step` throws, `Aborted` and `Timeout`.
+ * Calls `step` once per event loop iteration until it returns non-null. Each step should take about a millisecond.
+ * Throws `Aborted`, `Timeout`, or any error from `step`.
  */
 export async function runInSteps<Value>(
   step: () => Value | null,
@@ -44,7 +44,7 @@ export async function completeQuery(query: LongQuery, options: CallOptions): Pro
   }
 }
 
-/** Reads a long range into memory, and closes it. `convert` is called for each pair. */
+/** Reads all of `range` into memory, applying `convert` to each pair, and then closes `range`. */
 export async function readWholeRange(
   range: LongRange,
   options: CallOptions,

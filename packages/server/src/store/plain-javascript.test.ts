@@ -1,4 +1,4 @@
-/** Tests wrongly typed arguments from JavaScript callers, which must never stop the member. */
+/** JavaScript callers can pass arguments of the wrong type. Such a call must never stop the member. */
 import { text } from '@polder/core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';

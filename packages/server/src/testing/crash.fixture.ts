@@ -49,6 +49,7 @@ function createCrashingStorage(options: LmdbStorageOptions): MemberStorage {
         sizeBytes: engine.sizeBytes,
         settle: (outcome) => engine.settle(outcome),
         commit: (token, transaction) => {
+          // A commit to any store other than the active one is a 'fill': it writes a peer's snapshot into a new store.
           const step = name === activeStoreName ? 'checkpoint' : 'fill';
           stepsByToken.set(token, step);
           engine.commit(token, transaction);

@@ -34,7 +34,7 @@ interface WatchResponse {
 export type UnaryCall = (request: object) => Promise<Record<string, never>>;
 
 export interface WatchClient {
-  /** Unary calls by the name of their KV method. */
+  /** The KV service's unary calls, keyed by method name. */
   readonly kv: Readonly<Record<'put' | 'deleteRange' | 'txn' | 'compact', UnaryCall>>;
   open(metadata?: Readonly<Record<string, string>>): WatchStream;
   close(): void;

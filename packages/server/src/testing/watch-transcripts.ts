@@ -8,7 +8,10 @@ const bytes = (text: string): Buffer => Buffer.from(text);
 const UNBOUNDED_END = bytes('\0');
 const LARGE_VALUE = 'x'.repeat(700_000);
 
-/** One step of a scenario. It either triggers one server response, or returns the responses that it has read itself. */
+/**
+ * One step of a scenario. If the step returns an array of responses, those are recorded; if not, the runner reads and
+ * records one response.
+ */
 type Step = (stream: WatchStream, store: KvWriter) => unknown;
 
 class KvWriter {
@@ -49,6 +52,7 @@ const remove =
   (key: string, end?: string): Step =>
   (_, store) =>
     store.delete(key, end);
+/** Sends nothing, so the runner only reads one more response. */
 const awaitResponse: Step = () => {};
 
 const WATCH_ID_STEPS: readonly Step[] = [

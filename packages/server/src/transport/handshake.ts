@@ -82,8 +82,8 @@ export function decodeHello(payload: Uint8Array): Hello {
 }
 
 /**
- * Encodes the hello and the greeting for a single write. If the greeting arrived after the peer had closed the
- * connection, the resulting reset could discard the peer's rejection.
+ * Encodes the hello and the greeting into one buffer, so that they are sent together. If the greeting arrived after the
+ * peer had closed the connection, the resulting reset could discard the peer's rejection.
  */
 export function encodeHelloAndGreeting(hello: Hello, greeting: Uint8Array | null): Uint8Array {
   const helloBytes = encodeHello(hello);

@@ -14,7 +14,7 @@ export class ThreadPool {
     this.#host = host;
   }
 
-  /** Calls `complete` in a separate event, in the caller's async context. */
+  /** Calls `onComplete` in a separate event, in the caller's async context. */
   submit(complete: () => void, kind: WorkKind = 'brief'): void {
     const [minUs, maxUs] = DURATIONS_US[kind];
     this.#host.setTimer(minUs + this.#host.draw(maxUs - minUs), AsyncResource.bind(complete));

@@ -1,6 +1,6 @@
 /**
- * Tests the failure reports of small programs. The code calls such a report a story. Reports for whole services are
- * tested in test/system/stories.test.ts.
+ * Tests the failure reports (`formatStory`) of small programs. Reports for whole services are tested in
+ * test/system/stories.test.ts.
  */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
@@ -224,7 +224,7 @@ describe('a program that exposes its state and marks coverage points', () => {
       })
     ).eventually('all agree', { withinUs: seconds(1) });
 
-  it('is checked for convergence, and checks see its final state', async () => {
+  it('is checked for convergence, and its final state is passed to each check', async () => {
     const observedStates: unknown[] = [];
     const recordingCheck = check('Looking', (_history, _model, states) => {
       observedStates.push(states);

@@ -96,7 +96,8 @@ async function writeFailedJobs(store: Store, name: string, ids: readonly string[
 }
 
 /**
- * Wraps a store to meter range reads. `entriesRead` totals the returned entries, and `keysCounted` the matching keys.
+ * Wraps a store to measure its range reads: `entriesRead` is the number of entries returned, and `keysCounted` is the
+ * number of keys matched.
  */
 function createMeteredStore(store: BasicStore): { store: BasicStore; entriesRead: number; keysCounted: number } {
   const record = ({ entries, count }: Awaited<ReturnType<BasicStore['range']>>): void => {
@@ -197,7 +198,7 @@ function listContract(start: StartWorld, serve: Serve): void {
     expect(visibleText(runningPage)).toMatch(/1 worker runs.* film running for .* · attempt 1 · key ann 300 of 1,200/);
   });
 
-  test('discovers every queue, even one with an unusual name or only some of its keys', async (context) => {
+  test('discovers every queue, including those with unusual names or no waiting jobs', async (context) => {
     const store = await context.open();
     const renderMetrics = queueMetrics(store);
     const listQueueNames = async (): Promise<string[]> =>
@@ -241,7 +242,7 @@ function sizeContract(start: StartWorld, serve: Serve): void {
     expect(meter.entriesRead).toBeLessThan(JOBS / 4);
   });
 
-  test('lists failed jobs page by page, or from an id', async (context) => {
+  test('paginates failed jobs, and can start at a given id', async (context) => {
     const store = await context.open();
     const ids = Array.from({ length: 120 }, (_, index) => `job ${String(index).padStart(3, '0')}`);
     await writeFailedJobs(store, 'mail', ids);
@@ -260,7 +261,7 @@ function sizeContract(start: StartWorld, serve: Serve): void {
 
 function metricsContract(start: StartWorld): void {
   createTestFunction(start)(
-    'exports the counts as Prometheus text, and only ready jobs have an age',
+    'exports the counts in Prometheus format, and computes the age from ready jobs only',
     async (context) => {
       const clock = new SkippingClock(context.world.clock);
       clock.skip(-3_600_000);

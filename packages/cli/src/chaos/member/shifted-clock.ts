@@ -7,7 +7,7 @@ export class ShiftedClock {
   readonly #realMonotonicNs = process.hrtime.bigint.bind(process.hrtime);
   readonly #realWallMs = Date.now.bind(Date);
   #conditions: ClockConditions = { driftPpm: 0, aheadMs: 0 };
-  /** When the drift last changed, and how far ahead the clock was then. */
+  /** When the drift rate last changed. The next field is the drift accumulated by then. */
   #lastChangeNs = this.#realMonotonicNs();
   #driftAtLastChangeNs = 0n;
 

@@ -4,7 +4,7 @@ import { type EtcdClient, type EtcdResponse, prefixRangeEnd } from '@polder/clie
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 
 const ROWS_PER_PAGE = 40;
-/** The maximum number of range requests per page. Skipping past the keys of a folder may take an extra request. */
+/** One page can need several range requests, because skipping past the keys of a folder may take an extra one. */
 const MAX_READS = 12;
 const VALUES_PER_PAGE = 8;
 const SHOWN_BYTES = 8_192;

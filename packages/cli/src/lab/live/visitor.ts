@@ -1,4 +1,4 @@
-/** The credentials of one request. They are forwarded to the members for verification and are never stored. */
+/** Holds the credentials of one HTTP request. They are forwarded to the members for verification and never stored. */
 import type { IncomingMessage } from 'node:http';
 import type { User } from '@polder/client';
 import { EtcdClient } from '@polder/client/etcd';
@@ -38,8 +38,8 @@ export class Visitor {
     // A login gets a longer timeout, because members check passwords one at a time, which is slow on a busy machine.
     const signal = AbortSignal.timeout(this.isAnonymous ? STATUS_TIMEOUT_MS : LOGIN_TIMEOUT_MS);
     const checks = this.#members.map(({ url }) => isAuthorized(this.memberClient(url), signal));
-    // The first response decides. If no member responds, let the visitor in: the page then shows only that the members
-    // are down.
+    // Use the verdict of the first member that responds. If none responds, allow access: the page then shows only that
+    // the members are down.
     if (await Promise.any(checks).catch(() => true)) return;
     throw new LiveError(
       401,

@@ -10,7 +10,7 @@ export interface PollResult {
 }
 
 interface KeyLog {
-  /** The messages that clients saw at an offset. More than one is a violation. */
+  /** The messages that clients saw at each offset. Two messages at one offset are a violation. */
   readonly messagesByOffset: Map<number, Set<string>>;
   readonly polledOffsets: Set<number>;
   readonly acknowledgedOffsets: Set<number>;
@@ -41,9 +41,9 @@ const ANOMALY_DESCRIPTIONS: Readonly<Record<Anomaly, string>> = {
   unseen: 'an acknowledged message was never polled, not even by the final read of the whole log',
   'poll-skip': 'the start of a poll skipped an existing offset that the client had not read',
   'int-poll-skip': 'one poll skipped an offset that exists',
-  'nonmonotonic-poll': 'a poll began before the offset that was asked for',
+  'nonmonotonic-poll': 'a poll returned an offset below the requested one',
   'int-nonmonotonic-poll': 'offsets did not increase within one poll',
-  'nonmonotonic-send': "one client's later send got an offset that is not higher",
+  'nonmonotonic-send': "offsets did not increase across one client's sends",
   'aborted-read': 'a poll returned a message whose send had definitely failed',
   'invented-message': 'a poll returned a message that was never sent',
   'invented-commit': 'an offset was listed as committed but was never committed',

@@ -40,7 +40,7 @@ function formatResponses({ responses = {} }: CampaignReport): readonly string[] 
     const counts = Object.entries(responses[route] ?? {}).map(([status, count]) => `${formatCount(count)} × ${status}`);
     return `${route}: ${counts.join(', ')}`;
   });
-  if (routes.length > lines.length) lines.push(`and ${routes.length - lines.length} more routes; --json has all`);
+  if (routes.length > lines.length) lines.push(`and ${routes.length - lines.length} more routes; --json lists them all`);
   return lines.map((line, index) => formatRow(index === 0 ? 'responses' : '', line));
 }
 

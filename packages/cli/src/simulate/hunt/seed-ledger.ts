@@ -30,7 +30,7 @@ export class SeedLedger {
     return this.#doneRanges;
   }
 
-  /** Claims the next range, of at most `max` seeds. Returns null if there are no more. */
+  /** Claims the next range of up to `maxCount` seeds. Returns null if no seeds are pending. */
   claim(max: number): { readonly from: number; readonly seeds: number } | null {
     const enclosing = this.#doneRanges.find(([first, last]) => first <= this.#nextSeed && this.#nextSeed <= last);
     if (enclosing !== undefined) this.#nextSeed = enclosing[1] + 1;

@@ -6,7 +6,7 @@ import type { Project } from './project.ts';
 
 export type Variables = Readonly<Record<string, string>>;
 
-/** The simulated servers that a scenario has. */
+/** Which servers the scenario simulates. */
 export interface Servers {
   readonly postgres: boolean;
   readonly redis: boolean;

@@ -22,7 +22,7 @@ export interface RecipeContext {
   readonly isLongRunning?: boolean;
 }
 
-/** Returns the context for a recipe that runs until the program stops it, and so retries more kinds of errors. */
+/** Returns the context for a recipe that runs until the program stops it. Such recipes retry more kinds of errors. */
 export function asLongRunning(context: RecipeContext): RecipeContext {
   return { ...context, isLongRunning: true };
 }
@@ -72,8 +72,8 @@ export function isRetryable(
 
 /**
  * Retries a request with backoff until a member responds. The request must be idempotent, even if an earlier attempt is
- * applied late. When `signal` is aborted, throws its reason as a `ClientError`. A write should use `limits` as its
- * request options. A read needs only the signal.
+ * applied late. When `signal` is aborted, throws its reason as a `ClientError`. A write should pass on all of
+ * `attemptOptions`; a read needs only the signal.
  */
 export async function retryUntilAnswered<T>(
   context: RecipeContext,
@@ -98,7 +98,6 @@ export interface Deadline {
   readonly signal?: AbortSignal | undefined;
   /** Null means no timeout. */
   readonly timeoutMs: number | null;
-  /** Creates the error for when the timeout expires. */
   readonly timeoutError: () => ClientError;
 }
 
@@ -118,7 +117,7 @@ export async function withDeadline<T>(
     return await work(controller.signal);
   } finally {
     controller.release();
-    // Cancels the timer. Without a reason, `abort` would create an error, which costs more than everything else here.
+    // Cancels the timer. The explicit null keeps `abort` from creating an error, which would dominate the cost here.
     controller.abort(null);
   }
 }

@@ -3,7 +3,7 @@ import type { Lease } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
 import { ClientError } from '../../support/error.ts';
 
-/** A key on a lease that gives its owner an exclusive right: a lock, leadership, or a worker's claims. */
+/** A key, attached to a lease, that gives its owner an exclusive right: a lock, leadership, or a worker's claims. */
 export class HeldKey {
   /** The fencing token: the key's creation revision. Each new owner gets a higher token. */
   readonly token: number;

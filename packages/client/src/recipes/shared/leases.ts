@@ -16,7 +16,7 @@ interface LeaseOptions {
   readonly signal: AbortSignal;
 }
 
-/** Grants a lease, with retries. A lease that arrives after `signal` was aborted is revoked. */
+/** Grants a lease, with retries. If the grant succeeds after `signal` was aborted, the lease is revoked. */
 export function grantLease(context: RecipeContext, { signal, ttlMs, keepAlive = true }: LeaseOptions): Promise<Lease> {
   return retryUntilAnswered(context, signal, async () => {
     const lease = context.store.lease({ ttl: ttlMs, keepAlive });

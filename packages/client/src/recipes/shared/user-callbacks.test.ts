@@ -40,8 +40,8 @@ const startWorker = (store: Store, work: Work, signal: AbortSignal) => store.que
 test.each([
   ['a job', 'close', startWorker],
   ['a scheduled run', 'close', startSchedule],
-  ['a scheduled run', 'its signal', startSchedule],
-])('%s interrupted by %s is rerun, but only if it accessed its signal', async (_, cause, start) => {
+  ['a scheduled run', 'an abort', startSchedule],
+])('%s interrupted by %s is rerun only if its handler read context.signal', async (_, cause, start) => {
   for (const accessesSignal of [true, false]) {
     server = new VirtualServer(clock);
     const [first, second, stop] = [connect(), connect(), new AbortController()];

@@ -36,7 +36,7 @@ const UNRESPONSIVE_TIMEOUT_MS = 2_000;
 type Response<Type extends KvResponse['type']> = Extract<KvResponse, { type: Type }>;
 
 export class VirtualConnection implements Pick<MemberConnection, 'call' | 'stream' | 'invalidateToken'> {
-  /** Returns the error with which the server rejects a method, or null to execute it. */
+  /** Returns the error with which the server rejects a method, or null if the method should run. */
   getRejection: (method: string) => GrpcError | null = () => null;
   readonly #process: VirtualProcess;
   #breakController = new AbortController();

@@ -22,7 +22,6 @@ export interface GrpcTransportOptions {
 export class GrpcTransport extends RemoteTransport {
   readonly #clock: Clock;
   readonly #streams: Failover;
-  /** Sends lease requests over `streams`. */
   readonly #streamCalls: RequestSender;
   readonly #batcher: Batcher | null;
 

@@ -73,12 +73,12 @@ export class Gateway implements Connection {
     this.#login = null;
   }
 
-  /** Throws a GrpcError unless the member has a leader and accepts the user. */
+  /** Throws a GrpcError unless the member has a leader and accepts the user's credentials. */
   async checkHealth(timeoutMs = PROBE_TIMEOUT_MS): Promise<void> {
     try {
       await this.call('/etcdserverpb.KV/Range', encodeJson({ key: FIRST_KEY, countOnly: true }), { timeoutMs }, true);
     } catch (error) {
-      // A permission error means that the member has accepted the user.
+      // A permission error means that authentication has succeeded.
       if (!(error instanceof GrpcError) || classifyFailure(error).code !== 'PermissionDenied') throw error;
     }
   }

@@ -11,7 +11,7 @@ interface ConnectionsWithErrors extends Connections {
   readonly lastErrors: ReadonlyMap<string, string>;
 }
 
-/** Waits for a store's first connection. If there is none in time, the error lists each member's failure. */
+/** Waits for a store's first connection. On timeout, throws an error that lists each member's failure. */
 export async function waitForFirstConnection(
   members: ConnectionsWithErrors,
   { timeout = TIMEOUT_MS, signal }: RequestOptions,

@@ -55,8 +55,8 @@ function eventsByKey(log: EventLog): EventId[][][] {
 }
 
 /**
- * Calls `visit` once for each pair of an event and another process. `others[from, to)` are that process's concurrent
- * events. Only processes with a higher slot are visited, so each race is seen once.
+ * Calls `visit` once for each (event, other process) pair. `others[from, to)` are the events of that process that are
+ * concurrent with `event`. Only processes with a higher slot (process index) are visited, so each race is seen once.
  */
 function forEachRacingRange(
   log: EventLog,
@@ -75,7 +75,7 @@ function forEachRacingRange(
   }
 }
 
-/** Returns the position of the first event with at least this sequence. All events are from one process. */
+/** Returns the position of the first event with at least this sequence number. All events are from one process. */
 function lowerBoundBySequence(log: EventLog, events: readonly EventId[], sequence: number): number {
   let low = 0;
   let high = events.length;

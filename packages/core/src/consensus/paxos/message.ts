@@ -8,7 +8,7 @@ import { SHARED_FIELDS, type SharedMessage } from '../shared-message.ts';
 
 export type MessageOf<T extends PaxosMessage['type']> = Extract<PaxosMessage, { type: T }>;
 
-/** The messages that only registered members exchange. */
+/** The messages that are exchanged only between registered members. */
 export type PeerMessage =
   /** Phase 1a, for all indexes from `fromIndex` on. */
   | {
@@ -16,9 +16,8 @@ export type PeerMessage =
       readonly ballot: number;
       readonly fromIndex: number;
       /**
-       * Nonzero during a leadership transfer, which tells members to respond even though they have a live leader. With
-       * leases, the value is that leader's ballot. Without leases it is 1, because older releases decode a boolean
-       * here.
+       * Nonzero during a leadership transfer: members then respond even if they have a live leader. With leases, the
+       * value is the outgoing leader's ballot. Without leases it is 1, because older releases decode a boolean here.
        */
       readonly handover: number;
     }
@@ -56,7 +55,10 @@ export type PeerMessage =
       readonly lastIndex: number;
       readonly throughIndex: number;
     }
-  /** The sender has promised the higher `ballot`. `leader` is the leader that it heard from recently, or 0. */
+  /**
+   * The sender has promised the higher `ballot`. `leader` is the leader that the sender last heard from, or 0 if there
+   * was no recent contact.
+   */
   | { readonly type: 'preempted'; readonly ballot: number; readonly leader: number }
   /** Rejects a prepare: the candidate needs entries that the sender has already compacted. */
   | { readonly type: 'behind'; readonly ballot: number }

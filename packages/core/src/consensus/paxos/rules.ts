@@ -4,7 +4,7 @@ import type { AcceptedProposal } from '../replica.ts';
 
 /**
  * Multi-Paxos's protocol rules in one place, each with its source: PMS is Lamport's "Paxos Made Simple", and PMMC is
- * van Renesse and Altinbuken's "Paxos Made Moderately Complex". Only tests replace them: the zoo (a collection of
+ * van Renesse and Altinbuken's "Paxos Made Moderately Complex". Only tests override the rules: the zoo (a collection of
  * injected bugs) breaks one rule at a time and checks that the simulator notices.
  */
 
@@ -27,7 +27,7 @@ export interface PaxosRules {
    * Whether the acceptor can report all requested entries. If it has compacted any, it must not promise (zoo rule M1).
    */
   readonly canTell: (fromIndex: number, firstIndex: number) => boolean;
-  /** A later accept never replaces a chosen entry (zoo rule M9). */
+  /** A chosen entry is never overwritten by a later `accept` message (zoo rule M9). */
   readonly mayReplace: (index: number, commitIndex: number) => boolean;
   /**
    * Returns the highest index that a follower may learn. An entry qualifies if the leader announced it as chosen and

@@ -67,7 +67,9 @@ export class Slots extends Archivable {
     if (accepted.ballot > this.#highestBallot) this.#highestBallot = accepted.ballot;
   }
 
-  /** Returns what was accepted from `fromIndex` on, within both limits. `nextIndex` is where the next page begins, or 0. */
+  /**
+   * Returns one page of accepted proposals, starting at `fromIndex`. `nextIndex` is where the next page begins, or 0.
+   */
   readPage(fromIndex: number, maxCount: number, maxBytes: number): { accepted: AcceptedProposal[]; nextIndex: number } {
     const accepted: AcceptedProposal[] = [];
     let bytes = 0;
@@ -89,8 +91,8 @@ export class Slots extends Archivable {
   }
 
   /**
-   * Returns the last index of the gap-free run after `index`, at most `lastIndex`. Chosen entries normally have no
-   * gaps. One can appear if a snapshot replaced older entries and the disk then lost the log record of that snapshot.
+   * Returns the highest index, up to `maxIndex`, with no gap since `afterIndex`. Chosen entries normally have no gaps.
+   * A gap can appear if a snapshot replaced older entries and the disk then lost the log record of that snapshot.
    */
   lastContiguousIndex(index: number, lastIndex: number): number {
     let endIndex = index;

@@ -45,7 +45,7 @@ export interface PbftRules {
    * (see `slow-primary-detector.ts`).
    */
   readonly isLate: (heldUs: number, agreementUs: number, timeoutUs: number) => boolean;
-  /** §4.1: the reply quorum, enough matching replies to include a correct member (zoo rule B9). */
+  /** §4.1: the number of matching replies that guarantees at least one from a correct member (zoo rule B9). */
   readonly replies: (faults: number) => number;
 }
 

@@ -34,8 +34,8 @@ export interface CommandBatch {
   /** The new term that this member requests in order to become the timekeeper, or 0 if it requests none. */
   readonly requestedTerm: number;
   /**
-   * Empty if the batch is only a read barrier. Its receipt then gives the index that the member must reach before
-   * reading.
+   * Empty if the batch is only a read barrier. The batch's receipt then gives the index that the member must apply
+   * before reading.
    */
   readonly commands: readonly BatchedCommand[];
 }
@@ -141,7 +141,7 @@ export class Executor<Result, Query, Answer> extends Archivable implements Servi
     return this.#timekeeperId;
   }
 
-  /** Starts keeping the results of this incarnation's batches for `takeResults`. */
+  /** From now on, the results of this incarnation's batches are retained for `takeResults`. */
   beginIncarnation(boot: number): void {
     this.#boot = boot;
   }

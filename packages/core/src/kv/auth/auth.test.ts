@@ -97,7 +97,7 @@ const txn = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
   failure,
 });
 
-test('since rules version 1, a permission with an empty key grants nothing (AU13)', () => {
+test('from rules version 1 on, a permission with an empty key grants nothing (AU13)', () => {
   subject.grant('readWrite', '', '\0');
   const read = { type: 'range', key: utf8('secret') } as const;
   expect(subject.executeAsAnn(read)).toMatchObject(OK);
@@ -172,7 +172,7 @@ describe('authentication', () => {
 });
 
 describe('permissions of a client', () => {
-  test('reads and writes are granted separately, by key and by range (AU5)', () => {
+  test('read and write permissions are granted separately, by key and by range (AU5)', () => {
     subject.grant('read', 'a', 'c');
     subject.grant('write', 'x', 'y');
     expect(
@@ -281,7 +281,7 @@ describe('users and roles', () => {
     expect(copy.refusal(ANONYMOUS, range('secret'))).toBe('userEmpty');
   });
 
-  test('have a size limit; a change beyond it has no effect (AU10)', () => {
+  test('have a total size limit, and a change that would exceed it is rejected (AU10)', () => {
     const password = new Uint8Array(MAX_AUTH_BYTES / 2);
     expect(subject.auth({ do: 'addUser', user: 'large', password })).toMatchObject(OK);
     const revisionBefore = subject.machine.auth.revision;
@@ -312,7 +312,7 @@ describe('users and roles', () => {
     expect(() => decodeKvRequest(encodeKvRequest(doublyWrapped as unknown as KvRequest))).toThrow(/two clients/);
   });
 
-  test('return etcd’s errors if something is missing, exists already, or is empty (AU12)', () => {
+  test('commands return etcd’s errors for missing, duplicate or empty names (AU12)', () => {
     const permission: Permission = { access: 'read', key: utf8('k'), rangeEnd: utf8('') };
     const cases: [AuthCommand, string][] = [
       [{ do: 'addUser', user: '', password: null }, 'userEmpty'],

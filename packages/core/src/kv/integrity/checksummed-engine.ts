@@ -64,8 +64,8 @@ export class ChecksummedEngine {
   #plannedWatermark: Watermark;
   #plannedBackfillBytes = 0;
   /**
-   * The metadata record of the transaction in progress, or null if there is none. It is finalized when the engine reads
-   * it.
+   * The metadata record of the transaction in progress, or null if there is none. The record is finalized lazily, on
+   * access by the engine.
    */
   #pendingRecord: Uint8Array | null = null;
   #hasVerifiedRecord = false;
@@ -172,7 +172,7 @@ export class ChecksummedEngine {
     }
   }
 
-  /** Moves the next transaction's watermark by about `maxBytes`. Returns false if it cannot move now. */
+  /** Advances the next transaction's watermark by about `maxBytes`. Returns false if that is not currently possible. */
   planBackfill(maxBytes: number): boolean {
     const { tree: index, key } = this.#plannedWatermark;
     const name = this.#options.trees[index];
@@ -191,8 +191,8 @@ export class ChecksummedEngine {
   }
 
   /**
-   * Starts a transaction. `keyCounts` is the number of keys in each tree afterwards. Pass null to keep the store
-   * readable by older releases.
+   * Starts a transaction. `keyCounts` gives the number of keys that each tree will have after the commit. If it is
+   * null, the store stays readable by older releases.
    */
   commit(token: number, transaction: NewTransaction, keyCounts: readonly number[] | null): void {
     const { trees } = this.#options;
@@ -316,7 +316,7 @@ export class ChecksummedEngine {
     }
   }
 
-  /** Yields a tree's entries between the current watermark and `until`, as changes that rewrite them. */
+  /** Yields a tree's entries between the current watermark and `newWatermark`, as changes that rewrite them. */
   *#backfill(index: number, until: Watermark): Generator<Change> {
     const to = index === until.tree ? until.key : null;
     let from: Uint8Array | null = index === this.#watermark.tree ? this.#watermark.key : EMPTY_BYTES;
@@ -332,7 +332,7 @@ export class ChecksummedEngine {
     }
   }
 
-  /** Adopts the record of the last transaction. Returns a description of the damage, or null if the record is intact. */
+  /** Loads the record of the last transaction. Returns a description of the damage, or null if the record is intact. */
   #readRecord(record: Uint8Array | null): string | null {
     const { trees, declaresChecksums } = this.#options;
     if (record === null || !(hasTrailer(record) || declaresChecksums(record))) {

@@ -42,7 +42,7 @@ export class RangeDigests {
   #buckets = new MemoryStore<Bucket>();
 
   /**
-   * `targetKeys` is the number of keys in a new bucket. Smaller buckets need more memory, and larger ones slow down
+   * `targetKeyCount` is the number of keys in a new bucket. Smaller buckets need more memory, and larger ones slow down
    * short reads.
    */
   constructor(targetKeys: number) {

@@ -11,7 +11,7 @@ export interface EntryChange {
   readonly key: Uint8Array;
   /** 1 if the key is added, -1 if it is deleted, otherwise 0. */
   readonly keyCountDelta: number;
-  /** The entry's fingerprint before and after the change; null if it does not exist or has no checksum. */
+  /** The entry's fingerprint before and after the change; null if the entry does not exist or has no checksum. */
   readonly before: number | null;
   readonly after: number | null;
 }

@@ -30,7 +30,7 @@ export function decodeLeaseId(bytes: Uint8Array): LeaseId {
   return SCRATCH_VIEW.getBigInt64(0);
 }
 
-/** Takes only one byte for `NO_LEASE`, because most keys have no lease. */
+/** Encodes `NO_LEASE` in a single byte, because most keys have no lease. */
 export function writeLeaseId(writer: ByteWriter, id: LeaseId): void {
   writer.bool(id !== NO_LEASE);
   if (id !== NO_LEASE) writer.raw(leaseIdBytes(id));

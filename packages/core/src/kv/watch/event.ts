@@ -35,7 +35,7 @@ export function sizeOfEvent(event: WatchEvent): number {
  */
 function findPrevious({ stores, compacted }: VersionedStore, { key, modRevision }: Version): KeyValue | null {
   if (modRevision - 1 < compacted) return null;
-  // Past versions are stored by the generation (block of revisions) in which they were superseded, so the previous
+  // Past versions are keyed by the generation (block of revisions) in which they were superseded, so the previous
   // version is in this change's generation.
   const generation = revisionToGeneration(modRevision);
   let previous: Version | null = null;

@@ -110,14 +110,14 @@ describe('explore', () => {
 });
 
 /**
- * A model that counts up to `end`. The action `stand` is a self-loop, and the only action left at `end`. Reaching
+ * A model that counts up to `end`. The action `stay` is a self-loop, and the only action left at `end`. Reaching
  * `badValue` violates the invariant.
  */
-function counterModel(end: number, badValue = -1): Model<number, 'count' | 'stand'> {
+function counterModel(end: number, badValue = -1): Model<number, 'count' | 'stay'> {
   return {
     initial: () => [0],
-    actions: () => ['count', 'stand'],
-    next: (state, action) => (action === 'stand' ? state : state < end ? state + 1 : null),
+    actions: () => ['count', 'stay'],
+    next: (state, action) => (action === 'stay' ? state : state < end ? state + 1 : null),
     encode: (state) => `${state}`,
     describe: (action) => action,
     always: [{ name: 'below', sentence: 'it counted too far', holds: (state) => state !== badValue }],

@@ -4,7 +4,6 @@ import './controls.css';
 
 export interface SwitchProps {
   readonly label: string;
-  /** A short description of the switch's effect. */
   readonly detail: string;
   readonly shortcut: string;
   readonly isOn: boolean;

@@ -17,7 +17,7 @@ export type Cue =
   | { readonly type: 'wait'; readonly ms: number }
   /** Waits until the step's two side-by-side runs (worlds) diverge. */
   | { readonly type: 'difference' }
-  /** Waits until the event that `find` locates. */
+  /** Waits for the event whose time `find` returns. */
   | {
       readonly type: 'event';
       readonly name: string;
@@ -72,12 +72,11 @@ export const RAFT_PAPER =
   'Ongaro and Ousterhout, “In Search of an Understandable Consensus Algorithm” (extended version, 2014)';
 
 interface BaseLesson<Step> {
-  /** The lesson's name in links. */
+  /** The lesson's URL slug. */
   readonly id: string;
   readonly name: string;
-  /** The technical term, so that readers can look it up. */
+  /** The standard name of the lesson's topic, so that readers can look it up. */
   readonly term: string;
-  /** The question that the whole lesson answers. */
   readonly about: string;
   readonly steps: readonly Step[];
   readonly takeaways: readonly string[];
@@ -123,7 +122,7 @@ export interface PictureLesson<Id extends PictureId>
   readonly picture: Id;
 }
 
-/** Any lesson with its own picture, with the types of its parts and frames erased. */
+/** Any lesson with its own picture, with the types of its cues and frames erased. */
 export interface AnyPictureLesson extends BaseLesson<BaseStep<unknown, never>> {
   readonly picture: PictureId;
 }

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 
 export interface Progress {
-  /** The step's identifier, as in its link. */
+  /** Identifies the step in the URL, where it is stored as the view state. */
   readonly viewState: string;
   /** The option that the user has chosen, or null. */
   readonly guess: number | null;
@@ -15,7 +15,7 @@ export function getProgress(viewState: string): Progress {
   return progress.value.viewState === viewState ? progress.value : { viewState, guess: null, isAnswerSeen: false };
 }
 
-/** Begins a step, with no answer yet. */
+/** Resets the progress for a new step. */
 export function beginStep(viewState: string): void {
   progress.value = { viewState, guess: null, isAnswerSeen: false };
 }
@@ -36,7 +36,7 @@ export function markAnswerSeen(viewState: string): void {
   progress.value = { ...getProgress(viewState), isAnswerSeen: true };
 }
 
-/** Controls the playback of any kind of picture. */
+/** Playback controls, common to all lesson visualizations. */
 export interface Player {
   readonly isPlaying: boolean;
   readonly play: () => void;

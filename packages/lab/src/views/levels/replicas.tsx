@@ -4,7 +4,7 @@ import { useSize } from '../../page/size.ts';
 import { ReplicaTable, type TableProps } from './replica-table.tsx';
 import { Water, type WaterProps } from './water.tsx';
 
-/** Below this width, the level names are placed above their results. */
+/** Below this width, the names of the consistency levels are placed above their results. */
 const NARROW_WIDTH = 600;
 const LABEL_COLUMN_WIDTH = 168;
 /** Columns narrower than this leave no space between the replicas. */

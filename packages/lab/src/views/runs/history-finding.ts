@@ -33,7 +33,7 @@ export function checkHistory({ events, where, doubt, leftOut }: CheckInput): Fin
   );
   if (events.length === 0) return unknownFinding('This file has no operations.', '', notes);
   const finding = runChecker(events, where);
-  // Report no verdict if the parse is in doubt: the unreadable lines might explain a violation, or hide another.
+  // Report no verdict if some lines could not be parsed: they might explain a violation, or hide one.
   return doubt === null
     ? { ...finding, notes: [...finding.notes, ...notes] }
     : unknownFinding('This history cannot be checked reliably.', `${capitalize(doubt)}.`, notes);

@@ -53,7 +53,7 @@ export async function replay(
 }
 
 /**
- * Advances to the time of a user's change in the same way as the original run, so that the change follows the same
+ * Advances to the time of a user's change exactly as the original run did, so that the change is applied after the same
  * event.
  */
 function runLaneUntil(lane: Lane, atUs: number): void {

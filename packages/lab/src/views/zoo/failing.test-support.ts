@@ -44,7 +44,7 @@ export async function findFailingRun(id: string, afterSeed = 0) {
         requests: listRequests(recording, shrunk),
       };
     };
-    const lastMoment = story.at(-1) ?? expect.fail('there is no story');
+    const lastMoment = story.at(-1) ?? expect.fail('the failure explanation has no steps');
     return { seed, recording, story, drawnSceneAt, last: lastMoment, compare: compareRuns, run, settle };
   }
   return expect.fail(`100 seeds after seed ${afterSeed} fail to expose ${id}`);

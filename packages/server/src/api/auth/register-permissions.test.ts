@@ -58,6 +58,6 @@ test.each([
   ['read', 403],
   ['write/', 403],
   ['', 403],
-])('a range with the prefix "%s" needs read permission for every key under it', async (prefix, status) => {
+])('a range read with prefix "%s" requires read permission for every matching key', async (prefix, status) => {
   expect(await fetchStatus('range', { prefix })).toBe(status);
 });

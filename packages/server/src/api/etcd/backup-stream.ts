@@ -7,9 +7,7 @@ import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';
 import { toEtcdError } from './errors.ts';
 import { encodeSnapshotResponsePrefix } from './response-bytes.ts';
 
-/**
- * A client that stalls for this long is disconnected, because the store cannot reuse its pages while a backup is read.
- */
+/** A client that stalls for this long is disconnected, because an open backup prevents the store from reusing pages. */
 const STALL_TIMEOUT_MS = 60_000;
 const NEVER_ABORTED = new AbortController().signal;
 

@@ -52,7 +52,7 @@ async function streamRange(store: Store, request: RangeRequest, responses: Respo
   );
 }
 
-/** Rejects the same requests as etcd, with the same messages. A sorted range would have to fit in memory. */
+/** Rejects the same requests as etcd, with the same messages. Sorting would require the whole range in memory. */
 function checkStreamable(request: RangeRequest): void {
   if (request.key.length === 0) throw etcdError('emptyKey');
   if (request.sortTarget !== 'key' || request.sortOrder === 'descend') {
@@ -64,7 +64,7 @@ function checkStreamable(request: RangeRequest): void {
   }
 }
 
-/** Reads and sends the range in batches, and closes it. Returns the last batch unsent, as a complete response. */
+/** Reads `range` in batches, sends all but the last, and closes `range`. Returns the last batch as a response. */
 async function sendAllButLastBatch(range: LongRange, responses: ResponseStream): Promise<RangeResponse> {
   const startedMs = performance.now();
   try {

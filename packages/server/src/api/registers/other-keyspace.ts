@@ -2,8 +2,8 @@ import { PolderError, utf8 } from '@polder/core';
 import type { Store } from '../../store/store.ts';
 
 /**
- * Returns whether the key exists in the KV store, whose keyspace is separate from the registers. When a register is not
- * found, this lets the response hint that the client may have meant the store.
+ * Returns whether the key exists in the KV store, whose keyspace is separate from the registers. Used to add a hint to
+ * a "register not found" response, in case the client meant the KV store.
  */
 export async function isInStore(store: Store, key: string): Promise<boolean> {
   if (key === '') return false;

@@ -57,7 +57,7 @@ it('a snapshot records which process executed the last command of a session', ()
   expect(harness.increment(2, session, 1)).toMatchObject({ type: 'result', repeats: 'another' });
 });
 
-it('a session that another process has resumed is not ended by its previous owner', () => {
+it('once another process has resumed a session, the previous owner cannot end it', () => {
   const harness = new Harness();
   harness.apply(1, encodeVersionUpgrade(0));
   const session = harness.openSession();

@@ -31,7 +31,7 @@ export function makeChunk(type: number, bytes: Uint8Array): Uint8Array {
   return Buffer.concat([Uint8Array.of(type), bytes]);
 }
 
-/** Writes the chunks into an empty directory, durably. Throws `MalformedBytes` if the copy is incomplete. */
+/** Writes the chunks into an empty directory, durably. Throws `MalformedBytes` if the stream is incomplete. */
 export async function restoreCopy(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
   const fileNames = new Map<number, string>([
     [CHUNK_TYPE.legacyDatabase, LEGACY_FILE],

@@ -1,4 +1,4 @@
-/** Reads the table in which an ORM's own migrator records what it has run. */
+/** Reads the table in which an ORM's own migrator records the applied migrations. */
 import type { MigrateOptions, ReplicatedSqlite, SQLOutputValue } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
 
@@ -10,8 +10,8 @@ export async function readMigrationTable(
   options: MigrateOptions,
 ): Promise<SQLOutputValue[]> {
   const { baseline: _, ...callOptions } = options;
-  // Migrating an empty list waits until the member is up to date. It uses a migration's long timeout, which is needed
-  // because the other members may not have started yet.
+  // Wait until the member is up to date, by running an empty list of migrations. `migrate` has a long timeout, which is
+  // needed because the other members may not have started yet.
   await db.migrate([], callOptions);
   return db.read(
     (sql) => {

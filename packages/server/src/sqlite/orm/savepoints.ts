@@ -46,7 +46,7 @@ export class Savepoints {
 
   readonly execute: Executor = (...statement) => this.#currentLevel().runStatement(() => this.#execute(...statement));
 
-  /** Runs `nested` in a savepoint. If it throws, only its own changes are undone. */
+  /** Runs `body` in a savepoint. If `body` throws, only its own changes are undone. */
   run<Result>(nested: () => Promise<Result>): Promise<Result> {
     const level = new NestingLevel(this.#currentLevel());
     const finish = (end: typeof commitNested): Promise<void> => {

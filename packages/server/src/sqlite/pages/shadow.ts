@@ -120,7 +120,7 @@ export class Shadow {
     return this.#modifiedNs !== before;
   }
 
-  /** Whether `catchUp` has so much to do that it should run now rather than before the next write. */
+  /** Whether the backlog is large enough to run `catchUp` now, rather than defer it until the next write. */
   get isFarBehind(): boolean {
     return !this.#isVerified || this.#stalePages.size > this.#replica.pagesPerSlice;
   }
@@ -164,7 +164,7 @@ export class Shadow {
     return true;
   }
 
-  /** Returns the connection, which stays the same until `disconnect`. The shadow must be current. */
+  /** Returns the connection, which stays the same until `disconnect`. The shadow must be up to date. */
   connect(): DatabaseSync {
     if (this.#connection !== null) return this.#connection.database;
     this.#assertOpen();
@@ -246,7 +246,7 @@ export class Shadow {
       this.#stalePages.add(pageNumber);
   }
 
-  /** Verifies the whole file, and hands it over to a child process (the borrower) until `takeBack`. */
+  /** Verifies the whole file, and reserves it for a child process (the borrower) until `takeBack`. */
   async lend(): Promise<void> {
     this.markUnverified();
     await this.catchUp();

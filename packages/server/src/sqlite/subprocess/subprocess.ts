@@ -86,7 +86,7 @@ export class Subprocess {
       this.#child.send(pending.job);
       this.#runningJob = pending;
     } catch (cause) {
-      pending.reject(subprocessError(`did not get its job (${String(cause)})`, cause));
+      pending.reject(subprocessError(`did not receive its job (${String(cause)})`, cause));
     }
   }
 
@@ -105,7 +105,7 @@ export class Subprocess {
     child.on('error', (cause) => fail(subprocessError(`failed (${cause.message})`, cause)));
     child.on('exit', (code, signal) => fail(subprocessError(`ended with ${signal ?? `exit code ${code}`}`)));
     child.on('message', (message: JobMessage) => this.#child === child && this.#onMessage(message));
-    // The child need not keep this process alive, because the timer of a pending job does.
+    // Unref the child: while a job is pending, that job's timer keeps this process alive.
     child.unref();
     child.channel?.unref();
     return child;

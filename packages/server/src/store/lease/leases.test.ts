@@ -7,6 +7,7 @@ import { waitFor } from '@polder/test-support/waiting';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type HeldLease, type Member, startMember, text } from '../../index.ts';
 
+/** The ID of a lease that is granted with `propose`, and so is not renewed automatically. */
 const UNRENEWED_LEASE_ID = 2n ** 62n;
 
 afterEach(closeMembers);
@@ -20,8 +21,8 @@ async function waitForLoss({ lost }: HeldLease): Promise<unknown> {
   return lost.reason as unknown;
 }
 
-describe('a held lease', () => {
-  it('a held lease keeps its keys while an unrenewed lease expires, on any member', async () => {
+describe('leases', () => {
+  it('on every member, an automatically renewed lease outlives an unrenewed one', async () => {
     const { leader, followers } = await startCluster();
     for (const [index, member] of [leader, ...followers].entries()) {
       const lease = await member.grantLease({ ttlSeconds: 1 });
@@ -57,7 +58,7 @@ describe('a held lease', () => {
     await expect(putAfterClose).rejects.toMatchObject({ code: 'LeaseNotFound', outcome: 'notApplied' });
   });
 
-  it('watches see the deletion of all of a lease’s keys at one revision', async () => {
+  it('a watch sees all keys of a revoked lease deleted at the same revision', async () => {
     const { leader, followers } = await startCluster();
     const watch = followers[0].watch({ prefix: 'service/' });
     const lease = await leader.grantLease({ ttlSeconds: 10 });
@@ -72,7 +73,7 @@ describe('a held lease', () => {
     expect(events.slice(2)).toEqual([`delete service/a ${revision}`, `delete service/b ${revision}`]);
   });
 
-  it('a lease reports its loss when somebody else revokes it', async () => {
+  it('a lease reports its loss when another member revokes it', async () => {
     const { leader, followers } = await startCluster();
     const lease = await followers[0].grantLease({ ttlSeconds: 1 });
     await leader.propose({ type: 'leaseRevoke', id: lease.id }, {});

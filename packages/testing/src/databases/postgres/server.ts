@@ -71,12 +71,12 @@ export class Server {
   readonly #sessions = new Set<Session>();
   /** The open transactions, running or suspended. */
   readonly #transactions = new Map<Session, Transaction>();
-  /** Work that is deferred until no transaction has the engine. */
+  /** Work that is deferred until no transaction is using the engine. */
   #deferredTasks: (() => void)[] = [];
-  /** The transaction that currently has the engine. */
+  /** The transaction that is currently using the engine. */
   #running: Transaction | null = null;
   #execution: Execution | null = null;
-  /** The connection that had the engine last. */
+  /** The connection that last used the engine. */
   #lastSession: Session | null = null;
   /** Whether the last connection may have left temporary tables or cursors. */
   #mayHaveTempObjects = false;
@@ -225,7 +225,7 @@ export class Server {
     }
   }
 
-  /** Gives the engine to a connection, for a new transaction or its suspended one. */
+  /** Switches the engine to a connection, and begins or resumes that connection's transaction. */
   #activate(session: Session): void {
     this.#scheduler.admit(session);
     if (this.#lastSession !== session) this.#clearSessionState(this.#lastSession);

@@ -11,7 +11,7 @@ const prelude = `
   const listenOn = async (server, host = '127.0.0.1') => (await once(server.listen(0, host), 'listening'), server);
   const waitForClose = (socket) => new Promise((done) => socket.once('close', done));
   const waitForError = (emitter) => new Promise((done) => emitter.once('error', done));
-  const logThrown = (act) => { try { act(); log('nothing thrown'); } catch (error) { log(error.name, error.code); } };
+  const logThrown = (action) => { try { action(); log('nothing thrown'); } catch (error) { log(error.name, error.code); } };
   /** A client and the socket that the server has accepted for it. */
   const connectPair = async (serverOptions = {}, clientOptions = {}) => {
     const server = await listenOn(net.createServer(serverOptions));
@@ -47,8 +47,8 @@ compareWithNode(
       server.close();`,
     'a client cannot bind to the port of a listening server': `
       const [server, other] = [await listenOn(net.createServer()), await listenOn(net.createServer())];
-      const own = { localAddress: '127.0.0.1', localPort: other.address().port };
-      log((await waitForError(net.connect({ port: server.address().port, host: '127.0.0.1', ...own }))).code);
+      const localEndpoint = { localAddress: '127.0.0.1', localPort: other.address().port };
+      log((await waitForError(net.connect({ port: server.address().port, host: '127.0.0.1', ...localEndpoint }))).code);
       server.close();
       other.close();`,
     'a UDP socket has the buffer sizes that it was created with': `
@@ -61,7 +61,7 @@ compareWithNode(
       accepted.pipe(accepted);
       const sent = Buffer.alloc(1_000_003, 'abcdefg');
       log((await buffer(client.end(sent))).equals(sent), client.bytesRead, client.bytesWritten);`,
-    'a peer that does not read applies backpressure until it resumes': `
+    'a paused peer causes backpressure until it resumes reading': `
       const [client, accepted] = await connectPair();
       let isDone = false;
       log(client.write(Buffer.alloc(24_000_000), () => (isDone = true)));
@@ -120,7 +120,7 @@ compareWithNode(
       await waitForClose(client);
       logState();
       server.close();`,
-    'a half-open socket can still answer': `
+    'a half-open socket can still write': `
       const [client, accepted] = await connectPair({ allowHalfOpen: true });
       accepted.resume().on('end', () => setTimeout(() => accepted.end(accepted.readyState), 5));
       log(await text(client.end('question')));`,
@@ -168,9 +168,9 @@ compareWithNode(
       const [client, accepted] = await connectPair({}, { allowHalfOpen: true });
       accepted.destroy();
       await once(client.resume(), 'end');
-      const writing = setInterval(() => client.write('x'), 2);
+      const writeTimer = setInterval(() => client.write('x'), 2);
       log((await waitForError(client)).message);
-      clearInterval(writing);`,
+      clearInterval(writeTimer);`,
     'destroy emits its error': `
       const [client] = await connectPair();
       client.on('error', ({ message }) => log(message)).destroy(new Error('mine'));
@@ -218,12 +218,12 @@ compareWithNode(
       log(await text(net.connect(String(server.address().port), '127.0.0.1')));
       server.close();`,
     'a connection uses a custom lookup function': `
-      const lookup = (host, { all }, found) => (log(host, all), found(null, [{ address: '127.0.0.1', family: 4 }]));
+      const lookup = (host, { all }, callback) => (log(host, all), callback(null, [{ address: '127.0.0.1', family: 4 }]));
       const [client] = await connectPair({}, { host: 'own.invalid', lookup });
       log(client.remoteAddress);
       client.destroy();`,
     'both addresses of a host name are tried': `
-      const lookup = (host, options, found) => found(null, ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 })));
+      const lookup = (host, options, callback) => callback(null, ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 })));
       const [client] = await connectPair({}, { host: 'own.invalid', lookup });
       log(client.remoteAddress);
       client.destroy();
@@ -239,7 +239,7 @@ compareWithNode(
       const server = await listenOn(net.createServer());
       log((await waitForError(net.connect(server.address().port, '127.0.0.2'))).code);
       server.close();`,
-    'address() is null right after listen with a host': `
+    'address() is null immediately after listen(port, host)': `
       const server = net.createServer().listen(0, '127.0.0.1', () => server.close());
       log(server.address());`,
     'listening on a port that is in use fails': `

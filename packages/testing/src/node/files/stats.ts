@@ -4,7 +4,7 @@ import { nodeError } from '../errors.ts';
 import type { FileStatus } from './kernel.ts';
 
 const { S_IFDIR, S_IFREG } = constants;
-/** libuv's numbers for the kinds of entries. */
+/** libuv's type codes for directory entries. */
 const DIRENT_TYPES = { file: 1, directory: 2 };
 const TIME_FIELDS = ['atime', 'mtime', 'ctime', 'birthtime'] as const;
 

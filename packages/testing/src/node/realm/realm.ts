@@ -29,8 +29,8 @@ const { defineProperty, deleteProperty, getOwnPropertyDescriptor } = Reflect;
 /** The slots of properties, by their object and key. */
 const propertySlots = new Map<object, Map<PropertyKey, Slot>>();
 /**
- * The slots of properties that programs have changed. They are dropped when the last realm ends, so no run influences
- * the next.
+ * The slots of properties that programs have changed. These slots are dropped when the last realm ends, so no run
+ * influences the next.
  */
 const discoveredSlots = new Map<Slot, readonly [object, PropertyKey]>();
 const slots = new Set<Slot>();
@@ -90,14 +90,14 @@ export class Realm implements Handle {
     }
   }
 
-  /** Makes this process's version of a built-in class the `constructor` of that class's instances. */
+  /** Sets `prototype.constructor` of a built-in class to this process's own version of the class. */
   setConstructor(processClass: { readonly prototype: object }): void {
     this.#values.set(propertySlots.get(processClass.prototype)?.get('constructor') as Slot, processClass);
   }
 
   /**
-   * Makes a new property of the process's `globalThis` visible as a bare name. `shadowsRealGlobal` means that the real
-   * process has added a global of the same name.
+   * Makes a new property of the process's `globalThis` accessible as a global variable. `shadowsRealGlobal` means that
+   * the real process has added a global of the same name.
    */
   declareGlobal(processGlobals: Record<string, unknown>, name: string, shadowsRealGlobal: boolean): void {
     const isBuiltIn = !shadowsRealGlobal && name in globalThis && !propertySlots.get(globalThis)?.has(name);

@@ -5,14 +5,14 @@ import { runProgram } from '../run-program.test-support.ts';
 
 const { resolve } = createRequire(import.meta.url);
 const prelude = `import bcrypt from ${JSON.stringify(resolve('bcrypt'))}; import argon2 from ${JSON.stringify(resolve('argon2'))};
-  const show = async (...acts) => { for (const act of acts) console.log(await (async () => act())().catch(({ message }) => message)); };`;
+  const show = async (...calls) => { for (const call of calls) console.log(await (async () => call())().catch(({ message }) => message)); };`;
 
 compareWithNode(
   {
     'bcrypt accepts only the right password, and ignores bytes beyond the 72nd': `
       const [hash, long] = [await bcrypt.hash('secret', 4), bcrypt.hashSync('a'.repeat(72) + 'b', 4)];
       console.log(/^\\$2b\\$04\\$[./A-Za-z0-9]{53}$/.test(hash), hash === await bcrypt.hash('secret', 4), bcrypt.getRounds(hash), bcrypt.hashSync('secret', hash) === hash);
-      await show(...['secret', 'Secret', '', Buffer.from('secret')].map((given) => () => bcrypt.compare(given, hash)));
+      await show(...['secret', 'Secret', '', Buffer.from('secret')].map((password) => () => bcrypt.compare(password, hash)));
       console.log(bcrypt.compareSync('secret', hash.replace('2b', '2a')), bcrypt.compareSync('a'.repeat(72), long), bcrypt.compareSync('a'.repeat(71), long));
       bcrypt.genSalt(1, 'a', (error, salt) => console.log(error, salt.slice(0, 7), salt.length));`,
     'bcrypt rejects invalid salts and hashes': `

@@ -78,7 +78,7 @@ class BodyHarness implements Harness {
   readonly #delayUs: number;
   readonly #timeoutUs: number;
   readonly #collectors = new WeakMap<object, TestCollector>();
-  /** Set only during the dry run in `verify`. Called with the number of tests whose name matches. */
+  /** Set only during `checkTestExists`. Called with the number of tests whose name matches. */
   #onCollected: ((count: number) => void) | null = null;
 
   constructor(fullName: string, vitest: Exports | null, delayUs: number, timeoutUs: number) {

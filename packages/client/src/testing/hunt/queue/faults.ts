@@ -4,7 +4,7 @@ import type { FaultType } from './settings.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';
 
 const REQUEST_FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lostAnswer', 'lateEffect', 'lateEffect', 'silence'];
-/** Mean time between faults, for each process and for the server. A short fault phase uses a shorter interval. */
+/** Upper bound on the mean time between faults, for each process and for the server. */
 const MAX_FAULT_INTERVAL_MS = 2_500;
 const MAX_FAULT_MS = 6_000;
 const MAX_LATENCY_MS = 1_000;

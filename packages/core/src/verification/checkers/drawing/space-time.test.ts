@@ -38,7 +38,7 @@ const ELECTION: SpaceTimeDrawing = {
 const count = (text: string, part: string): number => text.split(part).length - 1;
 
 describe('drawSpaceTimeText', () => {
-  it('lists arrivals with their latency, losses and state changes in time order', () => {
+  it('lists state changes, lost messages and arrivals (with latency) in time order', () => {
     expect(drawSpaceTimeText(ELECTION)).toMatchInlineSnapshot(`
       "          m1        m2        m3
       0         ║         │         │    m1 leads, term 1
@@ -120,7 +120,7 @@ describe('drawSpaceTimeSvg', () => {
     expect(svg).toContain('&lt;script&gt;');
   });
 
-  it('gives the same bytes for the same drawing', () => {
+  it('renders deterministically', () => {
     expect(drawSpaceTimeSvg(structuredClone(ELECTION))).toBe(drawSpaceTimeSvg(ELECTION));
     expect(drawSpaceTimeText(structuredClone(ELECTION))).toBe(drawSpaceTimeText(ELECTION));
   });

@@ -45,7 +45,7 @@ export interface Round {
 }
 
 const NO_CALL: Call = { f: '', key: '', argument: undefined, result: undefined };
-/** The tables are garbage-collected above `max(MIN_GC_THRESHOLD, GC_GROWTH_FACTOR * size after the last GC)`. */
+/** GC runs when the tables exceed `max(MIN_GC_THRESHOLD, GC_GROWTH_FACTOR * size after the last GC)`. */
 const MIN_GC_THRESHOLD = 8192;
 const GC_GROWTH_FACTOR = 4;
 /** Memory limit of a search, counted in small records. This many records take a few hundred megabytes. */
@@ -211,8 +211,8 @@ export class FrontierSearch {
   }
 
   /**
-   * Handles the return of an operation. Returns false if that takes more than `budget` configurations, more than
-   * `steps` steps, or too much memory.
+   * Handles the return of an operation. Returns false if that takes more than `maxStates` configurations, more than
+   * `maxSteps` steps, or too much memory.
    */
   complete(target: PendingOp, budget: number, steps = budget * STEPS_PER_STATE): boolean {
     const round = this.#round;
@@ -246,7 +246,7 @@ export class FrontierSearch {
     while (this.#words * 32 < slots) this.#widenMasks();
   }
 
-  /** Begins the search for one return, which `seed` and `expand` continue. Several such searches can coexist. */
+  /** Begins the search for one return, which `seedRound` and `expand` continue. Several rounds can coexist. */
   startRound(target: PendingOp, initial: Configurations): Round {
     const round = this.#emptyRound(initial);
     return { ...round, target, pending: [...this.#pending], actions: [...this.#actions] };
@@ -325,8 +325,8 @@ export class FrontierSearch {
   }
 
   /**
-   * Handles the configuration in `#successor`. It is finished if the target is placed or covered; otherwise it is
-   * expanded later.
+   * Handles the configuration in `#successor`. It becomes a result if the target is placed or covered; if not, it is
+   * queued for expansion.
    */
   #visit(): void {
     const successor = this.#successor;
@@ -446,7 +446,7 @@ export class FrontierSearch {
     }
   }
 
-  /** Builds a new frontier, record by record. `change` returns whether to keep a record. */
+  /** Builds a new frontier, record by record. `update` mutates a record and returns whether to keep it. */
   #rebuildFrontier(change: (record: Int32Array) => boolean, source = this.#frontier): void {
     const { results } = this.#round;
     results.clear();
@@ -468,7 +468,7 @@ export class FrontierSearch {
     return this.tableSize > this.#gcThreshold;
   }
 
-  /** Garbage-collects the tables. `alsoLive` and `alsoPending` are the caller's additional roots. */
+  /** Garbage-collects the tables. `extraRoots` and `extraOps` are also treated as live. */
   collectGarbage(alsoLive: Iterable<Configurations> = [], alsoPending: Iterable<PendingOp | null> = []): void {
     const live = new Set([this.#frontier, ...alsoLive]);
     const old = this.#machine;

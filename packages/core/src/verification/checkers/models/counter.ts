@@ -5,7 +5,7 @@ const SUM_TOPIC = 'sum';
 
 /**
  * The model of a counter that starts at 0. `add n` adds any integer, `increment` and `decrement` change the counter by
- * one, and `read` returns it.
+ * one, and `read` returns its value.
  */
 export const COUNTER: Model<number> = {
   name: 'counter',

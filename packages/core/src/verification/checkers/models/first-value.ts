@@ -7,7 +7,7 @@ import { isRegister, registerWithInitialValue } from './registers.ts';
 
 /** The initial values of objects before the first event of a history, as a read would return them. */
 export interface InitialValues {
-  /** The initial value of all objects. Default: they are empty, so a register holds null and a counter 0. */
+  /** The initial value of every object. By default objects start empty: a register holds null and a counter holds 0. */
   readonly firstValue?: unknown;
   /** Initial values for individual keys. */
   readonly firstValues?: ReadonlyMap<string, unknown>;
@@ -43,8 +43,8 @@ export function inferInitialValues(history: readonly HistoryEvent[]): ReadonlyMa
     const observations = operations.filter(
       ({ f, outcome }) => outcome === 'ok' && (READ_FUNCTIONS.has(f) || f === 'cas'),
     );
-    // As a fallback, ignore every `cas` of unknown outcome. It can take effect only if the key held its expected value,
-    // and another response would reveal that value.
+    // As a fallback, ignore every `cas` of unknown outcome. Such a `cas` can take effect only if the key held the
+    // expected value, which another response would have revealed.
     const certainChanges = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
     const first =
       observations.find((each) => revealsInitialValue(each, changes)) ??

@@ -292,7 +292,7 @@ describe('checkKv on example histories (V3)', () => {
     expect(checkKv(remainingEvents).result).toBe('invalid');
   });
 
-  test('a write of unknown outcome can account for at most one unclaimed revision (D6)', () => {
+  test('an indeterminate write can account for at most one unclaimed revision (D6)', () => {
     expect(checkKv(history(...putA(1, 'x'), ...putA(2, 'y', 3), ...readA(3, 3, 'y', 3))).result).toBe('valid');
     expect(checkKv(history(...putA(1, 'x'), ...putA(2, 'y', 4))).result).toBe('invalid');
     expect(checkKv(history(...putA(2, 'y', 3))).violation?.sentence).toContain('no write can have made revision 2');
@@ -306,12 +306,12 @@ describe('checkKv on example histories (V3)', () => {
     expect(verdict.states).toBeLessThan(1000);
   });
 
-  test('a write of unknown outcome cannot account for a revision that predates its invocation', () => {
+  test('an indeterminate write cannot account for a revision that predates its invocation', () => {
     const read = readA(3, 3, 'y', 3);
     expect(checkKv(history(...putA(2, 'y', 3), ...read, ...putA(1, 'x'))).result).toBe('invalid');
   });
 
-  test('a read is stale if a newer revision had been returned before it began', () => {
+  test('a read is stale if a newer revision was returned before the read began', () => {
     const stale = history(...putA(1, 'x', 2), ...putA(2, 'y', 3), ...readA(3, 2, 'x', 2));
     const { result, violation } = checkKv(stale);
     expect(result).toBe('invalid');
@@ -352,7 +352,7 @@ describe('checkKv on example histories (V3)', () => {
     expect(checkKv([])).toMatchObject({ result: 'unknown', reason: expect.stringContaining('only 0 operations') });
   });
 
-  test('a malformed request or response is rejected with its position (V4)', () => {
+  test("the error for a malformed request or response gives the event's position (V4)", () => {
     const malformedCases: [EventTuple[], RegExp][] = [
       [[[1, 'invoke', 'write', 1]], /^the event at position 0 has the unknown f "write"/],
       [[[1, 'invoke', 'put', { key: 'a' }]], /^the event at position 0 is a put without its "value"/],

@@ -21,7 +21,6 @@ interface Version {
 
 type Keys = ReadonlyMap<string, Version>;
 
-/** The range end that means "no upper bound". */
 export const NO_END = '\u0000';
 
 /** An immutable state of a store at one revision. Applying a request returns a new state. */

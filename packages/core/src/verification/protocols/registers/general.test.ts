@@ -8,7 +8,7 @@ const SEEDS = 24;
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('the registers under random faults', () => {
-  it('the guarantees of mixed levels hold (REG1, REG2, REG3, REG4, REG5, S1, S2, S3, S4, S5, S6, S7)', () => {
+  it('all consistency levels hold (REG1, REG2, REG3, REG4, REG5, S1, S2, S3, S4, S5, S6, S7)', () => {
     const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalRegisters().run(range);
     const [violation] = report.violations;

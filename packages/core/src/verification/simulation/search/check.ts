@@ -45,7 +45,9 @@ export interface HistoryChecker {
 
 /** A check that a scenario applies to the history of each run. */
 export interface Check {
-  /** Starts to check a new history. `model` names the semantics of the workload's operations, such as `register`. */
+  /**
+   * Creates a checker for a new history. `model` names the semantics of the workload's operations, such as `register`.
+   */
   begin(model: string): HistoryChecker;
 }
 

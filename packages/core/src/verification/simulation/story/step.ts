@@ -73,7 +73,7 @@ export type StoryEvent =
       readonly name: string;
       /** The action. */
       readonly deed: ProgramAction;
-      /** The source line that caused the action, and its callers. */
+      /** The source line that caused the action, followed by the rest of the call stack. */
       readonly lines: readonly SourceLine[];
       /** The client whose operation caused the action, if any. */
       readonly forClient?: number;

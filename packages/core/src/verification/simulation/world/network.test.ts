@@ -108,7 +108,7 @@ describe('a frame in flight', () => {
     { what: 'is lost', atUs: [], counts: { lost: 1, duplicated: 0 } },
     { what: 'arrives later', atUs: [900], counts: { lost: 0, duplicated: 0 } },
     { what: 'arrives twice', atUs: [500, 900], counts: { lost: 0, duplicated: 1 } },
-  ])('$what when rescheduled accordingly, without affecting other frames', ({ atUs, counts }) => {
+  ])('can be rescheduled so that it $what, without affecting other frames', ({ atUs, counts }) => {
     const wire = new TestNetwork();
     for (const to of [2, 3]) wire.network.send(0, 1, to, new Uint8Array([0]));
     const targetFrame = wire.network.inFlight.find(({ event }) => event.member === 2);

@@ -59,9 +59,9 @@ export const retries: PictureLesson<'fleet'> = {
       explanation: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late (the striped area).`,
       claims: {
         'there are about 800 calls a second': ({ end }) => Math.abs(sampleAt(end, 5).offered - 800) < 40,
-        'the service answers 300 during the outage, and 1,000 after it': ({ end }) =>
+        'throughput is 300 calls a second during the outage, and 1,000 after it': ({ end }) =>
           Math.abs(sampleAt(end, 12).served - 300) < 30 && Math.abs(sampleAt(end, 17).served - 1_000) < 40,
-        'these answers are useless': ({ end }) => sampleAt(end, 17).goodput < 10,
+        'answers to the backlog come too late': ({ end }) => sampleAt(end, 17).goodput < 10,
       },
     },
     {
@@ -85,7 +85,7 @@ export const retries: PictureLesson<'fleet'> = {
         ],
       },
       answerCues: [runToEnd],
-      explanation: say`Each call now comes four times, which is more than the service can handle. So all of them wait too long, fail, and are retried.`,
+      explanation: say`Each call is now sent four times, which is more than the service can handle. So all of them wait too long, fail, and are retried.`,
       claims: {
         'there are four times as many calls': ({ end }) =>
           Math.abs(sampleAt(end, 50).load / sampleAt(end, 50).offered - 4) < 0.3,
@@ -110,10 +110,10 @@ export const retries: PictureLesson<'fleet'> = {
         ],
       },
       answerCues: [runToEnd],
-      explanation: say`With at most 880 calls a second, the service has time to work off what has piled up. In good times, the budget changes nothing.`,
+      explanation: say`With at most 880 calls a second, the service has time to clear the backlog. In good times, the budget changes nothing.`,
       claims: {
         'the load barely exceeds 880 calls a second': ({ end }) => sampleAt(end, 17).load < 930,
-        'there are no retries in good times': ({ end }) => sampleAt(end, 50).retries < 10,
+        'there are no retries after recovery': ({ end }) => sampleAt(end, 50).retries < 10,
       },
     },
     {
@@ -137,7 +137,7 @@ export const retries: PictureLesson<'fleet'> = {
         ],
       },
       answerCues: [runToEnd],
-      explanation: say`The breakers hold back all calls, so the service quickly works off the old ones. The price: the calls that were held back have failed.`,
+      explanation: say`The breakers hold back all calls, so the service quickly clears the backlog. The price: the calls that were held back have failed.`,
       claims: {
         'breakers hold back calls after the outage': ({ end }) => sampleAt(end, 16).refused > 700,
       },

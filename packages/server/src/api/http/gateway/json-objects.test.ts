@@ -14,7 +14,7 @@ const getSplitError = (text: string, maxBytes = 100): unknown => {
 };
 
 describe('a stream of JSON objects', () => {
-  it('is split at the end of each object, whatever the objects contain and however the bytes arrive', () => {
+  it('is split at object boundaries, regardless of content and chunk size', () => {
     const text = fc.oneof(fc.string({ unit: 'grapheme' }), fc.constantFrom('"', '\\', '}', '{"', '\\"{'));
     const objects = fc.array(fc.dictionary(text, fc.oneof(text, fc.dictionary(text, text)), { maxKeys: 3 }));
     fc.assert(

@@ -84,7 +84,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
     },
     'm5-accepted-for-promised': {
-      breaks: 'an acceptor compares a ballot with the one that it accepted last, not with the one that it promised',
+      breaks: 'an acceptor compares a ballot with its last accepted ballot instead of its promised ballot',
       source: `${PAXOS_MADE_SIMPLE}, §2.2, P1a`,
       change: { rules: { mayAccept: (ballot, _, accepted) => ballot >= accepted } },
     },
@@ -105,7 +105,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       needs: { why: 'a proposer wins as soon as it is briefly uncontested', schedule: duellingProposers },
     },
     'm8-reads-without-a-majority': {
-      breaks: 'a leader answers reads although half of the members may follow another one',
+      breaks: 'a leader answers reads although half of the members may follow a newer leader',
       source: MASTER_LEASES,
       change: {
         rules: { ...withHalfQuorum(PAXOS_RULES, 'read'), checksQuorum: () => false },
@@ -133,7 +133,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
           return isChosen && message.ballot < term ? { ...message, ballot: term } : message;
         }),
       },
-      needs: { why: 'a proposal must be so late that another one is chosen for its slot', schedule: lateAccepts },
+      needs: { why: 'a proposal must arrive after another proposal was chosen for the same slot', schedule: lateAccepts },
     },
     'r10-paxos-lease-from-the-answer': {
       breaks: 'a read lease starts when the responses arrive, not when the heartbeat is sent',
@@ -147,11 +147,11 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
     },
     'r13-paxos-changes-on-a-guess': {
-      breaks: 'a new leader changes the members before it knows whether an earlier change was chosen',
+      breaks: 'a new leader changes the membership before it knows whether an earlier change was chosen',
       source: RECONFIGURATION_PAPER,
       change: { rules: { mayChangeMembership: () => true } },
       needs: {
-        why: 'a leader must die in the middle of a change, and its successor begin the next one at once',
+        why: 'a leader must die in the middle of a change, and its successor must start another change immediately',
         search: (sabotage) => paxosMembershipStorm({ sabotage }),
       },
     },
@@ -176,7 +176,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
     },
     'r25-paxos-promises-inside-a-lease': {
-      breaks: 'a restarted member promises at once, although its leader may hold a read lease',
+      breaks: 'a restarted member sends a promise immediately, although its leader may hold a read lease',
       source: MASTER_LEASES,
       change: {
         rules: { waitsOutLeases: () => false },

@@ -4,7 +4,7 @@ import { PBFT_BUGS } from './bugs.ts';
 import { starvedClient, unawareMember } from './schedules.ts';
 
 /**
- * The first seed to try for each bug that random fault testing catches quickly. The figures in zoo/README.md are
+ * The bugs that random testing catches quickly, each with the first seed to try. The figures in zoo/README.md are
  * measured from seed 1.
  */
 const FIRST_SEED: ReadonlyMap<string, number> = new Map([
@@ -23,7 +23,7 @@ describe('injected bugs in PBFT', () => {
     },
   );
 
-  // The test of all injected bugs checks the converse: each schedule fails when its bug is injected.
+  // The zoo's own test checks the converse: each schedule fails when its bug is injected.
   it('the hand-written schedules pass without an injected bug (B8, B10)', () => {
     expect([starvedClient({}), unawareMember({})]).toEqual([null, null]);
   });

@@ -59,7 +59,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     change: { rules: { conflicts: () => false, mayTruncate: () => false } },
   },
   'r5-truncates-without-conflict': {
-    breaks: 'every AppendEntries, even a late one, removes the entries after its own',
+    breaks: 'every AppendEntries, even a late one, truncates the log after the entries that it carries',
     source: 'Raft paper, Figure 2, AppendEntries step 3',
     change: { rules: { mayTruncate: () => true } },
   },
@@ -84,7 +84,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
   },
   'r6-commits-up-to-its-last-entry': {
     also: ['R7'],
-    breaks: 'a follower acknowledges and commits up to its last entry, compared or not',
+    breaks: 'a follower acknowledges and commits up to its last entry, including entries that it has not verified',
     source: 'Raft paper, Figure 2, AppendEntries step 5',
     change: { rules: { matchIndex: (_, __, lastIndex) => lastIndex } },
   },

@@ -14,7 +14,7 @@ import { proposeStep, readStep } from './kv-requests.ts';
 
 /** The history key of lease operations. Each client holds one lease at a time. */
 const LEASE_KEY = 'lease';
-/** The shortest TTL that the store accepts, because a run is short. */
+/** Simulated runs are short, so use the shortest TTL that the store accepts. */
 const TTL_SECONDS = 1;
 /** Lease IDs start above 2^53, because most real lease IDs are that large. */
 const FIRST_ID = 2n ** 62n;

@@ -15,7 +15,7 @@ const SIZES = [
 ] as const;
 
 describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
-  test.each(steps.map(({ name }, i) => [name, i] as const))('"%s" draws each call and state so far', (_, index) => {
+  test.each(steps.map(({ name }, i) => [name, i] as const))('step "%s" draws all calls and states up to the playhead', (_, index) => {
     const parts = steps.slice(0, index + 1).flatMap(({ introCues, answerCues }) => [introCues, answerCues]);
     const frames = [parts.slice(0, -1), parts].flatMap((past) => recordFrames(past.flat(), []));
     for (const frame of frames) {
