@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- [NAME ...] [--json] [--quick]`. See options.ts for the flags of individual benchmarks, and run `npm
- * run build` first. Benchmarks that write chart files run only when named explicitly.
+ * Usage: `npm run bench -- [NAME ...] [--json] [--quick]`. Run `npm run build` first. See options.ts for the flags of
+ * individual benchmarks. Benchmarks that write chart files run only when named explicitly.
  */
 import { cpus, loadavg } from 'node:os';
 import { benchAnomalies, formatAnomalies } from './anomalies.ts';
@@ -219,7 +219,7 @@ async function main(args: readonly string[]): Promise<void> {
   const { json, quick } = options;
   const unknownName = names.find((arg) => !BENCHMARKS.has(arg));
   if (unknownName !== undefined)
-    throw new Error(`"${unknownName}" is not a benchmark: ${[...BENCHMARKS.keys()].join(', ')}`);
+    throw new Error(`"${unknownName}" is not a benchmark. Available: ${[...BENCHMARKS.keys()].join(', ')}`);
   const print = (text: string): void => {
     if (!json) console.log(text);
   };

@@ -1,6 +1,6 @@
 /**
- * Runs one client in a separate process, so that its CPU and memory can be measured. The process exits with the
- * benchmark.
+ * Runs one client in a separate process, so that its CPU and memory can be measured. The process exits when the
+ * benchmark does.
  */
 import type { Slice } from '../kv/load.ts';
 import { type Commands, KEYS, type Subject, serveCommands, VALUE_BYTES } from './commands.ts';

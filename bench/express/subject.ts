@@ -1,4 +1,7 @@
-/** A process that simulates the service with the packages of one checkout. It runs the seeds that its parent sends. */
+/**
+ * A child process that simulates service.ts, using the Polder packages of a given Git checkout. Its parent sends it the
+ * seeds to run.
+ */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 

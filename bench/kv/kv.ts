@@ -86,7 +86,7 @@ export function describeMachine(): Pick<KvReport, 'load' | 'memoryFileSystem' | 
   return { load: loadavg()[0] ?? 0, memoryFileSystem, etcdVersion: etcdVersion() };
 }
 
-/** Writes the keys for the reads, and warms up the JIT compiler. */
+/** Preloads the keys that the read benchmarks use, and warms up the JIT compiler. */
 async function warmUp(loads: readonly LoadGenerator<Operation>[]): Promise<void> {
   for (const load of loads) await load.preloadKeys('put');
   for (const operation of OPERATIONS) {

@@ -64,7 +64,7 @@ export class Http1Connection implements Connection {
     if (headEnd < 0) return;
     const head = this.#responseBytes.toString('latin1', 0, headEnd);
     const [, length] = /\r\ncontent-length: *(\d+)/i.exec(head) ?? [];
-    // All three stores send Content-Length with short responses, so chunked encoding is not supported.
+    // All benchmarked stores send Content-Length with short responses, so chunked encoding is not supported.
     if (length === undefined) return this.#finish(null);
     if (this.#responseBytes.length < headEnd + HEAD_END.length + Number(length)) return;
     this.#responseBytes = Buffer.alloc(0);

@@ -5,7 +5,7 @@ export type JsonOperation = 'put' | 'read';
 
 let putCount = 0;
 
-/** Each put writes a different value, because antietcd skips a put that does not change the value. */
+/** Each put writes a different value, because antietcd (an etcd-compatible server) skips a put that does not change the value. */
 export function createJsonRequests(operation: JsonOperation, value: Uint8Array): RequestTemplate {
   switch (operation) {
     case 'put': {

@@ -11,7 +11,7 @@ import { balancer } from '@polder/client/balancer';
 import { Cluster, Service } from './cluster.ts';
 import { Customers, TITLES } from './customer.ts';
 
-/** The initial stock of each title. */
+/** The initial stock of each book title. */
 const INITIAL_STOCK = 1_000;
 
 const directory = await mkdtemp(join(tmpdir(), 'polder-shop-'));

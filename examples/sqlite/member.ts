@@ -1,6 +1,6 @@
 /**
  * One member of a document archive that is stored in replicated SQLite. `archive.ts` starts this program in several
- * processes. argv holds the member's options and the program version. Each new version adds a schema migration.
+ * processes. The command-line arguments are the member's options and the program version. Each new version adds a schema migration.
  */
 import { replicatedSqlite, type Sql } from '@polder/server/sqlite';
 

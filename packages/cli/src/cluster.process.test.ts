@@ -87,7 +87,7 @@ async function waitForLeader(): Promise<string> {
 }
 
 describe('a cluster of processes', () => {
-  it('serves etcd3, and keeps acknowledged writes after its leader is killed', async () => {
+  it('serves the etcd3 client, and keeps acknowledged writes after its leader is killed', async () => {
     const client = new Etcd3({ hosts: (await fetchEndpoints()).split(',') });
     try {
       await client.put('before').value('1');
@@ -104,7 +104,7 @@ describe('a cluster of processes', () => {
     }
   });
 
-  it('watches until Ctrl-C, and survives the loss of the watched member', async () => {
+  it('`polder watch` runs until Ctrl-C, and survives a crash of the member it is connected to', async () => {
     const args = ['watch', 'job/', '--prefix', '--prev-kv', '--json'];
     const watchProcess = spawn(process.execPath, [COMMAND, ...args], { env: environment() });
     const lines = createInterface({ input: watchProcess.stdout })[Symbol.asyncIterator]();

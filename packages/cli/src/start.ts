@@ -1,9 +1,9 @@
 /**
- * The entry point of the command. The build bundles this module with all its imports, because a process loads a few
+ * The entry point of the `polder` CLI. The build bundles this module with all its imports, because a process loads a few
  * large files much faster than hundreds of small ones. Commands that may import a user's scenario are not bundled,
  * because they must share the `@polder/core` modules with the scenario.
  *
- * Other V8 heap sizes, fewer threads and disabling the optimizing compiler were tried, and did not speed up startup.
+ * These did not speed up startup: changing V8's heap size, using fewer threads, disabling the optimizing compiler.
  */
 import { CLUSTER_GROUPS } from './cluster-groups.ts';
 import { runProcess } from './run-process.ts';

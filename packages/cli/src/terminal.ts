@@ -13,7 +13,7 @@ export interface Terminal {
 }
 
 export function createProcessTerminal(): Terminal {
-  // As https://no-color.org defines it, an empty NO_COLOR has no effect.
+  // According to https://no-color.org, an empty NO_COLOR has no effect.
   const isColorDisabled = (process.env['NO_COLOR'] ?? '') !== '' || process.stderr.isTTY !== true;
   return {
     data: (text) => void process.stdout.write(`${text}\n`),

@@ -38,7 +38,7 @@ function listSymbols(file) {
 rmSync(outputDirectory, { recursive: true, force: true });
 mkdirSync(outputDirectory, { recursive: true });
 
-// On Windows buf cannot write to a pipe, so the descriptors go through a file.
+// On Windows, the `buf` CLI cannot write to a pipe, so the descriptors go through a file.
 const tempDirectory = mkdtempSync(join(tmpdir(), 'polder-generate-'));
 try {
   const target = join(tempDirectory, 'descriptors.binpb');

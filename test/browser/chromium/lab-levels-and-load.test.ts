@@ -15,7 +15,7 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
     return (await row.locator('td').allInnerTexts()).map((text) => text.replace(/\s+/g, ' '));
   };
 
-  test('consistency, by mouse: shows what each level reads after a partition and an eventual write', async () => {
+  test('consistency, by mouse: shows read results per level after a partition and an eventual write', async () => {
     const page = await open('#cluster');
     await page.getByRole('link', { name: 'Consistency' }).click();
     await waitForCaption(page, 'A and B lack x = 2.');

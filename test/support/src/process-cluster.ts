@@ -93,7 +93,7 @@ export class ProcessCluster {
     return this.#output;
   }
 
-  /** Spawns the member's process, without waiting until it serves. */
+  /** Spawns the member's process, without waiting for it to become ready. */
   startMember(member: ProcessMember): void {
     const [command, ...args] = this.#program.command(member, this);
     const child = spawn(...withParentDeathSignal(command, args), { stdio: ['ignore', 'pipe', 'pipe'] });
@@ -119,8 +119,8 @@ export class ProcessCluster {
   /** Freezes the process until `repair`. Its connections stay open. */
   async pause({ name, child }: ProcessMember): Promise<void> {
     if (child?.kill('SIGSTOP') !== true) return;
-    // Wait until the process has really stopped. On a busy machine, its other threads keep serving until the main
-    // thread gets to handle SIGSTOP.
+    // Wait until the process has really stopped. On a busy machine, background threads keep serving requests until the
+    // main thread handles SIGSTOP.
     await waitFor(`the pause of ${name}`, async () => {
       const { stdout } = await promisify(execFile)('ps', ['-o', 'stat=', '-p', String(child.pid)]);
       return stdout.trim().startsWith('T') ? true : null;
@@ -146,7 +146,8 @@ export class ProcessCluster {
     this.signalAll('SIGCONT');
     for (const member of this.members) if (!isAlive(member)) this.startMember(member);
     for (const member of this.#isolatedMembers) {
-      // Healing the partition sends a request to the member, which may just have restarted, so wait until it responds.
+      // The member may have just restarted. Wait until it responds, because healing the partition requires a request to
+      // it.
       await waitFor(`a response from ${member.name}`, () => fetchLeaderView(member));
       await this.#program.setIsolated?.(member, false);
     }

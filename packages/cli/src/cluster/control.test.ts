@@ -24,7 +24,7 @@ test('performs an action for a request with the right token', async () => {
 });
 
 test.each([undefined, '', 'secret', 'Bearer', 'Bearer secre', 'Bearer secrets', 'Bearer secreT', 'Bearer public'])(
-  'rejects the authorization %j',
+  'rejects the Authorization header %j',
   async (authorization) => {
     expect(await send(authorization)).toEqual([403, []]);
   },

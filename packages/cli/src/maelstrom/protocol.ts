@@ -70,7 +70,7 @@ export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Only clients have IDs such as c0 and c1. */
+/** Client IDs have the form c0, c1, and so on. */
 export function isClient(id: string): boolean {
   return /^c\d+$/.test(id);
 }

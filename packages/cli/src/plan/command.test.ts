@@ -69,7 +69,7 @@ test('--example prints a valid plan', async () => {
   expect(JSON.parse(data)).toEqual(EXAMPLE_PLAN);
 });
 
-test('a missing or invalid plan exits with 2, and the error explains what to do', async () => {
+test('exits with 2 and suggests a remedy if the plan is missing or invalid', async () => {
   const missingPlan = await polder('plan', join(directory, 'none.json'));
   expect(missingPlan.code).toBe(ExitCode.unknown);
   expect(missingPlan.progress).toContain('run: polder plan --example');

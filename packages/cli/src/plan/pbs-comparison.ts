@@ -14,7 +14,7 @@ import {
 /** The number of trials per pair of regions. `MAX_TOTAL_TRIALS` caps the sum over all pairs. */
 const TRIALS_PER_PAIR = 10_000;
 const MAX_TOTAL_TRIALS = 200_000;
-/** The report shows the probability that a read returns one of the last 1, 2 and 3 versions. */
+/** The report shows the probability that a read returns one of the last k versions, for each k in this list. */
 const STALENESS_BOUNDS = [1, 2, 3];
 
 export interface PbsLatency {
@@ -30,7 +30,7 @@ export interface PbsComparison {
   readonly strongReads: readonly PbsLatency[];
   /**
    * The latency of writes. A write has two phases: it queries a majority, and then stores the value on a majority. This
-   * estimate adds the percentiles of the two phases, so it is too high.
+   * estimate adds the percentiles of the two phases, so it errs on the high side.
    */
   readonly strongWrites: readonly PbsLatency[];
   /**

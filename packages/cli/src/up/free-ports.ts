@@ -9,7 +9,7 @@ const LOWEST_PORT = 15_000;
 const HIGHEST_PORT = 32_000;
 const TRIES_PER_PORT = 100;
 
-/** Finds free loopback ports. Holds all of them before it releases any, so that no port is found twice. */
+/** Finds free loopback ports. Each port stays bound until all have been found, so that none is returned twice. */
 export async function findFreePorts(count: number): Promise<number[]> {
   const servers = new Map<number, Server>();
   for (let attemptsLeft = count * TRIES_PER_PORT; servers.size < count; attemptsLeft--) {
@@ -25,7 +25,7 @@ export async function findFreePorts(count: number): Promise<number[]> {
 }
 
 /**
- * Whether nothing listens on these ports. Also tries to connect, because on macOS a loopback bind succeeds even if the
+ * Checks each port by binding it and also by connecting to it, because on macOS a loopback bind succeeds even if the
  * port has a wildcard listener.
  */
 export async function arePortsFree(ports: readonly number[]): Promise<boolean> {
@@ -38,7 +38,7 @@ export async function arePortsFree(ports: readonly number[]): Promise<boolean> {
   return true;
 }
 
-/** Uses a port as a mutex between processes. Returns the function that unlocks it, or null if it is taken. */
+/** Uses a port as a mutex between processes. Returns an unlock function, or null if the port is in use. */
 export async function lockPort(port: number): Promise<(() => void) | null> {
   const server = await bindPort(port).catch(() => null);
   if (server === null) return null;
@@ -46,7 +46,7 @@ export async function lockPort(port: number): Promise<(() => void) | null> {
   return () => void server.close();
 }
 
-/** Throws if a port is taken. `explain` returns the error message. */
+/** Throws if any of the ports is in use. */
 export async function assertPortsFree(
   ports: readonly number[],
   explain: (port: number, reason: string) => string,

@@ -1,4 +1,4 @@
-/** Picks the backend for each request. It does no I/O, and gets time and randomness from its platform. */
+/** Picks the backend for each call. It does no I/O, and gets time and randomness from its platform. */
 
 import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
 import { wrongArgument } from '../support/error.ts';
@@ -10,12 +10,12 @@ export interface Platform {
   random(): number;
 }
 
-/** The result of a request. `ignored` means that the caller stopped waiting, which says nothing about the backend. */
+/** The result of a call. `ignored` means that the caller stopped waiting, which says nothing about the backend. */
 export type CallResult = 'succeeded' | 'failed' | 'ignored';
 
 export interface BackendStatus {
   readonly address: string;
-  /** Number of requests in flight. */
+  /** Number of calls in flight. */
   readonly calls: number;
   /** Expected duration of a call. */
   readonly latencyMs: number;
@@ -31,7 +31,7 @@ export interface PickedBackend {
 
 /** The time constant of the latency average: after this time, a sample has about a third of its weight. */
 const DECAY_MS = 5_000;
-/** The assumed latency until the first request has completed. */
+/** The assumed latency until the first call has completed. */
 const INITIAL_LATENCY_MS = 10;
 /**
  * A failure is recorded as a latency of at least `FAILURE_LATENCY_FACTOR * average`. Otherwise a backend that fails
@@ -41,8 +41,8 @@ const FAILURE_LATENCY_FACTOR = 10;
 /** Consecutive failures after which a backend is ejected as an outlier. */
 const FAILURES_TO_EJECT = 5;
 /**
- * How long a backend stays ejected. Many clients eject it at the same time, so jitter keeps them from all returning to
- * it together.
+ * How long a backend stays ejected. Many clients eject the same backend simultaneously, so jitter spreads out their
+ * return.
  */
 const EJECTION_BACKOFF: BackoffPolicy = { initialMs: 10_000, maxMs: 300_000, jitter: [1, 1.2] };
 /** At most one backend in three is ejected at a time. */
@@ -55,7 +55,7 @@ const INITIAL_WEIGHT = 0.1;
 const MAX_SAMPLING_ATTEMPTS = 8;
 /**
  * The second sampled backend wins only if `secondWait < PREFERENCE_RATIO * firstWait`. Without this margin, one of two
- * nearly equal backends would get all requests.
+ * nearly equal backends would get all calls.
  */
 const PREFERENCE_RATIO = 0.75;
 
@@ -108,7 +108,7 @@ class Backend {
   }
 
   latencyMs(now: number, averageMs: number): number {
-    // The average age of the requests in flight is a lower bound on their latency. This exposes an unresponsive
+    // The average age of the calls in flight is a lower bound on their latency. This exposes an unresponsive
     // backend.
     const waitedMs = this.inFlightCount === 0 ? 0 : now - this.startTimesSumMs / this.inFlightCount;
     return Math.max(waitedMs, this.latency.valueAt(now, averageMs));
@@ -123,7 +123,7 @@ class Backend {
 export class Picker {
   readonly #platform: Platform;
   #backends: readonly Backend[] = [];
-  /** The latency of successful requests to all backends. */
+  /** The latency of successful calls to all backends. */
   readonly #overallLatency = new DecayingAverage();
   /** The failure rate across all backends. */
   readonly #failureRate = new DecayingAverage();
@@ -133,8 +133,8 @@ export class Picker {
   }
 
   /**
-   * Replaces the list. Existing backends keep their statistics. New backends go through slow start, unless this is the
-   * first list.
+   * Replaces the list of backends. Existing backends keep their statistics. New backends go through slow start, unless
+   * the previous list was empty.
    */
   set(addresses: Iterable<string>): void {
     const now = this.#platform.now();

@@ -8,5 +8,5 @@ import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
 import { describe } from 'vitest';
 import { createRemoteWorld } from '../testing/worlds.ts';
 
-pageContract('Polder, over a connection', () => createRemoteWorld(startPolder));
+pageContract('Polder, over the network', () => createRemoteWorld(startPolder));
 describe.runIf(await hasEtcd())('with etcd installed', () => pageContract('etcd', () => createRemoteWorld(startEtcd)));

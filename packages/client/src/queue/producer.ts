@@ -1,4 +1,4 @@
-/** Adds jobs. Concurrent adds share a transaction. */
+/** Adds jobs to a queue. Concurrent `add` calls are batched into one transaction. */
 
 import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
 import { type Condition, get, key, keyBytes, type Operation, put, type Step } from '../store/operations.ts';
@@ -30,8 +30,8 @@ const MAX_BATCH_CONDITIONS = 64;
 
 export interface AddRequest extends QueuedJob {
   /**
-   * The dedup key, if the caller supplied an id. Its value is the job's sort key, which identifies the `add` call that
-   * wrote the key.
+   * The dedup key, if the caller supplied an id. The value stored under it is the job's sort key, which identifies the
+   * `add` call that wrote it.
    */
   readonly idKey: string | null;
 }
@@ -79,7 +79,7 @@ export class Producer {
   async add(job: AddRequest, signal: AbortSignal): Promise<boolean> {
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const pending: PendingAdd = { job, onAbandoned: null, isAbandoned: false, resolve, reject };
-    // The adds of one tick form a batch.
+    // All `add` calls in the same tick form one batch.
     if (this.#pending.length === 0) void Promise.resolve().then(() => this.#sendAll());
     this.#pending.push(pending);
     try {
@@ -263,7 +263,7 @@ export class Producer {
     }
   }
 
-  /** `onFailed` gets the error of each attempt of the transaction, and rethrows it. */
+  /** `recordAndRethrow` is called with the error of each failed attempt. */
   async #commitWithRetries(
     batch: readonly AddRequest[],
     signal: AbortSignal,

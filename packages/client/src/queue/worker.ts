@@ -1,6 +1,6 @@
 /**
- * The worker behind one call of `work`. It registers, runs the dispatcher, scheduler and rescuer, and registers again
- * if it loses its lease.
+ * The worker created by a call to `work()`. It registers itself, then runs the dispatcher, scheduler and rescuer. If it
+ * loses its lease, it registers again.
  */
 
 import { type RecipeContext, trackPendingWork } from '../recipes/shared/context.ts';

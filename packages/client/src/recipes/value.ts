@@ -94,7 +94,10 @@ class WatchedValue<T> implements Value<T> {
     }
   }
 
-  /** Yields the value after each change since this object was created. A slow reader skips values. */
+  /**
+   * Yields the new value after each change, counting from this object's creation. A slow reader skips intermediate
+   * values.
+   */
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void, void> {
     const latest = new LatestValue<T>();
     if (this.#hasChanged) latest.set(this.#value);
@@ -162,8 +165,8 @@ class WatchedValue<T> implements Value<T> {
   }
 
   /**
-   * Throws `Conflict` if `parse` rejects the stored value. It must not be overwritten, because a newer version of the
-   * program may have written it.
+   * Throws `Conflict` if `parse` rejects the stored value. Such a value must not be overwritten, because a newer
+   * version of the program may have written it.
    */
   #parseOrThrow(entry: Entry | null): T {
     if (entry === null) return this.#options.initial;

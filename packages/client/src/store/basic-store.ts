@@ -31,10 +31,10 @@ import type {
   TxnResult,
 } from './types.ts';
 
-/** The number of entries converted per event-loop iteration. This many take a few milliseconds. */
+/** The number of entries converted per event-loop iteration. One such batch takes a few milliseconds. */
 const ENTRIES_PER_TICK = 5_000;
 
-/** A comparison as transports receive it: the entry field named by `target` is compared with `value`. */
+/** A comparison in the form passed to transports. The entry field named by `target` is compared with `value`. */
 export type StoreComparison = KeyRange & Pick<Comparison, 'result' | 'target' | 'value'>;
 
 export interface StoreTxn {
@@ -44,7 +44,7 @@ export interface StoreTxn {
   readonly failure: readonly StoreRequest[];
 }
 
-/** A request as transports receive it: validated, and with the store's prefix in its keys. */
+/** A request in the form passed to transports: already validated, and with the store's prefix added to its keys. */
 export type StoreRequest = MemberOperation | StoreTxn;
 
 export interface RangeResponse {
@@ -103,7 +103,7 @@ export class TransportStore implements BasicStore {
   readonly #transport: Transport;
   readonly #keyspace: Keyspace;
 
-  /** `prefix` is added to every key and hidden from the program. */
+  /** `prefix` is prepended to the keys in requests, and stripped from the keys in results. */
   constructor(transport: Transport, prefix = '') {
     this.#transport = transport;
     this.#keyspace = new Keyspace(prefix);
@@ -196,7 +196,7 @@ export class TransportStore implements BasicStore {
     );
     const { kvs, more, count } = response;
     const entries = this.#toEntries(kvs.length <= ENTRIES_PER_TICK ? kvs : kvs.slice(0, ENTRIES_PER_TICK));
-    // Converting a million entries takes half a second, so other tasks get to run in between.
+    // Converting a million entries takes half a second, so yield to other tasks between batches.
     while (entries.length < kvs.length) {
       await yieldToEventLoop();
       for (const entry of this.#toEntries(kvs.slice(entries.length, entries.length + ENTRIES_PER_TICK)))

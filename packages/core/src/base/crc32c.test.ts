@@ -41,7 +41,7 @@ describe('crc32c', () => {
     }
   });
 
-  it('changes with every single flipped bit', () => {
+  it('changes when any single bit is flipped', () => {
     const bytes = utf8('a batch of records');
     const originalCrc = crc32c(bytes);
     for (let bit = 0; bit < bytes.length * 8; bit++) {

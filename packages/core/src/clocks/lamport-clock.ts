@@ -3,8 +3,8 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
 /**
- * Lamport's logical clock (CACM 21(7), 1978, IR1 and IR2): if a happened before b, then time(a) < time(b). The converse
- * is not true; use a vector clock for that.
+ * Lamport's logical clock (CACM 21(7), 1978, IR1 and IR2): if event `a` happened before event `b`, then `time(a) <
+ * time(b)`. The converse does not hold; use a vector clock if you need it.
  */
 export class LamportClock {
   #time: number;
@@ -26,8 +26,8 @@ export class LamportClock {
   }
 
   /**
-   * Returns the time of the event that receives a message sent at `sentAt`. Throws `ClockOverflow`, leaving the clock
-   * unchanged.
+   * Advances the clock on receipt of a message with timestamp `sentAt`, and returns the new time. On overflow, throws
+   * `ClockOverflow` and leaves the clock unchanged.
    */
   receive(sentAt: number): number {
     const latest = Math.max(this.#time, checkTime(sentAt));

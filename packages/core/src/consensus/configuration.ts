@@ -17,9 +17,10 @@ export const CONTEXT_BYTES_MAX = 4096;
 const CHANGES_MAX = CONFIGURED_MEMBERS_MAX;
 const NO_CONTEXT = new Uint8Array(0);
 /**
- * The placeholder data directory id of a member that was added before its process started. Real ids are lower. The
- * first process to claim the member ID binds it permanently to its own data directory. Until then, messages from that
- * ID are ignored. To Polder's first release, such a member merely looks silent.
+ * The placeholder data directory ID of a member that was added before its process started. Real directory IDs are
+ * lower. The first process to claim the member ID permanently binds that ID to the process's data directory. Until
+ * then, messages from the member are ignored. Peers that run Polder's first release simply see the member as
+ * unresponsive.
  */
 export const RESERVED_FOR_VOTER = 2 ** 48;
 /** Like `RESERVED_FOR_VOTER`, but for a member that will remain a learner. */
@@ -99,10 +100,10 @@ function applyChange(configuration: Configuration, change: MembershipChange): Co
       return withMember(configuration, { ...member, directory: checkDirectory(change), context: change.context });
     case 'promote':
       if (isUnclaimed(member)) throw invalidChangeError(`member ${id} has not been started yet: start it first`);
-      if (member.votes) throw invalidChangeError(`member ${id} votes already`);
+      if (member.votes) throw invalidChangeError(`member ${id} is already a voter`);
       return withMember(configuration, { ...member, votes: true });
     case 'demote':
-      if (!member.votes) throw invalidChangeError(`member ${id} is a learner already`);
+      if (!member.votes) throw invalidChangeError(`member ${id} is already a learner`);
       return withMember(configuration, { ...member, votes: false });
     case 'remove':
       return withMember(configuration, { ...member, votes: false, leaves: true });
@@ -140,7 +141,7 @@ function checkDirectory({ directory }: { readonly directory: number }): number {
 
 function checkContext(context: Uint8Array): void {
   if (context.length > CONTEXT_BYTES_MAX)
-    throw invalidChangeError(`a member's context has at most ${CONTEXT_BYTES_MAX} bytes`);
+    throw invalidChangeError(`a member's context must not exceed ${CONTEXT_BYTES_MAX} bytes`);
 }
 
 function withMember(configuration: Configuration, member: ConfiguredMember): Configuration {

@@ -24,7 +24,7 @@ function advance(current: Membership | null, configuration: Configuration, caugh
   );
 }
 
-describe('the membership epochs of a store that tracks the cluster configuration', () => {
+describe('the membership epoch of a store that tracks the cluster configuration', () => {
   it('adopts the configuration’s members, including learners but not reserved IDs (K23)', () => {
     const configuration = makeConfiguration([2, 3], {
       4: { votes: false },
@@ -56,12 +56,12 @@ describe('the membership epochs of a store that tracks the cluster configuration
     expect(applyEpochChange(null, command, encodeConfiguration(makeConfiguration([1, 2])))).toBeNull();
   });
 
-  it('keeps the epoch while the configuration is joint or unchanged (K23)', () => {
+  it('does not advance while the configuration is joint or unchanged (K23)', () => {
     expect(advance(null, { ...makeConfiguration([2, 3]), joint: true })).toBeNull();
     expect(advance(null, makeConfiguration([1, 2, 3]))).toBeNull();
   });
 
-  it('keeps the epoch if too few caught-up voters would remain (K23)', () => {
+  it('does not advance if too few caught-up voters would remain (K23)', () => {
     expect(advance(null, makeConfiguration([3, 4, 5]))).toBeNull();
     expect(advance(null, makeConfiguration([2, 3, 4]), [1, 2])).toBeNull();
     expect(advance(null, makeConfiguration([2, 3, 4]), [2, 3])).toMatchObject({ voters: [2, 3, 4] });

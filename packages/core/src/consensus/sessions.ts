@@ -14,8 +14,8 @@ export const SESSION_WINDOW = 1 << 20;
 interface Session {
   boot: number;
   /**
-   * Every sequence number up to this one was executed, or acknowledged by the proposing member. All of them are
-   * rejected from now on.
+   * The low-water mark: every proposal up to this sequence number has been executed, or the proposing member has
+   * acknowledged its outcome. `admit` rejects these sequence numbers.
    */
   floor: number;
   /** Executed sequences above the floor, with gaps because proposals may be reordered. Never contains `floor + 1`. */

@@ -22,8 +22,8 @@ export const DEFAULT_TIMING: Timing = {
 const ELECTION_TIMEOUT_STREAM = 1;
 
 /**
- * Picks a randomized timeout for each election, so that split votes are rare and quickly resolved (Raft §5.2). Each
- * unit of `reluctance` adds half an election timeout, so that other members campaign first.
+ * Picks a randomized timeout for each election, so that split votes are rare and quickly resolved (Raft §5.2).
+ * `extraDelaySteps` adds half an election timeout per step, so that other members campaign first.
  */
 export function randomElectionTimeoutUs(timing: Timing, random: Random, reluctance = 0): number {
   const { electionTimeoutUs, electionSpreadUs = electionTimeoutUs } = timing;

@@ -15,7 +15,7 @@ import { emptyProgress, type ReceiveProgress, SNAPSHOT_RULES } from './snapshot-
 import { type OpenSnapshot, type SnapshotOrigin, type SnapshotProgress, Snapshots } from './snapshots.ts';
 import { countMembers, REPAIR_RULES, type RepairRules, StoreRepair, unrepairableError } from './store-repair.ts';
 
-/** Size of the pieces in which snapshots are read and written. */
+/** Size of the chunks in which snapshots are read and written. */
 const SNAPSHOT_PIECE_BYTES = 256 * 1024;
 
 type Options = Omit<
@@ -34,12 +34,12 @@ export interface DriverPort {
   step(event: ReplicaEvent<never>): void;
   /** Carries out the replica's effects. */
   runEffects(): void;
-  /** Applies some committed entries. */
+  /** Applies the next batch of committed entries. */
   apply(): void;
-  /** The contents of the log until the replica has started, then null. */
+  /** Returns the recovered contents of the log, or null once the replica has started. */
   getRecoveredLog(): RecoveredState | null;
   startReplica(event: Extract<ReplicaEvent<never>, { type: 'start' }>): void;
-  /** Appends the snapshot's record to the log. `onRecordedInLog` follows once it is durable. */
+  /** Appends a snapshot record to the log. The driver calls `onRecordedInLog` once the record is durable. */
   recordInLog(snapshotRecord: NonNullable<WriteGroup['snapshot']>, file: string): void;
   /** Whether a snapshot record is waiting to become durable. */
   isRecordingSnapshot(): boolean;
@@ -94,7 +94,7 @@ export class StateKeeper extends Archivable {
     return this.#repair.isActive;
   }
 
-  /** When `maybeSnapshot` must be called again. */
+  /** The time at which `maybeSnapshot` must next be called. */
   get dueUs(): number {
     return this.#checkpoints === null || this.isRepairing ? Number.POSITIVE_INFINITY : this.#checkpoints.dueUs;
   }
@@ -107,7 +107,7 @@ export class StateKeeper extends Archivable {
     this.#options.clients.onEvent?.(event);
   }
 
-  // ── the start ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── startup ─ ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Opens the state that the log refers to, and then starts the replica. */
   open(recovered: RecoveredState): void {
@@ -179,7 +179,7 @@ export class StateKeeper extends Archivable {
     this.#repair.checkDeadline(this.#nowUs, this.#driver.status().leader !== 0);
   }
 
-  // ── events of the driver ──────────────────────────────────────────────────────────────────────────────────
+  // ── driver events ────── ──────────────────────────────────────────────────────────────────────────────────
 
   onApplied({ index, term, command }: Entry): void {
     this.appliedTerm = term;
@@ -353,7 +353,7 @@ export class StateKeeper extends Archivable {
     this.#driver.recordInLog({ snapshot, origin }, file);
   }
 
-  /** The snapshot's record is durable, so everything that it replaces may be deleted. */
+  /** Called once the snapshot record is durable. Everything that the snapshot supersedes may now be deleted. */
   onRecordedInLog(snapshot: SnapshotName, origin: SnapshotOrigin): void {
     const { index, term } = snapshot;
     if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, origin);
@@ -390,7 +390,7 @@ export class StateKeeper extends Archivable {
     this.#repair.end();
   }
 
-  /** Opens the current state as a snapshot. The caller must close its source. */
+  /** Opens the current state as a snapshot. The caller must close the returned `source`. */
   openSnapshot(): OpenSnapshot {
     const { stateMachine } = this.#options;
     const name = { index: stateMachine.appliedIndex(), term: this.appliedTerm };

@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import { compareBytes, equalBytes } from '../base/bytes.ts';
 import type { OrderedStore } from './ordered-store.ts';
 
-/** Maximum length of the keys that are used. */
+/** Maximum length of the keys that the check generates. */
 export const MAX_CONFORMANCE_KEY_BYTES = 20_000;
 
 /** Key lengths near common limits of stores. LMDB has limits of 511 and 1,978 bytes. */
@@ -130,7 +130,7 @@ function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint
       const pair = expectedVisits[visited++];
       assert(pair !== undefined, 'a scan visits nothing beyond its range, nor after it was told to stop');
       assert(equalBytes(pair.key, key), 'a scan visits the keys of its range in order');
-      assert(equalBytes(pair.value, value), 'a scan gives each key’s value');
+      assert(equalBytes(pair.value, value), 'a scan passes the correct value with each key');
       return visited !== limit;
     });
     assert(visited === expectedVisits.length, 'a scan visits every key of its range');

@@ -31,14 +31,14 @@ export class PairSorter {
     this.#maxCount = maxCount;
   }
 
-  /** Adds a batch of pairs. The last call of `step` must have returned true. */
+  /** Adds a batch of pairs. Before each batch, call `step` until it returns true. */
   add(pairs: KeyValue[]): void {
     this.#push(pairs.sort(this.#compare), 0);
   }
 
   /**
-   * Does a bounded part of the merging. Returns true if no merge is pending. `isInputDone` means that no more pairs will be
-   * added.
+   * Performs a bounded amount of merge work. Returns true if no merge is pending. `isInputDone` means that no more
+   * pairs will be added.
    */
   step(isInputDone: boolean): boolean {
     this.#merge ??= this.#nextMerge(isInputDone);

@@ -70,12 +70,12 @@ const isUnmodified: Compare = { ...ALL_KEYS, target: 'mod', result: 'less', modR
 const valueIsY: Compare = { ...ALL_KEYS, target: 'value', result: 'equal', value: utf8('y') };
 
 const LONG_QUERIES: [string, InternalRequest][] = [
-  ['a range', range],
-  ['a sorted range', { ...range, sortTarget: 'mod', sortOrder: 'descend' }],
+  ['a range query', range],
+  ['a sorted range query', { ...range, sortTarget: 'mod', sortOrder: 'descend' }],
   ['a transaction', { type: 'txn', compare: [isUnmodified], success: [range, { ...range, limit: 5 }], failure: [] }],
   ['a comparison of many keys', { type: 'txn', compare: [isUnmodified, valueIsY], success: [], failure: [range] }],
-  ['a lease with its keys', { type: 'leaseGet', id: LEASE, keys: true }],
-  ['a list of leases', { type: 'leaseList' }],
+  ['a lookup of a lease and its keys', { type: 'leaseGet', id: LEASE, keys: true }],
+  ['a lease listing', { type: 'leaseList' }],
 ];
 
 describe('a long query', () => {

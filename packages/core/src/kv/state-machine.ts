@@ -245,8 +245,8 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /**
-   * Opens a snapshot. It first finishes any pending compaction, which can be slow, because equal states must produce
-   * equal snapshots.
+   * Opens a snapshot. Equal states must produce equal snapshots, so this first finishes any pending compaction, which
+   * can be slow.
    */
   openSnapshot(): SnapshotSource {
     if (this.#store.isCompacting) this.dropPrepared();

@@ -9,7 +9,7 @@ export interface Storage {
   /** Returns an open engine. */
   engine(name: string): Engine;
   /**
-   * Quarantines an engine: closes it if it is open, and durably frees its name. With `keepFile`, the engine's file is
+   * Closes a damaged engine if it is open, and durably frees its name for reuse. With `keepFile`, the engine's file is
    * renamed to `damaged-store`, replacing any earlier file of that name. A missing file is not an error. If this method
    * is not implemented, a member shuts down when its store is damaged.
    */

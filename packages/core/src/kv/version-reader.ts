@@ -11,7 +11,7 @@ export interface RangeResult {
   readonly count: number;
 }
 
-/** Fixed cost charged per version read or counted. */
+/** The fixed cost added to `scannedBytes` for each version that is read or counted. */
 const VERSION_COST_BYTES = 100;
 
 export class VersionReader {

@@ -168,7 +168,7 @@ describe('a log', () => {
     expect(ballots(new LogHarness(machine.disk).open())).toEqual([[5, 1]]);
   });
 
-  it('drops the entries that a snapshot covers, or all entries if they conflict with it (L6)', () => {
+  it('drops entries covered by a snapshot, or all entries if they conflict with the snapshot (L6)', () => {
     const machine = new LogHarness(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1), entry(2), entry(3), entry(4));
@@ -179,7 +179,7 @@ describe('a log', () => {
     expect(recovered).toMatchObject({ snapshotIndex: 3, snapshotTerm: 9, snapshotFile: 'b', entries: [] });
   });
 
-  it('ignores disk tokens that it does not own', () => {
+  it('ignores completions of disk operations that it did not submit', () => {
     expect(new LogHarness(new SimulatedDisk()).log.onDisk(77, { type: 'done' })).toBe(false);
   });
 });
@@ -373,7 +373,7 @@ describe('an I/O error (R24)', () => {
     expect(indexes(new LogHarness(machine.disk).open())).toEqual([1]);
   });
 
-  it('data dropped by a failed sync are never lost silently (R24, L8)', () => {
+  it('data loss caused by a failed sync is always detected (R24, L8)', () => {
     let rejections = 0;
     for (let seed = 0; seed < 40; seed++) {
       const machine = new LogHarness(new SimulatedDisk());

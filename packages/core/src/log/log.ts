@@ -66,8 +66,8 @@ export interface LogOptions {
    */
   readonly submit: (operation: DiskOperation) => number;
   /**
-   * Whether the disk releases a batch's bytes after writing them, so that the next batch can reuse the buffer. Default:
-   * false.
+   * Whether each batch may reuse the previous batch's buffer. This is safe only if the disk keeps no reference to bytes
+   * that it has written. Default: false.
    */
   readonly reusesMemory?: boolean;
   /** The size at which a segment is full. The next batch then starts a new segment. Default: 16 MiB. */
@@ -139,7 +139,7 @@ export class Log extends Archivable {
     return this.#recovered;
   }
 
-  /** Releases the recovered entries, once the replica has them. */
+  /** Frees the recovered entries. Call this once the replica has loaded them. */
   releaseRecovered(): void {
     this.#recovered = null;
     this.#recovery = new Recovery(this.#rules);
@@ -399,8 +399,7 @@ export class Log extends Archivable {
   }
 
   /**
-   * Returns the buffer for the next batch. If the previous batch made the buffer grow, a new buffer is allocated to
-   * release that memory.
+   * Returns the buffer for the next batch. A buffer that has grown beyond its default size is replaced, to free memory.
    */
   #reuseBuffer(): ByteWriter | null {
     if (this.#batchBuffer !== null && this.#batchBuffer.capacity > BATCH_BUFFER_BYTES)

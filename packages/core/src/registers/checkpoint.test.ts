@@ -185,7 +185,7 @@ describe('a checkpoint of the registers', () => {
     sizeBytes: fc.constantFrom(1, 200, 1_000),
   });
 
-  it('restores the store as of the checkpoint; replaying later records makes it current (REG18, R29)', () => {
+  it('restores the checkpointed state, and later records bring the store up to date (REG18, R29)', () => {
     fc.assert(
       fc.property(
         fc.array(fc.nat(1_000), { minLength: 10, maxLength: 40 }),
@@ -205,7 +205,7 @@ describe('a checkpoint of the registers', () => {
     );
   });
 
-  it('is read in bounded pieces, even if the change feed is renumbered meanwhile', () => {
+  it('is read in bounded chunks, even if the change feed is renumbered meanwhile', () => {
     const model = new Model([]);
     const makeTag = (i: number) => ({ time: { physicalMs: i + 1, logical: 0 }, member: 1, incarnation: 10, boot: 1 });
     const write = (i: number, key: string): void => {
@@ -240,7 +240,7 @@ describe('a checkpoint of the registers', () => {
 const makeKey = (i: number): string => `k${(i * i) % 13}`;
 
 describe('the log of the registers', () => {
-  it('a crash at any moment, even during a checkpoint, loses no acknowledged write (REG18, R20, R29)', () => {
+  it('loses no acknowledged write in a crash, even during a checkpoint (REG18, R20, R29)', () => {
     let [checkpoints, removals] = [0, 0];
     for (let seed = 1; seed <= 120; seed++) {
       const randomBelow = createSeededRandom(seed, 1);

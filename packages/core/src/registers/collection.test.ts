@@ -1,4 +1,4 @@
-/** Tests that deleted values stay deleted after their tombstones are collected, whatever messages were in flight. */
+/** Tests that deleted values stay deleted after their tombstones are garbage-collected, whatever messages were in flight. */
 import { describe, expect, it } from 'vitest';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import type { Tag } from './version.ts';
@@ -14,7 +14,7 @@ function readEverywhere(cluster: RegistersCluster, key: string): (string | null)
   return cluster.ids.map((id) => cluster.describeOutcome(cluster.read(id, key, 'eventual')));
 }
 
-/** Returns the tag of a strong write whose outcome is unknown. */
+/** Runs a strong write, expects its outcome to be unknown, and returns its tag. */
 function expectUnknownTag(cluster: RegistersCluster, write: number): Tag | null {
   expect(cluster.runAndGetOutcome(write)).toBe('Unknown: NoMajority');
   const outcome = cluster.outcomes.get(write);
@@ -110,7 +110,7 @@ describe('after a deletion', () => {
     cluster.start(3);
     cluster.run(2 * SECOND);
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'a', 'a']);
-    // Member 1 hears that member 2 also has the tombstone. It does not know yet that member 3 was wiped and lacks the tombstone.
+    // Member 1 learns that member 2 also has the tombstone, but does not know yet that member 3 lost it in the wipe.
     cluster.partition([3], [1, 2]);
     cluster.run(5 * SECOND);
     cluster.partition([2], [1, 3]);

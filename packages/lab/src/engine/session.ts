@@ -1,6 +1,6 @@
 /**
- * Holds the runs of one page, each in a `Lane` with its recording. Handles the messages that worker.ts relays from the
- * page.
+ * Holds the simulation runs of one browser page. A `Lane` pairs each run with its recording. The session handles the
+ * messages that worker.ts relays from the page.
  */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
@@ -8,7 +8,7 @@ import { changesSinceFork, type Lane as LaneNumber, type Plan, type ToEngine, ty
 import { Lane, type RecorderSlot } from './lane.ts';
 import { loadEngine, prepareRun } from './prepare-run.ts';
 
-/** Number of events that run between two checks for messages from the page. */
+/** Number of events to simulate before checking for new messages from the page. */
 const SLICE_EVENTS = 400;
 
 export class Session {

@@ -1,4 +1,4 @@
-/** A subset of the canvas API that writes SVG. It supports only what the page's drawings use. */
+/** Implements the part of the canvas API that the page's drawings use, with SVG as the output. */
 import type { Pen } from '../page/drawings.ts';
 import { type Attributes, svgElement } from './svg.ts';
 

@@ -37,7 +37,7 @@ test.each(LESSONS)('the lesson $id has a page with its title and all its text', 
   expect(pages.get('lessons/index.html')).toContain(`href="./${id}.html"`);
 });
 
-test('the lab’s page has a canonical link, and lesson pages name replicas by letter', () => {
+test('the lab’s page has a canonical link, and lessons refer to replicas by letter', () => {
   const pages = renderPages(TEMPLATES, HOME);
   expect(pages.get('index.html')).toContain(`<link rel="canonical" href="${HOME}">`);
   expect(pages.get('lessons/elections.html')).toMatch(/<p>[A-E] leads\./);

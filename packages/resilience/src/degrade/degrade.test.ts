@@ -45,7 +45,7 @@ describe('a fallback', () => {
     expect(await throwingFallback.tryRun(() => Promise.reject(anError()))).toMatchObject({ ok: false });
   });
 
-  test('takes over from an open breaker and from a timeout', async () => {
+  test('handles rejections from an open breaker and from a timeout', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 1, runtime });
@@ -74,7 +74,7 @@ describe('a fallback', () => {
     expect(call.state).toBe('failed');
   });
 
-  test('P14: an abort during an async fallback settles immediately', async () => {
+  test('P14: the call rejects immediately if it is aborted during an async fallback', async () => {
     const clock = new VirtualPlatform();
     const controller = new AbortController();
     const substitute = new Deferred<string>();
@@ -87,7 +87,7 @@ describe('a fallback', () => {
     expect(call).toMatchObject({ state: 'failed', error: { message: 'left' } });
   });
 
-  test('does not hide programming errors and client errors, by default', async () => {
+  test('by default hides neither programming errors nor client errors', async () => {
     const { runtime } = new VirtualPlatform();
     const users = fallback(() => 0, { runtime });
     const bug = new TypeError('x is undefined');
@@ -189,7 +189,7 @@ describe('a stale cache', () => {
     expect(await prices.tryRun(() => Promise.reject(anError()), { key: 'a' })).toMatchObject({ ok: false });
   });
 
-  test.each([404, 500, 503])('does not cache a returned %i as the last good result', async (code) => {
+  test.each([404, 500, 503])('does not cache a %i response as the last good result', async (code) => {
     const { runtime } = new VirtualPlatform();
     const prices = staleCache({ runtime });
     await prices.run(() => ({ status: 200 }), { key: 'a' });

@@ -1,14 +1,14 @@
 import type { GiveUpReason } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 
-/** Counts the attempts in this process, to order them by their start. */
+/** Counts the attempts in this process, so that they can be ordered by start time. */
 let attemptCounter = 0;
 
 export function lastAttemptSerial(): number {
   return attemptCounter;
 }
 
-/** The context of one attempt, passed to the work. Pass it on as `parent` to a nested pipeline. */
+/** The context of one attempt, passed to the `work` callback. Forward the context as `parent` to a nested pipeline. */
 export class Context {
   /** The attempt number, starting at 1. */
   readonly attempt: number;
@@ -16,7 +16,7 @@ export class Context {
   readonly deadline: number;
   /** Whether this attempt is a retry, or runs within one. If so, a retry budget has already been charged for it. */
   readonly repeats: boolean;
-  /** @internal Orders all attempts in this process by their start. */
+  /** @internal Orders all attempts in this process by start time. */
   readonly serial: number = ++attemptCounter;
   readonly #runtime: Runtime;
   /** Allocated lazily: most attempts never read their signal, and are neither cancelled nor abandoned. */

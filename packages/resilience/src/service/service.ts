@@ -31,7 +31,7 @@ export interface ServiceOptions<PerCall extends readonly AnyPolicy[] = readonly 
   /** The retry policy, or null for none. Default: `retry()`. */
   readonly retry?: AnyPolicy | null;
   /**
-   * The concurrency limit, or null for none. Default: an `adaptiveLimit` that starts at 100 and falls when calls fail.
+   * The concurrency limit, or null for none. Default: an `adaptiveLimit` that starts at 100 and decreases when calls fail.
    * Calls above the limit wait for up to 60% of `timeout`.
    */
   readonly limit?: AnyPolicy | null;

@@ -3,7 +3,7 @@ import { PolderError } from '@polder/core';
 import { formatShiViz, type LoggedEvent, shiVizHeader } from '@polder/core/clocks';
 
 /**
- * Writes the event log of one process as a ShiViz file. Writes are synchronous, so that a peer's clock never refers to
+ * Writes the event log of one process as a ShiViz file. Writes are synchronous, so that a peer's vector clock never refers to
  * an event that this process lost in a crash. Each write takes a few microseconds.
  */
 export class EventFile {
@@ -11,7 +11,7 @@ export class EventFile {
   #isOpen = true;
 
   /**
-   * Creates the file, or throws `EventLogExists`. A restarted process resets its clock, so it cannot append to its old
+   * Creates the file, or throws `EventLogExists`. A restarted process resets its vector clock, so it cannot append to its old
    * file.
    */
   constructor(path: string) {

@@ -18,7 +18,7 @@ test.each(['rules', 'logRules', 'snapshotRules', 'checkpointRules'])('a member r
   await expect(startReplicated({ ...options, stateMachine })).rejects.toMatchObject(rejection);
 });
 
-test('a member decides commits with the unmodified RAFT_RULES', async () => {
+test('a member uses the unmodified RAFT_RULES to decide what to commit', async () => {
   const mayCommit = vi.spyOn(RAFT_RULES, 'mayCommit');
   await using member = await startMember({ name: 'm1' });
   await member.put('key', 'value');

@@ -1,7 +1,7 @@
 /**
  * The client side of a session: sequence numbers and retries, so that each operation is executed exactly once.
  *
- * The *holder* of a session is the process that currently uses it. Another process can resume it with its token.
+ * The *holder* of a session is the process that currently uses it. Another process can resume it from a `SessionToken`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
@@ -9,7 +9,7 @@ import { BOOLEAN, checkArgument, createValidator, fields, type Validator, WAIT_O
 import { abortError, OperationError, timeoutError } from '../base/errors.ts';
 import { type CallOptions, clampTimerMs } from './calls.ts';
 
-/** What another process needs to continue the session. It can be stored as JSON. */
+/** The state that another process needs to resume the session. It can be stored as JSON. */
 export interface SessionToken {
   readonly id: string;
   /** Sequence number of the last operation whose outcome is known. */
@@ -100,7 +100,7 @@ export class SessionSequencer {
 
   /**
    * Ends the session after its pending operations, by running `finalOperation` with an unused sequence number. Later
-   * calls return the same promise, unless it has failed.
+   * calls return the same promise or, if that promise was rejected, try again.
    */
   end(finalOperation: (nextSequence: number) => Promise<unknown>): Promise<void> {
     this.#isEnded = true;
@@ -225,7 +225,7 @@ function asUnknown(error: OperationError, signal: AbortSignal | undefined): Oper
 /** The error for a reused sequence number. The operation was not and will not be executed. */
 export function sequenceReusedError(): OperationError {
   const message =
-    'Another operation of this session has the same number, so nothing was changed. Only one holder may use a session at ' +
+    'Another operation of this session has the same sequence number, so nothing was changed. Only one holder may use a session at ' +
     'a time, and must first retry any operation whose outcome is unknown.';
   return new OperationError('SessionMisused', 'notApplied', message);
 }

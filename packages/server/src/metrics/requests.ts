@@ -9,7 +9,6 @@ import { endProposalSpan, type ProposalSpan, startProposalSpan } from './tracing
 
 /** Notified when a call starts and when it ends. */
 export interface CallObserver<Value> {
-  /** Called when the call starts. */
   onStarted(id: number): void;
   onCompleted(id: number, value: Value): void;
   onFailed(id: number, code: string): void;
@@ -100,7 +99,7 @@ export class RequestMetrics {
     if (outcome.reason !== null) this.failed[kind]++;
     this.seconds[kind].observe((endedUs - receivedUs) / 1e6);
     if (span === null && endedUs - receivedUs < this.#slowThresholdUs) return;
-    // Report after the driver's tick, because the response is sent only then.
+    // Report after the current driver tick, because the response is sent at the end of the tick.
     queueMicrotask(() => this.#report(id, pending, outcome, endedUs));
   }
 

@@ -14,7 +14,7 @@ import {
 import type { HostStatus } from '@polder/core/registers';
 
 const CHECK_INTERVAL_MS = 250;
-/** Delay before a proposal is retried in the same epoch, because it may have been lost. */
+/** A proposal may be lost, so it is retried after this delay if the epoch has not changed. */
 const RETRY_DELAY_MS = 2_000;
 const NON_LEADER_DELAY_MS = 5_000;
 /** A voter that is still silent this long after an epoch change is considered unresponsive. */
@@ -111,8 +111,8 @@ export class MembershipSynchronizer {
   }
 
   /**
-   * Returns why the cluster must not shrink to these members yet, or null if it may. Removing members faster than the
-   * registers can follow could lose acknowledged writes.
+   * Returns the reason why the cluster cannot yet shrink to `members`, or null if shrinking is safe. Removing members
+   * faster than the registers can follow could lose acknowledged writes.
    */
   findRemovalBlocker(members: readonly number[]): string | null {
     this.check();

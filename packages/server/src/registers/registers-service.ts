@@ -1,6 +1,6 @@
 /**
- * A promise-based API for a member's registers (the store with per-request consistency levels). If their engine fails,
- * only the registers stop; the member continues.
+ * A promise-based API for a member's registers (the store with per-request consistency levels). If the register engine
+ * fails, the rest of the member keeps running.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { findConfiguredMember, type Network } from '@polder/core';
@@ -43,7 +43,7 @@ export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswe
 
 /**
  * Returns the ids of the initial members, or null if this member is not one of them. That set is the register store's
- * identity. The operator's list alone is not enough: it may omit initial members, or name members that joined later.
+ * identity. The configured member list alone is not enough: it may omit initial members, or name members that joined later.
  */
 export function findInitialMembers(member: RegistersHostingMember): readonly number[] | null {
   const { options } = member;
@@ -134,7 +134,7 @@ export class RegistersService {
     return this.#openingEngine !== null;
   }
 
-  /** Returns why the cluster must not shrink to these members yet, or null if it may. */
+  /** Returns the reason why the cluster cannot yet shrink to `members`, or null if shrinking is safe. */
   findRemovalBlocker(members: readonly number[]): string | null {
     return this.#synchronizer.findRemovalBlocker(members);
   }
@@ -161,7 +161,7 @@ export class RegistersService {
     return this.#engine === null || (!isWrite(request) && this.#isFetchingData);
   }
 
-  /** Holds a request until it can be served, or times out. Returns it with the remaining timeout. */
+  /** Holds a request until it can be served or its timeout expires. Returns the request with its remaining timeout. */
   async #hold(request: RegisterRequest, signal: AbortSignal | undefined): Promise<RegisterRequest> {
     if (this.#heldRequestCount >= MAX_HELD_REQUESTS) return request;
     const deadlineMs = performance.now() + request.timeoutUs / 1_000;
@@ -228,8 +228,8 @@ export class RegistersService {
   }
 
   /**
-   * Creates the error for a rejected request. The outcome is unknown if `mayHaveApplied` is set, or if the request
-   * retries an earlier write, which may have taken effect.
+   * Creates the error for a rejected request. The outcome is unknown if the request is a write and `mayHaveApplied` is
+   * set, or if it retries an earlier write, which may have taken effect.
    */
   #rejectionError(request: RegisterRequest, code: RegisterErrorCode, mayHaveApplied = false): RegisterError {
     const retriedTag = getRetryTag(request);

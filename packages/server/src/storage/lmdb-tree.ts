@@ -24,7 +24,8 @@ export interface TreeSize {
 const ANY_VALUE = undefined as unknown as Uint8Array;
 
 /**
- * An explicitly open end for descending ranges. Without it, the LMDB library omits a key that is a single zero byte.
+ * Explicitly leaves a descending range unbounded. Without this, the LMDB library omits the key that consists of a
+ * single zero byte.
  */
 const NO_END = { end: undefined } as unknown as { end: Uint8Array };
 
@@ -84,8 +85,8 @@ export class LmdbTree implements Tree {
   }
 
   /**
-   * Counts by visiting all keys, because LMDB has no index for that. It takes about 0.1 µs per key, or ten times as
-   * long if there are long keys.
+   * Counts by visiting every key in the range, because LMDB stores no range counts. This takes about 0.1 µs per key, or
+   * ten times as long if the tree has long keys.
    */
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (to !== null && compareBytes(from, to) >= 0) return 0;
@@ -103,8 +104,8 @@ export class LmdbTree implements Tree {
   }
 
   /**
-   * Returns the key that is `count` positions after `from`, or null. LMDB skips a key in about 0.03 µs, unless there
-   * are long keys.
+   * Returns the key that is `count` positions after `from`, or null. This takes about 0.03 µs per skipped key, or
+   * longer if the tree has long keys.
    */
   skip(from: Uint8Array, to: Uint8Array | null, count: number): Uint8Array | null {
     let next: Uint8Array | null = null;
@@ -194,8 +195,8 @@ export class LmdbTree implements Tree {
 }
 
 /**
- * Converts a range for a tree without long keys. All its keys are shorter than a link, so longer bounds can be
- * truncated.
+ * Converts a range for a tree without long keys. Every key in such a tree is shorter than `LINK_BYTES`, so longer
+ * bounds can be truncated.
  */
 function toShortKeyRange(from: Uint8Array, to: Uint8Array | null): { start: Uint8Array; end?: Uint8Array } {
   const start = from.length === 0 ? FIRST_KEY : from.subarray(0, LINK_BYTES);

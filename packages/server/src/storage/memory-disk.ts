@@ -1,8 +1,8 @@
-/** Behaves like `FileDisk` but keeps files in memory, for members that need not survive their process. */
+/** Behaves like `FileDisk` but keeps files in memory, for members whose data need not survive a restart. */
 import { randomInt } from 'node:crypto';
 import { assert, type Disk, type DiskOperation, type DiskResult } from '@polder/core';
 
-/** The appended chunks of a file, so that a log can grow without being copied. */
+/** A file is stored as a list of appended chunks, so that it can grow without being copied. */
 type Chunks = Uint8Array[];
 
 export class MemoryDisk implements Disk {

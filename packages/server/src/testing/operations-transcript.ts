@@ -94,7 +94,7 @@ async function probeMaintenance(probe: Probe): Promise<void> {
   await probeHash(1n);
   await probe('compact', 'KV/Compact', rpc.CompactionRequest, { revision: 4n, physical: true });
   await probe('compact again', 'KV/Compact', rpc.CompactionRequest, { revision: 4n });
-  await probe('compact to the future', 'KV/Compact', rpc.CompactionRequest, { revision: 99n });
+  await probe('compact to a future revision', 'KV/Compact', rpc.CompactionRequest, { revision: 99n });
   for (const revision of [-1n, 0n, 3n, 4n, 5n, 99n]) await probeHash(revision);
   const probeAlarm = (label: string, fields: object): Promise<Uint8Array> =>
     probe(label, 'Maintenance/Alarm', rpc.AlarmRequest, fields, (response) => {
@@ -104,8 +104,8 @@ async function probeMaintenance(probe: Probe): Promise<void> {
   await probeAlarm('alarms', {});
   await probeAlarm('disarm an alarm that nobody raised', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
   await probeAlarm('raise an alarm', { action: 1, memberID: UNKNOWN_ID, alarm: 1 });
-  await probe('put without space', 'KV/Put', rpc.PutRequest, { key: utf8('k') });
-  await probe('a lease without space', 'Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n });
+  await probe('put during a NOSPACE alarm', 'KV/Put', rpc.PutRequest, { key: utf8('k') });
+  await probe('grant a lease during a NOSPACE alarm', 'Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n });
   await probeAlarm('disarm the alarm', { action: 2, memberID: UNKNOWN_ID, alarm: 1 });
 }
 

@@ -5,7 +5,10 @@ import { abortError, invalidTypeError } from './errors.ts';
 
 type Callback = (...args: never[]) => void;
 
-/** The duration of an event-loop iteration. Without it, time would stand still in a program that keeps yielding. */
+/**
+ * The virtual duration of an event-loop iteration. If it were 0, time would stand still in a program that keeps
+ * yielding.
+ */
 const TICK_US = 50;
 
 /** Node's timers and clocks, on a member's virtual time. */
@@ -194,7 +197,7 @@ class Timer {
       throw invalidTypeError('callback', 'of type function', options.callback);
     this.#host = host;
     this.#options = options;
-    // Timers are reported at the source line that set them. Immediates are not reported.
+    // The failure report attributes timer events to the source line that set the timer. It omits immediates.
     this.#reportAction = options.afterUs === TICK_US ? null : host.here();
     this.refresh();
   }

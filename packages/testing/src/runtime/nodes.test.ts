@@ -89,7 +89,7 @@ function runAskWorkload(program: NodeProgram, ...faults: FaultSource[]): Promise
   return record(createThreeNodeScenario(program, askWorkload, ...faults), 1);
 }
 
-describe('the examples for Maelstrom run unchanged', () => {
+describe('the Maelstrom examples work unmodified', () => {
   test.each([
     ['broadcast', broadcast, createSetWorkload('broadcast', 'message', 'messages')],
     ['g-set', growOnlySet, createSetWorkload('add', 'element', 'value')],
@@ -136,7 +136,7 @@ describe('a simulated node', () => {
     ]);
   });
 
-  test('sends RPCs to others and itself, and gets code 0 on timeout', async () => {
+  test('sends RPCs to other nodes and to itself, and gets error code 0 on a timeout', async () => {
     const report = await runAskWorkload((node) => {
       node.on('name', async () => {
         if (node.id === 'n3') await node.sleep(500);

@@ -22,7 +22,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     });
     afterAll(() => server.close());
 
-    it('reads, writes and deletes keys below its prefix', async () => {
+    it('reads, writes and deletes keys under its prefix', async () => {
       await using store = await openStore({ prefix: 'shop/' });
       await using unprefixedStore = await openStore();
       const { revision } = await store.put('a', '{"n":1}', LONG_TIMEOUT);

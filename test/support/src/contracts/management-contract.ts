@@ -40,7 +40,7 @@ export function managementContract(start: StartWorld): void {
   argumentContract(it);
 }
 
-/** Opens a client whose wall clock is behind. */
+/** Opens a client whose wall clock is `lagMs` behind. */
 export function openStoreWithClockBehind(context: ContractContext, lagMs: number): Promise<Store> {
   const clock = new SkippingClock(context.world.clock);
   clock.wallMs = () => context.world.clock.wallMs() - lagMs;
@@ -51,7 +51,7 @@ function failJob(): Promise<never> {
   return Promise.reject(new Error('no'));
 }
 
-/** Adds jobs whose value is their id, and lets them fail. */
+/** Adds jobs, each with its id as its value, and runs a worker that fails them all. */
 async function addFailedJobs(
   context: ContractContext,
   store: Store,
@@ -134,7 +134,7 @@ function lookUpContract(it: Test, jobOptions: JobOptions): void {
     expect(await queue.get('A/1')).toBeNull();
   });
 
-  it('Q11: `get` finds a job by its generated id, unless it is cancelled, done or in another queue', async (context) => {
+  it('Q11: `get` finds a job by generated id, but not if cancelled, done or in another queue', async (context) => {
     const store = await context.open();
     const queue = store.queue('mail');
     const [first, second] = [await queue.add(1, jobOptions), await queue.add(2, jobOptions)];
@@ -254,7 +254,7 @@ function largeBulkContract(it: Test): void {
 }
 
 function replaceContract(it: Test, jobOptions: JobOptions): void {
-  it('`replace` debounces: only the last value runs, at the last due time', async (context) => {
+  it('`replace` debounces: the job runs once, with the latest value and due time', async (context) => {
     const store = await context.open();
     const queue = store.queue('mail');
     const replace = async (value: number, extraOptions: JobOptions = {}): Promise<boolean> =>

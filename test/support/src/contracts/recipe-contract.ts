@@ -1,4 +1,4 @@
-/** Contract tests of all recipes (locks, elections, queues and so on), which are built on `BasicStore` alone. */
+/** Contract tests for the recipes (locks, elections, queues and so on). The recipes depend only on `BasicStore`. */
 import { describe } from 'vitest';
 import { fleetContract } from './fleet-contract.ts';
 import { followContract } from './follow-contract.ts';

@@ -15,7 +15,7 @@ const clock = new ShiftedClock();
 clock.install();
 const endController = new AbortController();
 
-// Stdin closes when the parent exits, so this process never outlives it.
+// Stdin closes when the parent exits, so this process never outlives its parent.
 process.stdin.once('end', () => process.exit(1)).resume();
 // Ctrl-C in a terminal also reaches this process. Ignore it, because the parent command decides when to stop.
 process.on('SIGINT', () => undefined);
@@ -26,7 +26,7 @@ process.on('message', ({ clock: conditions, isEnding }: ProcessStateMessage) => 
 const [{ name, endpoints, originMs }] = (await once(process, 'message')) as [ProcessStateMessage];
 
 const file = openSync(eventsPath, 'a');
-// A kill may have cut off the last line.
+// Start a new line, because a previous process may have been killed in the middle of writing one.
 writeSync(file, '\n');
 const nowMs = (): number => Number(unshiftedNs() / 1_000n) / 1_000 - originMs;
 const record: WorkloadProcess['record'] = (type, f, value) => {

@@ -32,7 +32,7 @@ export interface WorkloadProcess {
    * type `ok` count as successful operations.
    */
   readonly record: (type: WorkloadEvent['type'], f: string, value: unknown) => void;
-  /** Returns milliseconds on a clock that all processes share, and that no fault changes. */
+  /** Returns the time in milliseconds. All processes share this clock, and clock faults do not affect it. */
   readonly nowMs: () => number;
 }
 
@@ -91,7 +91,7 @@ export async function loadWorkload(name: string): Promise<LoadedWorkload> {
   const loadError = (reason: string, cause?: unknown): CommandError =>
     new CommandError(ExitCode.unknown, `Cannot run the workload ${name}: ${reason}`, { cause });
   if (!existsSync(path))
-    throw loadError(`there is no such file. Name a module, or ${[...BUILT_IN.keys()].join(', ')}.`);
+    throw loadError(`there is no such file. Pass a module path or a built-in workload: ${[...BUILT_IN.keys()].join(', ')}.`);
   const workload = await importWorkload(path).catch((cause: unknown) => {
     throw loadError(messageOf(cause), cause);
   });

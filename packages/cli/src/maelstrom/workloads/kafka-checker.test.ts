@@ -74,7 +74,7 @@ test('offsets from two processes may be in any order', () => {
   expect(countAnomalies(send(1, 1), send(2, 0, { process: 1 }), drain([0, 2], [1, 1]))).toEqual({});
 });
 
-test('flags a listed offset that nobody committed, unless some commit has an unknown outcome', () => {
+test('flags a committed offset that no commit wrote, unless some commit has an unknown outcome', () => {
   const commit = { f: 'commit', value: null, result: { k: 0 } };
   const assign = { f: 'assign', value: ['k'], result: { k: 1 } };
   const sendAndDrain = [send(1, 0), drain([0, 1])];
@@ -89,6 +89,6 @@ test('a message with an unknown outcome may be missing', () => {
   expect(countAnomalies(send(1, 0), indeterminate, drain([0, 1], [1, 2]))).toEqual({});
 });
 
-test('without a complete final read, is undecided and reports no message as unseen', () => {
+test('without a complete final read, the result is unknown and no message is reported as unseen', () => {
   expect(checkLog(history(send(1, 0)))).toMatchObject({ result: 'unknown', figures: { anomalies: {} } });
 });

@@ -1,4 +1,7 @@
-/** `polder compare`: measures each protocol (a *contestant*) in the simulator, one after the other. */
+/**
+ * `polder compare`: measures each protocol in the simulator, one after the other. A user's module can add a protocol by
+ * exporting it as `contestant`.
+ */
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';

@@ -3,7 +3,7 @@ import { readDocumentedVariables, type Servers } from './environment.ts';
 import { toLiteral } from './literal.ts';
 import type { Project } from './project.ts';
 
-/** SQL files that create the tables, in the order of their names. */
+/** SQL files that create the tables, sorted by name. */
 export interface SqlFiles {
   readonly glob: string;
   readonly files: readonly string[];
@@ -76,7 +76,7 @@ export function findDatabases(project: Project): Databases {
       ? [adviceWithoutMigrations(project, postgres, setupFile)]
       : []),
     ...(seedScripts.length > 0
-      ? [`The script "${seedScripts[0]}" does not run. If the service needs its rows, import its file in ${setupFile}.`]
+      ? [`The script "${seedScripts[0]}" is not run. If the service needs the seed data, import the script in ${setupFile}.`]
       : []),
   ];
   const extensions = postgres ? findExtensions(project) : [];

@@ -1,4 +1,4 @@
-/** Formats a JSON value as source code. Strings from the service are escaped, so they cannot inject code. */
+/** Formats a JSON value as source code. Strings from the service under test are escaped, so they cannot inject code. */
 export function toLiteral(value: unknown): string {
   if (typeof value === 'string' && /^[ -&(-[\]-~]*$/.test(value)) return `'${value}'`;
   // Escape U+2028 and U+2029, which would end a line comment that contains the string.

@@ -30,7 +30,7 @@ export interface ProbeResult {
   readonly exploration: Exploration | null;
   /** Why exploration failed, or null if it succeeded. */
   readonly failure: string | null;
-  /** The unset environment variables that the service read. */
+  /** The environment variables that the service tried to read but that were not set. */
   readonly unsetVariables: readonly string[];
   /** The last lines that the service printed. */
   readonly output: readonly string[];

@@ -1,6 +1,6 @@
 /**
- * The keys of a queue written by release 5e5c253c, with their values and lease TTLs in seconds (0 for no lease). It has
- * jobs that are ready, delayed, awaiting a retry, dead-lettered and running.
+ * The keys of a queue written by release 5e5c253c, with their values and lease TTLs in seconds (0 for no lease). The
+ * queue has jobs in each state: ready, delayed, awaiting a retry, dead-lettered and running.
  */
 export const FIRST_LAYOUT: readonly (readonly [key: string, value: string, ttlSeconds: number])[] = [
   ['queues/mail/failed/given%20up', '{"value":"given up","error":"no such address"}', 0],

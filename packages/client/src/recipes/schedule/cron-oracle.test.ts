@@ -34,7 +34,7 @@ function arbitraryField(min: number, max: number, anyWeight: number): fc.Arbitra
   return fc.oneof({ arbitrary: fc.constant(ANY), weight: anyWeight }, { arbitrary: list, weight: 4 });
 }
 
-/** Daylight saving transitions happen at night, so half of the patterns use only those hours. */
+/** Daylight saving transitions happen at night, so half of the patterns use only hours 0 to 3. */
 const hours = fc.oneof(arbitraryField(0, 23, 2), arbitraryField(0, 3, 0));
 const patterns = fc
   .tuple(arbitraryField(0, 59, 1), hours, arbitraryField(1, 31, 8), arbitraryField(0, 6, 8))
@@ -42,7 +42,7 @@ const patterns = fc
     text: `${minute.text} ${hour.text} ${day.text} * ${weekday.text}`,
     matches: (local: Date): boolean => {
       const [matchesDay, matchesWeekday] = [day.matches(local.getUTCDate()), weekday.matches(local.getUTCDay())];
-      // As in POSIX: if both are restricted, either may match.
+      // As in POSIX: if both the day and the weekday are restricted, a match on either is enough.
       const matchesDate = day === ANY || weekday === ANY ? matchesDay && matchesWeekday : matchesDay || matchesWeekday;
       return matchesDate && hour.matches(local.getUTCHours()) && minute.matches(local.getUTCMinutes());
     },

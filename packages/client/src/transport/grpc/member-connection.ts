@@ -193,7 +193,7 @@ export class MemberConnection {
     } finally {
       clearTimeout(timer);
     }
-    // A foreign server's status code is dropped, because it could suggest that the credentials are wrong.
+    // Drop the status code, because one from a foreign server could falsely suggest that the credentials are invalid.
     throw new GrpcError(GrpcCode.unavailable, text, { neverSent: true, cause });
   }
 
@@ -228,7 +228,9 @@ export class MemberConnection {
     if (this.#isRetired && this.#grpc.callsInProgress === 0) this.close();
   }
 
-  /** Resolves with the member's problem, or with null if it is healthy. Concurrent callers share one probe. */
+  /**
+   * Resolves with the reason why the member is unhealthy, or null if it is healthy. Concurrent callers share one probe.
+   */
   #checkHealth(): Promise<string | null> {
     this.#healthCheck ??= this.#probe().finally(() => {
       this.#healthCheck = null;

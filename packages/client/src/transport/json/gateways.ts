@@ -1,4 +1,4 @@
-/** Finds a member that responds, has a leader and accepts the user. */
+/** Finds the JSON gateway of a member that is reachable, has a leader and accepts the user's credentials. */
 
 import { GrpcError } from '../../grpc/status.ts';
 import { unlessAborted } from '../../recipes/shared/context.ts';
@@ -59,7 +59,7 @@ export class Gateways implements Connections {
 
   close(): void {}
 
-  /** Probes all members in parallel, and picks the first healthy one. */
+  /** Probes all gateways in parallel, and picks the first healthy one. */
   async #findHealthyMember(): Promise<void> {
     this.#connectFailure = null;
     this.#currentGateway = null;

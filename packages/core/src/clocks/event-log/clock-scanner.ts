@@ -18,7 +18,7 @@ const ESCAPE_OR_CONTROL = /[\\\p{Cc}]/u;
  */
 export class ClockScanner {
   readonly #table: EventTable;
-  /** For each position in a clock, the column of the id last seen at that position. */
+  /** For each position in a clock, the table slot of the id last seen at that position. */
   readonly #expectedSlots: number[] = [];
   readonly #slots: number[] = [];
   readonly #counts: number[] = [];
@@ -29,7 +29,10 @@ export class ClockScanner {
     this.#table = table;
   }
 
-  /** Sets an event's counts. Returns false, and sets nothing, if the clock is not simple or not valid. */
+  /**
+   * Parses a clock and stores its counts for `event` in the table. Returns false, and stores nothing, if the clock is
+   * invalid or not simple.
+   */
   scan(event: EventId, json: string): boolean {
     this.#json = json;
     this.#offset = 0;
@@ -53,7 +56,7 @@ export class ClockScanner {
     return true;
   }
 
-  /** Returns the column of the next id, or −1. */
+  /** Parses the next id, and returns its table slot, or −1. */
   #readId(position: number): number {
     if (!this.#consume(QUOTE)) return -1;
     const start = this.#offset;

@@ -33,7 +33,7 @@ export class EventRanges {
     return this.ranges.some((range) => range.process === process && range.from <= sequence && sequence <= range.to);
   }
 
-  /** Yields the events process by process, in sequence order. */
+  /** Yields the events grouped by process, in sequence order. */
   *events(): Generator<EventId> {
     for (const { process, from, to } of this.ranges) {
       for (let sequence = from; sequence <= to; sequence++) {

@@ -1,4 +1,4 @@
-/** Infers the pattern of a headerless log from the positions of its clock lines. */
+/** Infers the parser pattern of a headerless ShiViz log from the positions of the lines that contain vector clocks. */
 import {
   DEFAULT_PARSER,
   HOST_FIRST_PARSER,
@@ -39,7 +39,7 @@ export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
     if (TIMED_CLOCK.test(text)) return { parser: TIMED_PARSER, delimiter: hasTitles ? TIMED_DELIMITER : null };
   }
   if (hasTitles) {
-    // A line that looks like a delimiter can also be the text of an event.
+    // A title line (`=== … ===`) usually delimits executions, but it can also be the text of an event.
     const parser = chooseParser(countMismatches(text, true));
     if (parser !== null) return { parser, delimiter: POLDER_DELIMITER };
   }

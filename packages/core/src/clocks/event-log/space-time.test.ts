@@ -20,7 +20,7 @@ function createExampleLog(text = 'asks'): EventLog {
   return result.log;
 }
 
-test('every cause of a shown event is shown above it, and arrows start at the sender’s row (ST1)', () => {
+test('draws each event below all of its causes, and starts arrows at the sender’s row (ST1)', () => {
   fc.assert(
     fc.property(randomRun, fc.nat(50), ({ log, events, past, predecessors }, limit) => {
       const { rows, leftOut, processes } = layOut(log, limit);
@@ -41,7 +41,7 @@ test('every cause of a shown event is shown above it, and arrows start at the se
 });
 
 test('the text diagram has a column for each process and a line for each event (ST2)', () => {
-  // The log starts with stock:2, so its causes come first: those of its own process, then the others.
+  // The first event in the log is stock:2. Its causes are drawn above it: stock:1 (same process) first, then orders:1.
   expect(spaceTimeText(createExampleLog(), 10).split('\n')).toEqual([
     'stock  orders',
     '●      │       stock:1  local  starts',

@@ -15,7 +15,7 @@ const partDigestsCodec = list(digestCodec);
 export class Snapshot {
   readonly sequence: number;
   readonly digest: string;
-  /** The encoded list of part digests and the parts themselves, keyed by digest. */
+  /** Maps each part's digest to that part, and the snapshot's digest to the encoded list of part digests. */
   readonly contents: ReadonlyMap<string, Uint8Array>;
   readonly state: Uint8Array;
 

@@ -3,7 +3,7 @@
  *
  *   connection closed ── the primary stays silent ──► suspicion ── a quorum suspects ──► every member leaves the view
  *
- * A member cannot return to a view that it has left. Sending a suspicion does not leave the view, so a false
+ * A member cannot return to a view that it has left. A member that sends a suspicion stays in the view, so a false
  * suspicion is harmless.
  */
 import { Archivable, type Archive, bool, map, orNull, record, varint } from '../codecs.ts';
@@ -27,8 +27,8 @@ const disconnectCodec = record<Disconnect>({ closedAtUs: varint, silentSinceUs: 
 const SILENT_INTERVALS = 1.5;
 
 /**
- * Collects suspicions of the current primary. The caller resets it on each view change, and reports only events that
- * concern that primary.
+ * Collects suspicions of the current primary. The caller must call `reset` on each view change, and report only events
+ * that concern the current primary.
  */
 export class Suspicions extends Archivable {
   readonly #context: Context;
@@ -83,7 +83,10 @@ export class Suspicions extends Archivable {
     return this.#disconnect.isConfirmed ? proofs.sign<Suspicion>({ type: 'suspicion', member, view, executed }) : null;
   }
 
-  /** Records a suspicion. Returns all suspicions that match it, which may now form a quorum. */
+  /**
+   * Records a suspicion. Returns all suspicions with the same last executed sequence number, which may now form a
+   * quorum.
+   */
   add(suspicion: Suspicion): readonly Suspicion[] {
     const { member, executed } = suspicion;
     if (

@@ -38,7 +38,7 @@ describe('an election timeout', () => {
   });
 });
 
-describe('a member whose election timeout has run out', () => {
+describe('a member whose election timeout has expired', () => {
   it('requests pre-votes first, or increments its term immediately (§5.2) if pre-vote is off', () => {
     const timeOut = (member: RaftBench): [boolean | undefined, string, number] => {
       const [request] = sendEffects(member.advanceClock(ELECTION_US), 'requestVote', 2);

@@ -219,7 +219,7 @@ describe('a membership change', () => {
 });
 
 describe('the initial members of a cluster', () => {
-  it('are logged by the first leader, so later edits to a member list have no effect (R14, RI33)', () => {
+  it('are written to the log by the first leader, so later list edits have no effect (R14, RI33)', () => {
     const leader = new RaftBench().becomeLeader();
     const [initialEntry] = persistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
@@ -269,7 +269,7 @@ describe('an initial member that restarts with a list of all current members', (
 });
 
 describe('a leader that removes itself', () => {
-  it('leads without counting itself until the change is committed, then hands over and stops (R16, RI27)', () => {
+  it('leads outside the quorum until the change commits, transfers leadership and stops (R16, RI27)', () => {
     const leader = new RaftBench().leadAndCommit();
     requestChange(leader, 1, { type: 'remove', id: 1 });
     persistAndAck(leader, 2, 3);
@@ -318,7 +318,7 @@ describe('a member that was removed', () => {
     expect(effects.map((effect) => effect.type === 'send' && effect.message.type)).toEqual(['removed']);
   });
 
-  it('is still heard by its peers while its removal is uncommitted (RI28)', () => {
+  it('can still get pre-votes from its peers while its removal is uncommitted (RI28)', () => {
     const bench = new RaftBench();
     bench.append(2, { entries: [configurationEntry(1, bench.term, withoutMember3)] });
     const effects = bench.receive(3, {

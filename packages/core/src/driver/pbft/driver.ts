@@ -39,13 +39,13 @@ import { CLIENT_POOL_SIZE, type ConfirmedBatch, confirmedBatchCodec, RequestBatc
 const FIRST_CLIENT_ID = 2 ** 20;
 const MAX_MEMBERS = 16;
 /**
- * Client IDs include the data directory's random ID, modulo this value. A wiped member thus gets new client IDs, which
- * it needs because it has forgotten the old clients' timestamps.
+ * Client IDs include the data directory's random ID, modulo this value. A wiped member therefore gets new client IDs.
+ * It cannot reuse the old IDs, because it has lost their request timestamps.
  */
 const DIRECTORY_ID_MODULUS = 2 ** 24;
 /** Fraction of the view timeout for which the `slow` fault delays requests. */
 const SLOW_DELAY_FRACTION = 0.9;
-/** Sequence numbers between two checkpoints. Each checkpoint writes the whole state. */
+/** Number of sequence numbers between two checkpoints. Each checkpoint writes the whole state. */
 const CHECKPOINT_EVERY = 256;
 /** Maximum number of votes in a NEW-VIEW message. The message must fit into one frame, and its size is O(members²). */
 const NEW_VIEW_VOTES_MAX = 16 * 16 * 128;
@@ -95,7 +95,10 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
   /** Batches that have a confirmed receipt, but that this member has not executed yet. */
   #confirmedBatches: ConfirmedBatch[] = [];
   #isStopped = false;
-  /** Detects a hung disk, for status reporting only: a view change already replaces a stalled primary. Not saved. */
+  /**
+   * Detects a hung disk, for status reporting only: a view change already replaces a stalled primary. It is not part of
+   * the saved state.
+   */
   readonly #stallDetector: StallDetector;
   #diskResultCount = 0;
   /** The injected fault, or null if this member is correct. */
@@ -240,8 +243,8 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     const index = stateMachine.appliedIndex();
     // A new primary counts as the leader only after its request for a new term has been executed.
     const isLeader = active && primary === member && timekeeperId === member;
-    // A member that started a view change alone still follows the others' primary, which keeps serving this member's
-    // callers.
+    // If this member is the only one to have started a view change, it still counts as a follower, because the old
+    // primary keeps serving its requests.
     const isFollower = followed !== 0 && followed !== member;
     const role = isLeader ? 'leader' : 'follower';
     return {
@@ -327,8 +330,8 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
   #runTimekeeper(nowUs: number): void {
     const { member, timekeeper, stateMachine } = this.#options;
     const { active, primary, followed } = this.#host.status();
-    // Send a probe if this primary has left its view but its backups have not: idle backups notice only when a request
-    // times out.
+    // If this primary has left its view but the backups have not, send a probe request. Idle backups notice the missing
+    // primary only when a request times out.
     if (!active && followed === member) this.#requests.probe();
     const isNewPrimary = active && primary === member && this.#executor.timekeeperId !== member;
     if (isNewPrimary) this.#requests.requestTerm(this.#executor.term + 1);
@@ -414,7 +417,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     this.#boot = field(varint, this.#boot);
     this.#queries = field(map(varint, queryCodec), this.#queries);
     this.#confirmedBatches = field(list(confirmedBatchCodec), this.#confirmedBatches);
-    // Load the host first: doing so may change the member list, which recreates `#requests`.
+    // Load the host first: doing so may change the member list, which recreates `#batcher`.
     archiveObject(field, this.#host);
     for (const part of [this.#executor, this.#requests]) archiveObject(field, part);
     if (timekeeper !== undefined) archiveObject(field, timekeeper);

@@ -18,7 +18,7 @@ export const ROOT_PROBE: InternalRequest = { type: 'auth', command: { do: 'statu
 interface State {
   readonly auth: AuthTable;
   readonly leases: LeaseTable;
-  /** The version of the rules that the cluster has agreed on; see ../rules.ts. */
+  /** The state-machine version that the cluster has agreed on; see ../rules.ts. */
   readonly rules: number;
 }
 
@@ -104,7 +104,7 @@ function permitsTxn(rights: Rights, state: State, { compare, success, failure }:
   );
 }
 
-/** Every user may read its own roles and their permissions. */
+/** Users may read their own role list, and the permissions of those roles. */
 function permitsCommand({ name, roles }: User, command: AuthCommand): boolean {
   if (command.do === 'getUser') return command.user === name;
   return command.do === 'getRole' && roles.includes(command.role);

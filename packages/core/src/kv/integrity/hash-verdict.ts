@@ -4,8 +4,8 @@ export type HashVerdict =
   /** The reported hashes agree, but some members have not reported. */
   | { readonly type: 'incomplete' }
   /**
-   * `outliers` are the members that differ from the majority's hash, or empty if there is no majority. The majority may
-   * be the damaged side, so a mismatch raises an alarm and never starts a repair.
+   * `outliers` lists the members whose hash differs from the majority's. It is empty if no hash has a majority. The
+   * majority may be the damaged side, so a mismatch raises an alarm and never starts a repair.
    */
   | { readonly type: 'mismatch'; readonly outliers: readonly number[] };
 

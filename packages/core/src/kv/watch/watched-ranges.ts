@@ -16,7 +16,7 @@ export interface WatchedRange {
   readonly watches: number;
   /** The watches that have delivered all events and are waiting for a change. */
   readonly waiting: Set<Watch>;
-  /** Scans for older changes. Lagging watches share these scans to catch up. */
+  /** The history scans in progress, which lagging watches share in order to catch up. */
   readonly searches: Set<Search>;
 }
 
@@ -126,7 +126,7 @@ function split(root: Node | null, keys: KeyRange): [Node | null, Node | null] {
   return [before, updateMaxEnd(root)];
 }
 
-/** Joins two trees. Every range in `before` must sort before every range in `after`. */
+/** Joins two trees. Every range in `left` must sort before every range in `right`. */
 function merge(before: Node | null, after: Node | null): Node | null {
   if (before === null || after === null) return before ?? after;
   if (before.priority > after.priority) {

@@ -17,10 +17,10 @@ import type { QueuedEvent } from './world/event-queue.ts';
 
 /** Options of a timeline. */
 export interface TimelineOptions {
-  /** Initial number of events between checkpoints. It doubles when memory runs out. Default: 1,000. */
+  /** Initial number of events between checkpoints. It doubles whenever `memoryBytesMax` is exceeded. Default: 1,000. */
   readonly checkpointEvents?: number;
   /**
-   * Maximum memory for all checkpoints, in bytes. When it is exceeded, every other checkpoint is dropped. Default: 64
+   * Maximum memory for all checkpoints, in bytes. When it is exceeded, every second checkpoint is dropped. Default: 64
    * MiB.
    */
   readonly memoryBytesMax?: number;
@@ -60,7 +60,7 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   /** Whether the run is positioned exactly at the current event, with no further steps taken. */
   #isAtEvent = true;
 
-  /** `begin` must create the same run each time, such as `() => new Run(spec, seed)`. */
+  /** `begin` is a factory that must create an identical run on each call, such as `() => new Run(spec, seed)`. */
   constructor(begin: () => Run<Types>, options: TimelineOptions = {}) {
     checkArgument(FUNCTION, begin, 'begin', 'scenario.timeline(7)');
     this.#createRun = begin;
@@ -95,8 +95,8 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   }
 
   /**
-   * Goes to the moment right after this event, or to the end if the run is shorter. Returns the event that was reached.
-   * Throws `RunDiffers` if the run does not behave as before.
+   * Seeks to the state right after `event`, or to the end if the run is shorter. Returns the event that was reached.
+   * Throws `RunDiffers` if the replay diverges from the original run.
    */
   seek(event: number): number {
     checkArgument(NON_NEGATIVE, event, 'event', 'timeline.seek(500)');
@@ -232,7 +232,7 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
     this.#traceSteps();
   }
 
-  /** Drops every other checkpoint, doubling their spacing, until they fit within the memory limit. */
+  /** Drops every second checkpoint, doubling their spacing, until they fit within the memory limit. */
   #thinCheckpoints(): void {
     while (this.memoryBytes > this.#memoryBytesMax && this.#checkpoints.some(({ isPinned }) => !isPinned)) {
       this.#checkpointInterval *= 2;

@@ -1,4 +1,4 @@
-/** A cluster that the user can watch and break. */
+/** The Cluster view: a running cluster into which the user can inject faults. */
 import type { View } from '../../page/views.ts';
 import { Stage } from './stage.tsx';
 import { Sidebar } from './words.tsx';

@@ -1,6 +1,6 @@
 /**
- * Builds the Consistency view's caption (`Story`) for a snapshot of the replicas (`Moment`). The caption says what a
- * read returns at each consistency level.
+ * Builds the Consistency view's caption for a snapshot of the replicas. The caption says what a read returns at each
+ * consistency level.
  */
 import { LEVELS, type Level } from '@polder/core/registers';
 import { memberName } from '../../run/scene.ts';

@@ -15,7 +15,7 @@ import {
 } from '@polder/core/clocks';
 import { formatOperation, truncate } from './format.ts';
 
-// ── Histories. Their axis has even steps, because the order is what matters ──────────────────────────────────────────
+// ── Histories. Events are evenly spaced, because only their order matters ─ ──────────────────────────────────────────
 
 const TONES: Readonly<Record<ChartBar['outcome'], ChartTone>> = { ok: 'plain', fail: 'fault', info: 'unknown' };
 const OUTCOME_SUFFIXES = { ok: '', fail: ' It failed.', info: ' Nobody knows whether it happened.' } as const;
@@ -103,8 +103,8 @@ export function logChart(log: EventLog): Chart {
 function causalDepths(log: EventLog, causes: readonly (readonly number[])[]): Float64Array {
   const depths = new Float64Array(log.size);
   const nextIndexBySlot = new Int32Array(log.slots);
-  // Each pass advances along every process, and stops at the first event whose causes are not all placed. The next pass
-  // resumes from there.
+  // Each pass assigns depths to the events of every process in order, up to the first event with a cause that has no
+  // depth yet. The next pass resumes from there.
   for (let placedCount = 0; placedCount < log.size; ) {
     const previouslyPlaced = placedCount;
     for (let slot = 0; slot < log.slots; slot++) {
@@ -144,8 +144,8 @@ export interface ClientLanes {
 }
 
 /**
- * Assigns clients to lanes. `eventClients` holds the client of each event, in order. A lane's name is `noun` followed
- * by its client numbers, or by their entries in `names`.
+ * Assigns clients to lanes. `eventClients` holds the client of each event, in order. A lane is labelled with
+ * `labelPrefix` followed by its clients, as names from `names` or else as numbers.
  */
 export function assignClientLanes(
   eventClients: readonly number[],

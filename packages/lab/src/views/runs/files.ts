@@ -1,6 +1,6 @@
 /**
- * The Runs view's state: the open file, the selection and the zoom. The file is shown as a chart with one point (a
- * mark) per event. A worker reads the file, and is terminated when idle.
+ * State of the Runs view: the open file, the selection and the zoom. The file is shown as a chart with one point (a
+ * mark) per event. A web worker parses the file, and is terminated when idle.
  */
 
 import type { Chart, ChartMark } from '@polder/core/clocks';
@@ -17,7 +17,10 @@ export interface ReaderWorker {
   onerror: ((event: { readonly message: string }) => void) | null;
 }
 
-/** The initial width of one step, the unit of the chart's axis. A smaller width is used if the whole file then fits. */
+/**
+ * The initial width of one step, the unit of the chart's x-axis. Steps are narrowed if that lets the whole file fit on
+ * screen.
+ */
 const STEP_PX = 32;
 /** Client operations are drawn with their text inside, so they need wider steps. */
 const OPERATION_PX = 56;
@@ -37,7 +40,7 @@ export class FileViewer {
   /** Why the last file could not be opened, or empty if it opened. */
   readonly errorMessage = signal('');
   readonly viewIndex = signal(0);
-  /** The selected mark of the current chart, or -1. */
+  /** Index into the current chart's marks, or -1 if nothing is selected. */
   readonly selectedMark = signal(-1);
   readonly window = signal<Window>({ from: 0, to: 1 });
   readonly search = signal('');
@@ -54,7 +57,7 @@ export class FileViewer {
     const chart = this.chart.value;
     return chart === null || this.mark.value === null ? null : causalCone(chart, this.selectedMark.value);
   });
-  /** The mark with the violation, or -1. */
+  /** Index of the mark at which the violation occurs, or -1. */
   readonly violationMark: ReadonlySignal<number> = computed(() => {
     const { result, focus } = this.openedFile.value?.finding ?? {};
     return result === 'broken' ? (this.chart.value?.marks.findIndex(({ id }) => id === focus) ?? -1) : -1;
@@ -105,7 +108,7 @@ export class FileViewer {
     this.#onOpened(opened);
   }
 
-  /** Cancels the reading or the check, and keeps what is known so far. */
+  /** Cancels parsing or checking, and keeps the results so far. */
   stop(): void {
     this.#stopWorker();
     const opened = this.openedFile.peek();
@@ -272,7 +275,7 @@ export class FileViewer {
   }
 
   /**
-   * Shows the checker's result. The user may already be exploring the diagram, so the view only moves if the finding
+   * Shows the checker's result. The user may already be exploring the diagram, so the viewport only moves if the finding
    * points to a mark.
    */
   #onFinding(finding: Finding, view: NamedChart | null): void {

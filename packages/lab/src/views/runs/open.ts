@@ -1,4 +1,4 @@
-/** Opens a file of any supported kind, which is detected from its content rather than its name. */
+/** Opens a file in any supported format. The format is detected from the file's content, not its name. */
 
 import { decodeText } from '@polder/core';
 import { type HistoryEvent, isKvHistory, normalizeFunctionNames, readHistory } from '@polder/core/checkers';
@@ -145,7 +145,7 @@ function openLog(name: string, text: string, post: PostToView): void {
   const finding: Finding = {
     result: 'read',
     title: `${pluralize(marks.length, 'event')} of ${lanes.length === 1 ? 'one process' : `${lanes.length} processes`}.`,
-    more: 'Choose an event to see what may have led to it, and what it may have led to.',
+    more: 'Choose an event to see its possible causes and effects.',
     focus: null,
     order: null,
     notes,

@@ -1,6 +1,6 @@
 /**
- * Converts a run's causally linked events (`StoryStep`s) to a space-time chart. Clients are drawn above replicas, and
- * messages are arrows.
+ * Converts the causally linked steps of a run to a space-time chart. Clients are drawn above replicas, and messages are
+ * arrows.
  */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
@@ -18,8 +18,8 @@ import { formatOperation, formatValue, truncate } from './format.ts';
 const CLIENT_OFFSET = 3.4;
 
 /**
- * Returns the ID of a mark, which is a point on the chart. All steps of one replica at the same time share one ID, even
- * if some of them are not drawn.
+ * Returns the ID of a step's mark (its point on the chart). Simultaneous steps of one replica share an ID, even if some
+ * of them are not drawn.
  */
 export function momentId({ atUs, member }: Pick<StoryStep, 'atUs' | 'member'>): number {
   return atUs * MAX_MEMBERS + member;
@@ -78,7 +78,7 @@ class TraceChart {
     return this.#clientLanes.lanes.length + member - 1;
   }
 
-  /** All steps of one replica at one time become one mark. */
+  /** Merges the simultaneous steps of each replica into one mark. */
   #addMarks(): void {
     const groups = new Map<string, StoryStep[]>();
     for (const step of this.#steps) {

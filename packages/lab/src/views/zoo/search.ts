@@ -24,7 +24,7 @@ const MIN_SEEDS = 100;
 const MAX_SEEDS = 2_000;
 
 export class Search {
-  /** The runs so far, by their seeds. Seeds begin with 1. */
+  /** The finished runs, keyed by seed. Seeds start at 1. */
   readonly trials = signal<ReadonlyMap<number, Trial>>(new Map());
   /** Whether the user is waiting for a failing run. */
   readonly isWaiting = signal(false);
@@ -47,7 +47,7 @@ export class Search {
     this.#onFound = onFound;
   }
 
-  /** Starts running seeds with this bug, unless that is already under way. */
+  /** Starts running seeds with this bug injected. Does nothing if the workers are already running this bug. */
   begin(bug: string): void {
     if (bug === this.#bug) return;
     this.stop();
@@ -66,7 +66,7 @@ export class Search {
     for (const worker of this.#idleWorkers.splice(0)) this.#assignWork(worker);
   }
 
-  /** Ends all workers. */
+  /** Terminates all workers. */
   stop(): void {
     for (const worker of this.#workers) worker.terminate();
     this.#workers = [];
@@ -108,7 +108,7 @@ export class Search {
   }
 }
 
-/** The maximum number of workers. More would barely speed up the search. */
+/** The maximum number of workers. Additional workers would barely speed up the search. */
 const MAX_WORKERS = 4;
 
 export function searchInWorkers(

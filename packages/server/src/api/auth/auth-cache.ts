@@ -1,7 +1,7 @@
 /**
- * Caches the newest users and roles that a member has seen. The cache is a file next to the member's log. After a
- * restart, an in-memory state machine is empty, and an on-disk one may be a second out of date. The cache lets the
- * member authorize clients until it has caught up.
+ * Caches the newest users and roles that a member has seen, in a file next to the member's log. After a restart, an
+ * in-memory state machine is empty, and an on-disk one may lag by about one second. The cache lets the member authorize
+ * clients until the state machine has caught up.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -53,8 +53,8 @@ export class AuthCache {
   }
 
   /**
-   * Stores the users. The file is durable when this returns, before any client learns of the change. Clusters that
-   * never enabled authentication have no file. Throws the file system's error.
+   * Writes the auth state synchronously, so that it is durable before any client learns of the change. Clusters that
+   * never enabled authentication have no file. File system errors propagate to the caller.
    */
   save(auth: Auth): void {
     if (this.#directory === null || (this.isUpToDate(auth) && this.#isPersisted)) return;

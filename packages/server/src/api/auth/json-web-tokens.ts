@@ -25,14 +25,14 @@ const OPTIONS = ['sign-method', 'priv-key', 'pub-key', 'ttl'];
 /** etcd's default. */
 const DEFAULT_TTL = '5m';
 /**
- * Size of the cache of verified tokens. Clients send a token with every request, and verifying it costs more than the
- * request.
+ * Size of the cache of verified tokens. Clients send a token with every request, and verifying the token costs more
+ * than serving the request.
  */
 const MAX_CACHED_TOKENS = 1_000;
 
 /**
- * Parses etcd's setting. Returns null for `simple`, which is the default. Calls `warn` if the key is weak. Throws
- * `InvalidOptions`.
+ * Parses the value of `--auth-token`. Returns null for `simple`, which is the default. Calls `warn` if the key is weak.
+ * Throws `InvalidOptions`.
  */
 export function parseTokenSetting(
   setting = 'simple',

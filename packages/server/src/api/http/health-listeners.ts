@@ -1,5 +1,5 @@
 /**
- * Listeners for supervisors and Prometheus, as with etcd's `--listen-metrics-urls`. They serve the unauthenticated
+ * HTTP listeners for health checks and Prometheus, as with etcd's `--listen-metrics-urls`. They serve the unauthenticated
  * paths of the client port, without TLS.
  */
 import type { Server } from 'node:http';

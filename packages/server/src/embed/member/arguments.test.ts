@@ -43,7 +43,7 @@ const calls: [problem: string, call: () => unknown][] = [
   ['to must be a string', () => writeEtcdFile('backup', untyped())],
 ];
 
-it.each(calls)('a wrong argument is rejected: %s', async (problem, call) => {
+it.each(calls)('rejects an invalid argument: %s', async (problem, call) => {
   await expect(Promise.resolve().then(call)).rejects.toMatchObject({
     code: expect.stringMatching(/^(Invalid|UnknownMember)/) as string,
     message: expect.stringContaining(problem) as string,

@@ -37,7 +37,7 @@ test.each([
   ['ENOSPC', 'DiskFull'],
   ['EDQUOT', 'DiskFull'],
   ['EIO', 'DiskError'],
-])('a data directory that fails with %s is reported as %s', async (systemCode, code) => {
+])('error %s on the data directory is reported as %s', async (systemCode, code) => {
   const cause = Object.assign(new Error('mkdir failed'), { code: systemCode });
   const fileSystem = { ...realFileSystem, mkdir: () => Promise.reject(cause) };
   const started = startMember({ dataDirectory: temporaryDirectory() }, { fileSystem });

@@ -36,7 +36,7 @@ import type { PeerTransport } from '../../transport/peer-transport.ts';
 
 /**
  * A deliberately invalid relay request. The first release responds with an error if it knows the sender. Later releases
- * ignore it.
+ * ignore the request.
  */
 const LEGACY_PROBE = utf8('{"asks":0}');
 const PROBE_INTERVAL_MS = 250;
@@ -148,7 +148,7 @@ export class Admission implements RulesPeers {
     return {
       listen: async () => {
         await transport.listen();
-        // Greet the peers that are already running. A connectionless transport has no handshake to do so.
+        // Greet the peers that are already running. A connectionless transport has no handshake to carry greetings.
         for (const peer of transport.reachable()) this.#greet(peer);
       },
       send: (to, frame, channel) => {
@@ -297,7 +297,7 @@ export class Admission implements RulesPeers {
     return (this.#ownReplacement?.newDirectoryId ?? 0) === 0 ? null : beingReplacedRejection(this.#options.self?.name);
   }
 
-  /** Handles greetings, and returns whether any other frame may be passed on to the rest of this member. */
+  /** Consumes greeting frames. For any other frame, returns whether to deliver it. */
   filterFrame(from: number, channel: number, frame: Uint8Array): boolean {
     if (channel === CHANNELS.greetings) {
       this.#onGreeting(from, frame);
@@ -389,7 +389,10 @@ export class Admission implements RulesPeers {
     };
   }
 
-  /** Asks a peer for its greeting. Frames from and to it are dropped meanwhile; the protocols retransmit them. */
+  /**
+   * Asks a peer for its greeting. Until the greeting arrives, frames to and from the peer are dropped; the protocols
+   * retransmit them.
+   */
   #requestGreeting(id: number, peer: Peer): void {
     const nowMs = this.#nowMs();
     if (nowMs < peer.probedAtMs + PROBE_INTERVAL_MS) return;
@@ -470,7 +473,7 @@ export class Admission implements RulesPeers {
 }
 
 function beingReplacedRejection(name = 'That member'): HandshakeRejection {
-  const message = `${name} has lost data and is being replaced. It connects once the leader has admitted it with a new number.`;
+  const message = `${name} has lost data and is being replaced. It connects once the leader has admitted it with a new id.`;
   return { code: 'DirectoryMismatch', message, isExpected: true };
 }
 
@@ -481,8 +484,8 @@ function notAddedMessage(peer: number): string {
 }
 
 function secondProcessRejection(member: number): HandshakeRejection {
-  const firstPart = `Another process is already connected as member ${member}. Either this one has a copy of its data directory`;
-  const secondPart = 'or both were given the same number. Together they would break the cluster, so stop one of them';
+  const firstPart = `Another process is already connected as member ${member}. Either one runs on a copy of the other's data directory`;
+  const secondPart = 'or both were given the same member id. Together they would break the cluster, so stop one of them';
   return { code: 'DirectoryMismatch', message: `${firstPart}, ${secondPart}.` };
 }
 

@@ -102,7 +102,7 @@ describe.each(['raft', 'paxos'] as const)(
       expect([await readValue(a, 'key'), await readValue(others[1], 'key')]).toEqual(['old', 'new']);
     });
 
-    it('keeps and serves its keys if a new member has taken its id in the list', async () => {
+    it('keeps serving its keys if the list gives the existing member’s id to a new member', async () => {
       const list = await createMemberList(2);
       const [a, b] = [{ ...list[0], id: 1 } as ListedMember, { ...list[1], id: 1 } as ListedMember];
       await (await start('a', [a], { consensus })).put('key', 'old');

@@ -40,6 +40,7 @@ function createReconciler() {
     perform: async (request) => requests.push(request),
     claim: async () => undefined,
   });
+  // Sets this member's role and its peers, and lets the reconciler run one periodic check.
   const checkWithRole = async (
     newRole: DriverStatus['role'],
     ...others: readonly ConfiguredMember[]
@@ -48,6 +49,7 @@ function createReconciler() {
     clusterMembers.observe({ members: [createMember(1, 5, true), ...others], joint: false, nextMember: 9 });
     await vi.advanceTimersByTimeAsync(CHECK_INTERVAL_MS);
   };
+  // Sets the leader and the members, and lets the reconciler run ten periodic checks.
   const checkWithLeader = async (newLeader: number, ...members: readonly ConfiguredMember[]): Promise<void> => {
     leader = newLeader;
     clusterMembers.observe({ members, joint: false, nextMember: 9 });
@@ -59,7 +61,7 @@ function createReconciler() {
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-it('a new leader promotes a member whose slot was reserved for a voter, and no other learner', async () => {
+it('a new leader promotes only the learner whose ID was reserved for a voter', async () => {
   const { reconciler, requests, checkWithRole } = createReconciler();
   await checkWithRole(
     'follower',

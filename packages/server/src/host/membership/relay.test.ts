@@ -26,7 +26,7 @@ function connectRelays(perform: (request: MembershipRequest) => Promise<number>)
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
-test('the leader executes a follower’s request, and its errors keep their codes', async () => {
+test('the leader executes a follower’s request, and error codes survive forwarding', async () => {
   const requests: MembershipRequest[] = [];
   const { follower } = connectRelays(async (request) => {
     requests.push(request);

@@ -1,6 +1,6 @@
 /**
  * Converts a legacy database (state-machine version 0), or a backup of one, to the current format, and compares the
- * result with the original. This module runs in the child process.
+ * result with the original. This module runs in the SQLite child process.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase, quoteName } from '../sql/database.ts';
@@ -30,7 +30,7 @@ export function adoptDatabase(database: DatabaseSync): void {
 
 export interface TableDifference {
   readonly table: string;
-  /** The first rows that only one side has, as SQL literals. */
+  /** The first rows that exist in only one of the two databases, as SQL literals. */
   readonly onlyInOld: readonly string[];
   readonly onlyInConverted: readonly string[];
 }
@@ -42,8 +42,8 @@ export interface Comparison {
 }
 
 /**
- * Compares the old database with the converted database. Calls `onPinned` as soon as a read snapshot is open, after
- * which the converted database may change.
+ * Compares the old database with the converted one. Once `onSnapshotOpened` has been called, the caller may modify the
+ * converted database, because the comparison uses a read snapshot.
  */
 export function compareWithConverted(oldPath: string, convertedPath: string, onPinned: () => void): Comparison {
   const database = openDatabase(convertedPath, { readOnly: true });

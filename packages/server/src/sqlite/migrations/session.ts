@@ -1,6 +1,6 @@
 /**
- * Runs one migration on the shadow (the private copy of the database), in the child process. It needs no transaction:
- * nothing is replicated until the migration ends, and the shadow is restored after a failure.
+ * Runs one migration on the shadow database (a private copy), in the SQLite child process. The migration needs no
+ * transaction: nothing is replicated until it ends, and the shadow is restored after a failure.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { isInTransaction, openDatabase, openShadowDatabase, quoteName } from '../sql/database.ts';
@@ -80,7 +80,7 @@ export class MigrationSession {
     }
   }
 
-  /** Records the migrations, checkpoints all changes into the shadow's main file, and closes it. */
+  /** Records the migrations, checkpoints all changes into the shadow's main file, and closes the database. */
   end(records: readonly MigrationRecord[], sequence: number): void {
     const database = this.#database;
     database.exec('pragma query_only = off');

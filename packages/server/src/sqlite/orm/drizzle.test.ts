@@ -104,7 +104,7 @@ const OPERATIONS = {
 } satisfies Record<string, (orm: Orm, values: Values) => PromiseLike<unknown>>;
 type Operation = keyof typeof OPERATIONS;
 
-it('random queries give the same results and errors as plain SQLite, also in named transactions', async () => {
+it('random queries match plain SQLite’s results and errors, inside and outside named transactions', async () => {
   const orms = await startWithTables();
   const namedTransactions = orms.map((orm) =>
     orm.namedTransaction(
@@ -235,7 +235,7 @@ describe('transactions', () => {
     await expect(add()).rejects.toMatchObject({ errcode: 2067 });
   });
 
-  it('a transaction is rolled back if it awaits anything but a query, or uses the outer instance', async () => {
+  it('a transaction is rolled back if it awaits anything but a query, or uses `orm` instead of `tx`', async () => {
     const [a] = await startWithTables();
     const mistakes = {
       wait: () => setImmediate(),
@@ -253,7 +253,7 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual(['later']);
   });
 
-  it('an unawaited query that fails or runs too late fails the call, without crashing the process', async () => {
+  it('the call rejects, without a process crash, if an unawaited query fails or runs too late', async () => {
     const [a] = await startWithTables();
     // Code ported from Drizzle's synchronous drivers omits `await`, like this.
     const insertWithoutAwait = a.namedTransaction('ported', (tx, ...names: string[]) => {
@@ -338,7 +338,7 @@ describe('migrate', () => {
     expect(await readLog(orms[1])).toEqual([10, 30, 20, 40]);
   });
 
-  it('continues where Drizzle’s migrator stopped, and that migrator can continue from a backup', async () => {
+  it('can take over from Drizzle’s own migrator, which can in turn resume on a backup', async () => {
     const [originalFile, backupFile] = [
       join(temporaryDirectory(), 'before.db'),
       join(temporaryDirectory(), 'after.db'),

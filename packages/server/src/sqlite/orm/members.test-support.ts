@@ -1,4 +1,4 @@
-/** Starts members for the tests of the ORM adapters. Test files that use it must call `afterEach(closeMembers)`. */
+/** Starts members for the ORM adapter tests. Test files that import this module must call `afterEach(closeMembers)`. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { track } from '@polder/test-support/in-process-cluster';

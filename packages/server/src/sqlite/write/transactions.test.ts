@@ -43,14 +43,14 @@ describe('a transaction that fails changes nothing, and does not affect the rest
   it.each<[string, (sql: Sql) => unknown, object]>([
     ['a unique index violation', (sql) => insertNote(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
     ['a deferred foreign key violation', runSql('insert into replies values (99)'), { errcode: 787 }],
-    ['a rollback by a trigger, which the function catches', catchRollback, { message: 'spam', errcode: 1811 }],
+    ['a rollback by a trigger, even if the callback catches it', catchRollback, { message: 'spam', errcode: 1811 }],
     [
       "an ORM's error",
       throwValue(new Error('wrapped', { cause: { errcode: 2067 } })),
       { code: 'TransactionFailed', errcode: 2067 },
     ],
     ['an error that cannot be stringified', throwValue(Object.create(null)), { code: 'TransactionFailed' }],
-    ['a result that cannot be sent', () => () => 1, { code: 'TransactionFailed' }],
+    ['a result that cannot be serialized', () => () => 1, { code: 'TransactionFailed' }],
     ['a result above the limit', () => new Uint8Array(65 * 2 ** 20), { code: 'ResultTooLarge' }],
     ['awaiting a timer', () => sleep(0), { code: 'NotSynchronous' }],
     ['a promise that never settles', () => new Promise(() => undefined), { code: 'NotSynchronous' }],
@@ -142,7 +142,7 @@ it('a forgotten await only emits a warning, but other unhandled rejections still
   });
 });
 
-it('pragmas and temporary tables end with their transaction', async () => {
+it('pragmas and temporary tables do not outlive their transaction', async () => {
   const { db } = await startWithSchema();
   const runScript = db.transaction('script', (sql, text: string) => {
     sql.exec(text);

@@ -1,4 +1,4 @@
-/** Creates the data directory of a new cluster's member from a backup file. */
+/** Creates a member's data directory for a new cluster, from a backup file. */
 import { CRASH_TOLERANT_PROTOCOLS, type DiskResult, PolderError, SnapshotDecoder } from '@polder/core';
 import { DurableKvStateMachine, KvSnapshotRestorer } from '@polder/core/kv';
 import { COUNT, checkArgument, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
@@ -47,9 +47,9 @@ const MAX_STAGED_BYTES = 16 * 1024 * 1024;
 const DEFAULT_REVISION_BUMP = 1_000_000_000;
 
 /**
- * Restores a member from a backup, and resolves when the directory is durable. If it rejects, the directory contains
- * nothing useful. Throws `MalformedBytes` if the backup is damaged or incomplete, `InvalidRequest`, and the errors of
- * `FileDisk.open`.
+ * Restores a member from a backup, and resolves when the directory is durable. After a failure, the directory's
+ * contents are unusable. Throws `MalformedBytes` (if the backup is damaged or incomplete), `InvalidRequest`, or an
+ * error from `FileDisk.open`.
  */
 export async function restoreMember(options: RestoreOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');

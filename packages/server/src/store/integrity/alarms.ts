@@ -1,7 +1,7 @@
 import type { KvRequest } from '@polder/core/kv';
 import { OperationError } from '../../base/errors.ts';
 
-/** The members for which etcd's CORRUPT alarm is raised, by their etcd ids. */
+/** Tracks the members for which etcd's CORRUPT alarm is raised. Members are identified by their etcd ids. */
 export interface CorruptionAlarms {
   list(): readonly bigint[];
   /**
@@ -19,7 +19,7 @@ export interface CorruptionAlarms {
 
 export const HASH_MISMATCH_REASON =
   'the members’ data may differ, so the cluster rejects writes. Compare "etcdctl endpoint hashkv --cluster", ' +
-  'replace the wrong members, then run "etcdctl alarm disarm"';
+  'replace the corrupt members, then run "etcdctl alarm disarm"';
 
 /**
  * Throws `CorruptCluster` for the requests that etcd rejects during the alarm. Logins still work, so that root can

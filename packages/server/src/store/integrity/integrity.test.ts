@@ -105,7 +105,7 @@ describe('a cluster from a release without checksums', () => {
     }
   });
 
-  test('if a value differs, CORRUPT is raised, no checksums are added and nothing is overwritten (I6)', async () => {
+  test('if members disagree on a value, CORRUPT is raised; nothing is checksummed or overwritten (I6)', async () => {
     corruptBalance('m3');
     const [m1, m2, m3] = await startAll();
     const alarm = await expectedCorruptAlarm(m3);
@@ -134,7 +134,7 @@ describe('a cluster from a release without checksums', () => {
   });
 });
 
-test('a new cluster has checksums from its first checkpoint, and a flipped bit reaches no client (I1 I4)', async () => {
+test('a new cluster has checksums by its first checkpoint, and never serves a flipped bit (I1 I4)', async () => {
   const [m1, m2, m3] = await startAll();
   await m1.put('balance', 'amount=1000');
   await m3.get('balance');

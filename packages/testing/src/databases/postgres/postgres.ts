@@ -26,7 +26,7 @@ export interface PostgresOptions {
   readonly extensions?: readonly string[];
   /** Default: 5432. */
   readonly port?: number;
-  /** Whether the server's process, disk and clock are exempt from faults. Its links can still fail. Default: false. */
+  /** Whether the server's process, disk and clock are exempt from faults. Its network links can still fail. Default: false. */
   readonly reliable?: boolean;
 }
 
@@ -111,7 +111,7 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   };
 }
 
-/** Starts the engine and creates the schema. Returns a function that restores this state. */
+/** Starts the engine and creates the schema. Returns a function that resets the database to this initial state. */
 async function prepareDatabase(
   schema: SchemaSource | readonly SchemaSource[],
   requestedExtensions: readonly string[],

@@ -244,7 +244,7 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
     await fc.assert(property, { numRuns: RUNS });
   });
 
-  test('each command has the same arity', async () => {
+  test('each command has the same arity as in real Redis', async () => {
     const infos = (await realServer.connect().request('COMMAND', 'INFO', ...COMMANDS.keys())) as string[][];
     const arities = infos.slice(1).map((info) => info.slice(1, 3).join(' '));
     expect([...COMMANDS].map(([name, [arity]]) => `$${name} :${arity}`)).toEqual(arities);

@@ -1,4 +1,4 @@
-/** The module `node:sqlite`. */
+/** The simulated `node:sqlite` module. */
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../../node/errors.ts';
 import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
@@ -11,7 +11,7 @@ const NAME_PREFIX = /^[:$@]/;
 type Options = Readonly<Record<string, unknown>>;
 type Callback = (...args: unknown[]) => unknown;
 
-/** How a statement takes parameters and returns rows. */
+/** Default settings for how a statement binds parameters and returns rows. */
 const STATEMENT_DEFAULTS = {
   readBigInts: false,
   returnArrays: false,

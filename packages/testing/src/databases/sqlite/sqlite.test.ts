@@ -25,8 +25,8 @@ function createBankProgram(header: string, pragmas: string): string {
 }
 
 /**
- * Repeatedly crashes the member in the middle of a SQLite call, and restarts it. Each crash comes one disk operation
- * later in the call than the previous crash, wrapping around after `steps`.
+ * Repeatedly crashes the member in the middle of a SQLite call, and restarts it. The first crash hits the call's first
+ * disk operation, the next crash its second, and so on, wrapping around after `stepsPerCall`.
  */
 function crashAtEveryStep(isPowerLoss: boolean, steps: number): FaultSource {
   const plan: FaultSource['plan'] = () =>
@@ -46,7 +46,10 @@ function crashAtEveryStep(isPowerLoss: boolean, steps: number): FaultSource {
   return { name: 'every step', weight: 1, plan: planOnce };
 }
 
-/** Returns `recovered - acknowledged` transfers for each restart. A negative value means that commits were lost. */
+/**
+ * Returns, for each restart, the number of recovered transfers minus the number of acknowledged ones. A negative value
+ * means that commits were lost.
+ */
 async function measureSurplusCommits(source: string, faults: FaultSource): Promise<number[]> {
   const { lines, report } = await runProgram(source, { faults: [faults], faultPhaseUs: seconds(6) });
   expect(report.violation).toBeNull();
@@ -100,7 +103,7 @@ it('`crash` interrupts synchronous calls only in programs that use SQLite', asyn
   expect((await runProgram('setInterval(() => {}, 100)', options)).report.faults).not.toHaveProperty('crashInCall');
 });
 
-it('takes time and random numbers from the simulation', async () => {
+it('uses the simulated clock and random source', async () => {
   const source = `${NODE_SQLITE_IMPORT}
     const db = new Database(':memory:');
     setTimeout(() => {

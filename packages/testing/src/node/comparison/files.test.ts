@@ -61,7 +61,9 @@ const CALLS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Calls whose errors have the same code as in Node, but a different message. Only the code is compared. */
+/**
+ * Calls that fail with the same error code as in Node, but with a different message. Only the error code is compared.
+ */
 const CODE_ONLY_CALLS: Readonly<Record<string, readonly string[]>> = {
   cp: [
     ...[`'full', 'a/b', { recursive: true }`, `'full', 'new'`, `'file', 'full/inner', { force: false }`],

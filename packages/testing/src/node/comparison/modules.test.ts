@@ -99,7 +99,7 @@ compareWithNode({
     'b.cjs': `console.log('b');`,
     'c.mjs': `await new Promise((done) => setTimeout(done, 1)); console.log('c');`,
   },
-  'ES modules are loaded from a folder, once': {
+  'ES modules imported dynamically from a folder each run once': {
     'main.mjs': `import { readdirSync } from 'node:fs'; import { count } from './shared.mjs';
       const folder = new URL('routes/', import.meta.url);
       for (const name of [...readdirSync(folder), 'a.mjs']) console.log((await import(new URL(name, folder))).default, count);`,

@@ -1,4 +1,7 @@
-/** `crypto.subtle`. Node runs it on the real thread pool, so it is rebuilt here from the synchronous functions. */
+/**
+ * The simulated `crypto.subtle`. Node's implementation uses the real thread pool, so this one is built on the
+ * synchronous functions of `node:crypto`.
+ */
 import crypto, { KeyObject, type webcrypto } from 'node:crypto';
 import { types } from 'node:util';
 import type { Host } from '../../runtime/host.ts';
@@ -43,7 +46,7 @@ const REAL_SUBTLE: Readonly<Record<'importKey' | 'exportKey', (...args: unknown[
 const UNSUPPORTED_METHODS = stubMethods('crypto.subtle', REAL_SUBTLE);
 const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL_SUBTLE.exportKey, crypto.subtle, args);
 
-/** The material of imported keys. Node deprecates `KeyObject.from` for keys that are not extractable. */
+/** The key material of imported keys. It is kept here because Node deprecates `KeyObject.from` for keys that are not extractable. */
 const keyMaterial = new WeakMap<Key, KeyObject>();
 
 async function importKey(...args: unknown[]): Promise<Key> {

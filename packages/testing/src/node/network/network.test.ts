@@ -77,7 +77,7 @@ describe('a connection', () => {
     expect(lines).toEqual(['2: ECONNRESET']);
   });
 
-  it('ends cleanly when the peer closes, even if it is never read', async () => {
+  it('ends cleanly when the peer closes, even if nothing reads from the socket', async () => {
     const { lines, report } = await runProgram(`
       import { connect, createServer } from 'node:net';
       createServer((socket) => socket.resume().on('close', () => console.log('closed by the client'))).listen(7);
@@ -189,7 +189,7 @@ describe('HTTP', () => {
   });
 });
 
-describe('other members', () => {
+describe('networking between members', () => {
   it('a loopback server is unreachable from other members, and a wildcard server sees their addresses', async () => {
     const { lines } = await runProgram(
       `import { connect, createServer } from 'node:net';
@@ -216,7 +216,7 @@ describe('other members', () => {
     expect(lines).toEqual(['2: web 10.0.0.2 10.0.0.1 10.0.0.1 10.0.0.2 web ENOTFOUND']);
   });
 
-  it('are reachable by name over HTTPS and HTTP/2, without certificates', async () => {
+  it('hosts are reachable by name over HTTPS and HTTP/2, without certificates', async () => {
     const api = `import { createSecureServer } from 'node:http2';
       createSecureServer({ allowHTTP1: true }, (request, response) => response.end(request.socket.servername)).listen(443);`;
     const { lines } = await runProgram(`console.log(await (await fetch('https://api.example.com/')).text());`, {
@@ -225,7 +225,7 @@ describe('other members', () => {
     expect(lines).toEqual(['1: api.example.com']);
   });
 
-  it('receive broadcasts, and multicasts to groups that they have joined', async () => {
+  it('members receive broadcasts, and the multicasts of groups that they have joined', async () => {
     const { lines } = await runProgram(
       `import { createSocket } from 'node:dgram';
        const socket = createSocket('udp4', (message, { address }) => console.log(String(message), address)).bind(5000, () => {
@@ -240,7 +240,7 @@ describe('other members', () => {
     expect([...lines].sort()).toEqual(['1: all 10.0.0.1', '2: all 10.0.0.1', '2: group 10.0.0.1', '3: all 10.0.0.1']);
   });
 
-  it('receive their own unicasts and broadcasts while multicast loopback is off', async () => {
+  it('a member receives its own unicasts and broadcasts while multicast loopback is off', async () => {
     const { lines } = await runProgram(
       `import { createSocket } from 'node:dgram';
        const socket = createSocket('udp4', (message) => console.log(String(message))).bind(5000, () => {
@@ -254,7 +254,7 @@ describe('other members', () => {
     expect(lines).toEqual(['1: 10.0.0.1', '1: 255.255.255.255']);
   });
 
-  it.each([1, 2, 3])('receive all bytes despite a full receive window and frame loss (seed %i)', async (seed) => {
+  it.each([1, 2, 3])('all bytes arrive despite a full receive window and frame loss (seed %i)', async (seed) => {
     const { lines } = await runProgram(
       `import { connect, createServer } from 'node:net';
        const sent = Buffer.alloc(1_500_000, 'abcdefg');

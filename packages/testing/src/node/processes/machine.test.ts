@@ -69,7 +69,7 @@ describe('in a rolling restart', () => {
     };
   };
 
-  it('a program that closes its server loses no request, and ends by itself', async () => {
+  it('a program that closes its server loses no requests and exits on its own', async () => {
     expect(await runRollingRestart(`process.on('SIGTERM', () => server.close());`)).toEqual({
       exitedCleanly: true,
       lostRequests: false,

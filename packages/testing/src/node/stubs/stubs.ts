@@ -4,7 +4,7 @@ import { createThreadStreamStub } from './thread-stream.ts';
 
 /** Replacements for packages that cannot work in the simulator. */
 export const STUBS: Readonly<Record<string, Stub>> = {
-  // Synchronous calls take no virtual time.
+  // A no-op, because a synchronous sleep cannot advance virtual time.
   'atomic-sleep': () => () => {},
   nock: createNockStub,
   'thread-stream': createThreadStreamStub,

@@ -1,5 +1,6 @@
 /**
- * Compares what the queue reports with the model (Q1 and Q11 in `queue/SPEC.md`), and looks for leftover keys (Q12).
+ * Checks the queue's reported state against the model (Q1 and Q11 in `queue/SPEC.md`), and looks for leftover keys
+ * (Q12).
  */
 import { QueueControl } from '../../../queue/control.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
@@ -34,8 +35,8 @@ export class Auditor {
   }
 
   /**
-   * Lists all jobs and checks the lists against the model. Where the model did not know an outcome, it adopts what the
-   * lists show.
+   * Lists all jobs and checks the lists against the model. Outcomes that were unknown in the model are filled in from
+   * the lists.
    */
   async takeSnapshot(): Promise<Snapshot> {
     const simulation = this.#simulation;
@@ -136,7 +137,7 @@ export class Auditor {
     const details = await observer.queue.get(job.id as string);
     const state = details?.state === 'delayed' ? 'waiting' : details?.state;
     if (state === snapshot.get(job)?.state && (details === null || this.#model.identifyJob(details) === job)) return;
-    throw new Violation('Q11', `The ${job.name} is ${snapshot.get(job)?.state}, but get says ${details?.state}.`, job);
+    throw new Violation('Q11', `The ${job.name} is ${snapshot.get(job)?.state}, but get() reports ${details?.state}.`, job);
   }
 
   #reconcile(job: ModelJob, listing: ListedJob | undefined): void {
@@ -153,7 +154,7 @@ export class Auditor {
       return;
     }
     if (job.isStored === 'no')
-      throw new Violation('Q1', `The ${job.name} exists, although its add reported that nothing was stored.`, job);
+      throw new Violation('Q1', `The ${job.name} exists, although add() reported that nothing was stored.`, job);
     if (job.isBlockedByPause && listing.state === 'running') {
       throw new Violation('Q7', `The ${job.name} was claimed while the queue was paused.`, job);
     }

@@ -22,7 +22,7 @@ export class SafetyChecker {
   /** Must be called before the attempt is added to its job. */
   checkStart(attempt: Attempt): void {
     const { job, handle } = attempt;
-    if (job.isStored === 'no') this.#violate('Q1', job, 'starts, although its add reported that it stored nothing');
+    if (job.isStored === 'no') this.#violate('Q1', job, 'starts, although add() reported that nothing was stored');
     if (attempt.isZombie) return;
     if (job.isRemoved === 'yes') this.#violate('Q1', job, 'starts after it was removed');
     if (job.isCommitted) this.#violate('Q2', job, 'starts after its job.done was committed');
@@ -63,8 +63,8 @@ export class SafetyChecker {
 
   /**
    * Checks the order within each group (Q5). This needs the whole history, because only a later attempt proves that a
-   * job was still unfinished. When a job first starts, all earlier unfinished jobs of its group must hold a slot, so
-   * there must be fewer of them than the limit.
+   * job was still unfinished. When a job first starts, each earlier unfinished job of its group must hold a slot, so
+   * the number of such jobs must be below the group's limit.
    */
   checkOrder(): void {
     for (const group of this.#simulation.settings.groups) {
@@ -106,7 +106,7 @@ export class SafetyChecker {
     const lostWorkers = this.#model.findLostIncarnations();
     const allowedOvercharges = lostWorkers.reduce((sum, { concurrency }) => sum + concurrency, 0);
     if (total <= allowedOvercharges && excess <= lostWorkers.length) return;
-    const explanation = `That makes ${total} wrong charges, and ${lostWorkers.length} lost workers explain ${allowedOvercharges}`;
+    const explanation = `That makes ${total} overcharges, and ${lostWorkers.length} lost workers account for at most ${allowedOvercharges}`;
     this.#violate('Q3', job, `was charged ${chargedAttempts} attempts, which is ${excess} too many. ${explanation}`);
   }
 
@@ -129,8 +129,8 @@ export class SafetyChecker {
     if (executingAttempts.length < limit) return;
     const slotHolders = executingAttempts.filter((attempt) => {
       if (attempt.lease === attempt.worker.process.revokedLease) return false;
-      // Reading the signal counts as the handler using it, which changes the outcome of an aborted attempt. So the
-      // checker reads it only when it has to.
+      // Accessing `handle.signal` marks the signal as used, which changes the outcome of an aborted attempt. So the
+      // checker accesses it only when necessary.
       attempt.hasUsedSignal = true;
       return !attempt.handle.signal.aborted;
     });

@@ -104,7 +104,7 @@ export function pad(text: string, columns: number): string {
   return text + ' '.repeat(Math.max(0, columns - displayWidth(text)));
 }
 
-/** Wraps a string into lines of at most `columns`. Longer words are truncated. */
+/** Wraps a string into lines that are at most `columns` wide. A word that is wider than a line is truncated. */
 export function wrap(text: string, columns: number): string[] {
   const lines: string[] = [];
   let line = '';

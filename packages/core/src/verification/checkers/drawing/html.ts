@@ -39,7 +39,7 @@ export function drawHtml(drawing: HistoryDrawing): string {
     chart.bars.length === operations.length ? '' : `The ${chart.bars.length} most relevant are drawn. `;
   const body = [
     `<h1>${title}</h1>`,
-    `<p>${summary.join(', ')}. ${omissionNote}Time runs down in even steps; what matters is the order.</p>`,
+    `<p>${summary.join(', ')}. ${omissionNote}Time runs from top to bottom. Events are evenly spaced, because only their order matters.</p>`,
     verdict === undefined ? '' : `<p class="verdict">${escapeText(verdict)}</p>`,
     violation === undefined ? '' : `<p>${linkTo(violation.operation, 'Jump to the first error')}</p>`,
     renderStory(drawing),

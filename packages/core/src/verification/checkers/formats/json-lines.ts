@@ -52,7 +52,7 @@ function normalizeEvent(
   const position = (collector.events.at(-1)?.index ?? -1) + 1;
   const process = collector.resolveProcess(client, line);
   const normalizedType = typeof rawType === 'string' ? rawType.trim().toLowerCase() : rawType;
-  // An unknown type is reported as spelled in the file.
+  // Keep the original spelling of an unknown type, for the error message.
   const type = EVENT_TYPES.includes(normalizedType) ? normalizedType : rawType;
   return {
     index: unquoteNumber(index) ?? position,
@@ -71,7 +71,7 @@ function normalizeEvent(
 /** Converts a date such as 2026-01-02T10:00:00Z to epoch milliseconds. Other values are returned unchanged. */
 function parseTimestamp(time: unknown): unknown {
   if (typeof time !== 'string' || !/^\d{4}-\d\d-\d\d[T ]\d\d:/.test(time)) return time;
-  // This parses a date and reads no clock.
+  // `Date` is used only for parsing here, not to read the current time.
   // oxlint-disable-next-line no-restricted-globals
   const milliseconds = new Date(time).getTime();
   return Number.isNaN(milliseconds) ? time : milliseconds;

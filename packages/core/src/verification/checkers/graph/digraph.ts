@@ -60,7 +60,10 @@ export class Digraph {
     return node >= this.plainNodeCount;
   }
 
-  /** Returns the index of a node's first outgoing edge. Its other edges follow, up to `firstEdge(node + 1)`. */
+  /**
+   * Returns the index of a node's first outgoing edge. The node's edges have consecutive indexes, up to but excluding
+   * `firstEdge(node + 1)`.
+   */
   firstEdge(node: number): number {
     return this.#offsets[node] ?? 0;
   }

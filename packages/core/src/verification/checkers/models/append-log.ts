@@ -51,7 +51,7 @@ export const APPEND_LOG: Model<LogNode> = {
       return argument === undefined ? 'appends no value: specify the value' : validateEcho(f, argument, result);
     }
     if (result === undefined || result === null || Array.isArray(result)) return null;
-    return 'reads something other than a list: write the whole log as a list, or choose the model text';
+    return 'reads something other than a list: write the whole log as a list, or choose the "text" model';
   },
   // An append can be postponed past reads but not past other appends, because the log records their order.
   gives: (call) => (call.f === 'append' ? [canonicalJson(call.argument), END_TOPIC] : []),

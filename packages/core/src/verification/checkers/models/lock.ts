@@ -20,8 +20,8 @@ export const LOCK: Model<string> = {
     return state === from ? to : IMPOSSIBLE;
   },
   complaint: ({ f, argument, result }: Call) => validateEcho(f, argument, result),
-  // Hints that speed up the search: the lock state that an operation leaves, and the state that it requires (see
-  // `Model.gives`).
+  // Hints that speed up the search: `gives` is the lock's state after an operation, and `takes` is the state required
+  // before it.
   gives: (call) => [call.f === 'acquire' ? getHolder(call) : FREE],
   takes: (call) => [call.f === 'acquire' ? FREE : getHolder(call)],
 };

@@ -128,11 +128,11 @@ function findShortestViolation(
   }
   const last = calls.find((call) => call.operation.completedAt === illegalLength - 1);
   const result = replayPrefix(illegalLength);
-  assert(last !== undefined && result.type === 'invalid', 'only a return can make a history impossible');
+  assert(last !== undefined && result.type === 'invalid', 'only a completion can make a history non-linearizable');
   return {
     reason: isShortestProven
       ? null
-      : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
+      : 'the check of a shorter prefix exceeded maxStates, so there may be an earlier violation',
     violation: {
       prefixLength: illegalLength,
       operation: last.operation,

@@ -12,8 +12,8 @@ import {
 import { hashOf, RollingHash } from '../../simulation/world/rolling-hash.ts';
 
 /**
- * The index in `frameKinds` for malformed frames. The simulator uses a frame's index to derive its random delay and
- * loss, so existing indexes must never change.
+ * The index in `frameKinds` for malformed frames. The simulator derives a frame's random delay and loss from the index
+ * of its kind, so existing indexes must never change.
  */
 const MALFORMED_KIND = 13;
 
@@ -75,7 +75,7 @@ function computeSignature(signerId: number, bytes: Uint8Array): Uint8Array {
 
 function keyedHash(signerId: number, bytes: Uint8Array): RollingHash {
   const hash = new RollingHash();
-  // The signer's key.
+  // The signer's ID and this constant together act as the signing key.
   hash.add(signerId);
   hash.add(0x5ea1);
   hash.addBytes(bytes);

@@ -42,9 +42,9 @@ export interface PlannedRequests {
   readonly asked: number;
   /** Number of requests that succeeded. */
   readonly answered: number;
-  /** Number of requests that were not answered, by reason. */
+  /** Number of failed requests, by reason. */
   readonly failures: Readonly<Record<string, number>>;
-  /** Latency of the answered requests, or null if there are none. */
+  /** Latency of the successful requests, or null if there are none. */
   readonly latency: PlannedLatency | null;
   /** For reads, element k is the fraction that returned one of the last k + 1 versions. Null for writes. */
   readonly withinVersions: readonly number[] | null;
@@ -64,7 +64,7 @@ export class Measurements {
 
   getStats(region: number, kind: Kind, level: Level): RequestStats {
     const index = (region * REQUEST_KINDS.length + REQUEST_KINDS.indexOf(kind)) * LEVELS.length + LEVELS.indexOf(level);
-    return defined(this.#stats[index], 'every region, kind and level has a cell');
+    return defined(this.#stats[index], 'every region, kind and level has statistics');
   }
 
   /** Reports all regions together first, then each region. Combinations without requests are left out. */

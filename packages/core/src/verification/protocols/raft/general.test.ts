@@ -18,7 +18,7 @@ describe('Raft under random faults', () => {
   });
 
   it.each([
-    [34_600, 'R26: three members may stall if one died before registering and another lost its disk'],
+    [34_600, 'R26: a three-member cluster may stall if one died before registering and another lost its disk'],
     [77_952, 'R18: a snapshot transfer completes although the receiver restarted in the middle'],
     [4_925, 'R18: the newer of two requested snapshots is sent'],
     [24, 'RI34: a member that lost acknowledged entries catches up again'],

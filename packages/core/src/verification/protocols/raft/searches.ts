@@ -74,7 +74,7 @@ export function raftMembershipWalk(options: RaftSimulationOptions = {}): Scenari
   return membershipWalkScenario('raft-membership', protocolFactory(options));
 }
 
-/** Returns a scenario in which all members restart at the same moment, and others join. */
+/** Returns a scenario in which all members restart simultaneously, and new members join. */
 export function raftRestarts(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return restartsScenario('raft-restarts', protocolFactory(options));
 }

@@ -17,7 +17,7 @@ interface Step {
   readonly client?: number;
 }
 
-function checkSteps(steps: readonly Step[], check: Check = validResponses(new Map([['begun', -1]]))): string {
+function checkSteps(steps: readonly Step[], check: Check = validResponses(new Map([['preloaded', -1]]))): string {
   const history = steps.flatMap(
     ({ f, key = 'k', requestedLevel, degradeTo = null, level, v, fails = false, client }, i): HistoryEvent[] => {
       const commonFields = { process: client ?? 100 + i, f, key, time: 0 };
@@ -47,11 +47,11 @@ function checkSteps(steps: readonly Step[], check: Check = validResponses(new Ma
 const WRITE = { f: 'write', requestedLevel: 'eventual', level: 'eventual', v: 1 } as const;
 
 describe('the validResponses check', () => {
-  it('accepts responses that have an acceptable level and return written values', () => {
+  it('accepts responses with a permitted level and a previously written value', () => {
     const reads = [
       { f: 'read', requestedLevel: 'weak', level: 'weak', v: 1 },
       { f: 'read', requestedLevel: 'strong', degradeTo: 'eventual', level: 'eventual', v: null },
-      { f: 'read', key: 'begun', requestedLevel: 'causal', level: 'causal', v: -1 },
+      { f: 'read', key: 'preloaded', requestedLevel: 'causal', level: 'causal', v: -1 },
     ] as const;
     expect(checkSteps([WRITE, ...reads])).toBe('');
   });
@@ -66,7 +66,7 @@ describe('the validResponses check', () => {
   it.each([
     ['belongs to another key', [WRITE, { f: 'read', key: 'other', requestedLevel: 'weak', level: 'weak', v: 1 }]],
     [
-      'was certainly not written',
+      'comes from a failed write',
       [
         { ...WRITE, fails: true },
         { f: 'read', requestedLevel: 'weak', level: 'weak', v: 1 },

@@ -95,7 +95,7 @@ export class FileStorage extends Archivable implements Storage {
   create(token: number, name: string): void {
     this.#staleFiles = this.#staleFiles.filter((staleName) => staleName !== name);
     this.#addOpenFile(name, true);
-    // An append creates the file if it does not exist. The truncation empties it if it does.
+    // The append creates the file if it is missing, and the truncation empties an existing file.
     const bytes = EMPTY_BYTES;
     this.#startTask('make', token, name, [
       { type: 'append', file: name, bytes },
@@ -196,7 +196,7 @@ export class FileStorage extends Archivable implements Storage {
     }
     for (let offset = openFile.sizeBytes; offset < bytes.length; offset++) {
       if (transactionLengthAt(bytes, offset) === 0) continue;
-      const message = `${this.#currentFile} is damaged at byte ${openFile.sizeBytes}, before what was written at ${offset}`;
+      const message = `${this.#currentFile} is damaged at byte ${openFile.sizeBytes}, but has a valid transaction at byte ${offset}`;
       return this.#finishTask({ type: 'error', code: 'CorruptStore', message });
     }
     // Sync the file, because bytes that were written but not synced before the crash are visible without being durable.
@@ -291,7 +291,10 @@ function encodeWithHeader(transaction: Transaction, offset: number): Uint8Array 
   return writer.finish();
 }
 
-/** Returns the length of the transaction at `offset`, with its header, or 0 if there is no complete one. */
+/**
+ * Returns the length of the transaction at `offset`, including the header, or 0 if no complete transaction starts
+ * there.
+ */
 function transactionLengthAt(bytes: Uint8Array, offset: number): number {
   if (bytes.length - offset < HEADER_BYTES) return 0;
   const reader = new ByteReader(bytes.subarray(offset, offset + HEADER_BYTES));
@@ -299,7 +302,8 @@ function transactionLengthAt(bytes: Uint8Array, offset: number): number {
   const checksum = reader.u32();
   if (reader.u32() !== offset) return 0;
   const length = reader.u32();
-  // A torn write may leave zeros after the magic number. Their checksum would match that of an empty transaction.
+  // A torn write may leave zeros after the magic number, which would pass as an empty transaction with a valid
+  // checksum.
   if (length === 0) return 0;
   const end = offset + HEADER_BYTES + length;
   if (end > bytes.length || crc32c(bytes.subarray(offset + HEADER_BYTES, end)) !== checksum) return 0;

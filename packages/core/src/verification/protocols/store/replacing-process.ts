@@ -17,7 +17,7 @@ import type { StoreOutcome, StoreStatus } from './types.ts';
 export const MAX_MEMBER = 30;
 /**
  * Minimum interval between two replacements of a member (one hour in production). It is long enough that member IDs
- * cannot reach `MAX_MEMBER` within a run.
+ * cannot reach `MEMBER_ID_LIMIT` within a run.
  */
 const REPLACEMENT_INTERVAL_US = 500_000;
 const CHECK_INTERVAL_US = 25_000;
@@ -30,7 +30,7 @@ const WIPE_ERRORS = [...LOG_DAMAGE, 'DirectoryReplaced', 'Removed'];
 /** Errors after which the host, or its service manager, restarts the member with the same directory. */
 const RESTART_ERRORS = ['Admitted', 'CorruptSnapshot', 'ReusedBoot'];
 
-/** Returns how a host recovers after its member has stopped with this error, or null if it stays down. */
+/** Returns how a host recovers after its member has stopped with this error, or null if the member stays down. */
 export function chooseRecovery(error: Error): 'restart' | 'wipe' | null {
   if (!(error instanceof PolderError)) return null;
   if (RESTART_ERRORS.includes(error.code)) return 'restart';
@@ -47,7 +47,10 @@ export interface ReplacingOptions {
   readonly environment: Environment<StoreOutcome>;
   readonly identities: Identities;
   readonly rules: Partial<ReplacementRules>;
-  /** Creates the member. The simulation addresses hosts, but this environment addresses peers by member ID. */
+  /**
+   * Creates the member. The `environment` passed in identifies peers by member ID, whereas the simulation identifies
+   * them by host.
+   */
   readonly createMember: (environment: Environment<StoreOutcome>, isJoining: boolean) => ReplaceableMember;
 }
 
@@ -144,8 +147,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
       const host = this.#isApplicant ? 0 : this.#identities.findHost(member);
       if (host !== 0 && host !== this.#environment.member) network.send(host, frame);
     };
-    // An applicant is a member that is waiting for a new ID. It receives no frames, so it needs a timer to poll for the
-    // leader's replacement notice.
+    // A member that is waiting for a new ID receives no frames, so it needs a timer to poll for the leader's
+    // replacement notice.
     const wakeAt = (atUs: number): void => clock.wakeAt(this.#isApplicant ? Math.min(atUs, this.#nextCheckUs) : atUs);
     return { clock: { ...clock, wakeAt }, disk, network: { send }, random };
   }

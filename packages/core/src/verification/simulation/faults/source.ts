@@ -3,7 +3,7 @@ import type { Fault } from './fault.ts';
 /** A fault source's read-only view of the cluster. */
 export interface FaultContext {
   readonly ids: readonly number[];
-  /** The protocol's typical timeout, in microseconds. Faults last a few times as long. */
+  /** The protocol's typical timeout, in microseconds. Fault durations are small multiples of it. */
   readonly paceUs: number;
   /** Returns a running member that considers itself the leader, or 0. */
   leader(): number;
@@ -44,19 +44,19 @@ export type FaultAction =
   | { readonly type: 'isolateLeader' }
   | { readonly type: 'recoverAll' }
   /**
-   * Only valid inside `await`. Cuts off the receiver of the message that triggered the crash point. If there was no
-   * such message, cuts off the leader.
+   * Only valid among the steps of an `await` action. Isolates the receiver of the message that triggered the crash
+   * point or, if there was no such message, the leader.
    */
   | { readonly type: 'isolatePeer' }
   /**
-   * Starts the steps at the next crash point of this kind. In these steps, member 0 stands for the member that reached
-   * the crash point.
+   * Starts `steps` when a member next reaches the given kind of crash point. In these steps, member 0 stands for that
+   * member.
    */
   | { readonly type: 'await'; readonly moment: CrashPoint | 'any'; readonly steps: readonly PlannedStep[] };
 
-/** A crash point: a moment at which a crash exposes bugs that otherwise stay hidden. */
+/** A point in a member's execution at which a crash is especially likely to expose bugs. */
 export type CrashPoint =
-  /** The member has sent a message while data was not durable. All message kinds are covered in turn. */
+  /** The member has sent a message while it had unsynced data. Successive crashes cycle through the message kinds. */
   | 'sent'
   /** One of the member's writes is durable, and the next is not. */
   | 'stored'

@@ -77,8 +77,8 @@ export class HistoryChecks {
 }
 
 /**
- * Mutation testing of the checks: how many responses of a valid history were altered, and how many of those were
- * detected.
+ * The result of mutation-testing the checks: how many responses of a valid history were altered (`tried`), and how many
+ * of those mutations the checks detected (`noticed`).
  */
 export interface MutationCounts {
   readonly tried: number;

@@ -2,7 +2,7 @@
  * Counts the HTTP responses that clients received. The counts are used to warn if every request in every run failed.
  */
 
-/** Numbers of responses by route, such as `GET /orders/:id`, and then by status. */
+/** Response counts, keyed by route (such as `GET /orders/:id`) and then by status. */
 export type ResponseCounts = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
 /** Routes beyond this number are counted together, because paths may contain arbitrary values. */

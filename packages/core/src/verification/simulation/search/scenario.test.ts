@@ -99,7 +99,7 @@ describe('a scenario', () => {
     expect(() => shortScenario().eventually('now', { withinUs: 0 })).toThrow('microseconds above 0');
   });
 
-  it('can be explored only if its protocol supports it', () => {
+  it('can be explored only if its protocol supports exploration', () => {
     const { explore: _, ...unexplorableProtocol } = createRecorderProtocol(2);
     expect(() => scenario({ replicas: unexplorableProtocol }).explore()).toThrow(
       expect.objectContaining({ code: 'NotExplorable' }),
@@ -155,11 +155,11 @@ describe('a campaign', () => {
     const report = shortScenario()
       .workload(broadcasts)
       .faults(swarm(crash(), pause()))
-      .sometimes('a unicorn passes', () => false)
+      .sometimes('an impossible condition', () => false)
       .sometimes('a client is answered', ({ operations }) => operations.ok > 0)
       .sometimes('somebody is paused', ({ faults }) => faults.pause !== undefined)
       .run({ seeds: 20 });
-    expect(unreachedConditions(report)).toEqual(['a unicorn passes']);
+    expect(unreachedConditions(report)).toEqual(['an impossible condition']);
     expect(report.sometimes['a client is answered']).toBe(20);
     expect(report.sometimes['somebody is paused']).toBeGreaterThan(0);
     expect(report.sometimes['somebody is paused']).toBeLessThan(20);
@@ -184,16 +184,16 @@ describe('a campaign', () => {
     ).toBe(3);
   });
 
-  it('counts the seeds whose history no check could decide (D5)', () => {
+  it('counts the seeds for which a history check was inconclusive (D5)', () => {
     const report = shortScenario()
-      .check(check('Sphinx', () => ({ result: 'unknown', sentence: 'it does not say' })))
+      .check(check('Inconclusive', () => ({ result: 'unknown', sentence: 'cannot decide' })))
       .run({ seeds: 2 });
     expect(report).toMatchObject({ undecided: 2, violations: [] });
   });
 });
 
 describe('after the faults have ended', () => {
-  it('members that never answer violate liveness (D7)', () => {
+  it('members that never respond violate liveness (D7)', () => {
     const report = shortScenario({ timeoutUs: milliseconds(50) })
       .workload(unansweredWorkload)
       .record(1);
@@ -217,13 +217,13 @@ describe('after the faults have ended', () => {
 
   it('members that never settle cause a violation that says what is missing (D7)', () => {
     const neverSettlingProtocol = createRecorderProtocol(3, {
-      settled: (states) => `${states.length} members are restless`,
+      settled: (states) => `${states.length} members are unsettled`,
     });
     const report = shortScenario({ replicas: neverSettlingProtocol })
       .eventually('rest', { withinUs: seconds(1) })
       .record(1);
     expect(report.violation?.sentence).toBe(
-      '"rest" did not come true within 1000 ms after the faults ended: 3 members are restless',
+      '"rest" did not come true within 1000 ms after the faults ended: 3 members are unsettled',
     );
   });
 
@@ -294,7 +294,7 @@ function expectWellFormed(history: readonly HistoryEvent[]): void {
 }
 
 describe('a trace of a run', () => {
-  it('replays the same run, with the same violation at the same moment (S14)', () => {
+  it('replays the same run, with the same violation at the same time (S14)', () => {
     const failingScenario = shortScenario()
       .workload(broadcasts)
       .faults(swarm(crash(), pause()))

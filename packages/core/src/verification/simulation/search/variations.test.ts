@@ -38,7 +38,7 @@ describe('a replay with variations', () => {
     expect(lateFailureScenario.replay(variedTrace as Trace).violation).toEqual(violation);
   });
 
-  it('reports the unchanged trace if no variation reproduces its violation', () => {
+  it('returns the result of the original trace if no variation reproduces the violation', () => {
     const otherTrace = { ...trace, violation: { rule: 'Another rule', sentence: '', atUs: 1 } };
     expect(lateFailureScenario.replay(otherTrace, { variations: 30 })).toEqual(lateFailureScenario.replay(otherTrace));
   });

@@ -2,7 +2,7 @@ import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
 
 /** Hashes a sequence of integers to 64 bits. The hash identifies a run; it does not protect against attackers. */
 export class RollingHash {
-  /** The two 32-bit halves of the hash. They are signed so that V8 can store them without heap allocation. */
+  /** The two 32-bit halves of the hash. They are signed integers, so that V8 can store them without heap allocation. */
   #a = 0x811c9dc5 | 0;
   #b = 0x9e3779b9 | 0;
 

@@ -95,7 +95,7 @@ function isCaughtUp(member: Member, leader: Member): boolean {
   return member.status().appliedIndex >= leader.status().commitIndex;
 }
 
-test('a member that learns of users from a snapshot authorizes writes as the others do', async () => {
+test('a member that gets its user accounts from a snapshot authorizes writes like its peers', async () => {
   const { leader, forceSnapshot, expectEqualMembers } = await setUp();
   const anonymous = await connectClient(leader);
   await forceSnapshot(() => enableAuth(anonymous));
@@ -115,7 +115,7 @@ test('a watch stays in order, without gaps or duplicates, across a snapshot inst
 
 test('a watch that starts at a future revision gets no earlier events after a snapshot install', async () => {
   const { leader, lagging, forceSnapshot } = await setUp();
-  // One watch starts at a revision within the snapshot, and the other after it.
+  // One watch starts at a revision that the snapshot covers, and the other at a later revision.
   const startRevisions = [PUTS / 2, 5 * PUTS];
   const streams = await Promise.all(
     startRevisions.map((start) => openWatch(lagging, { ...ALL_KEYS, start_revision: start })),

@@ -1,4 +1,4 @@
-/** Converts gRPC messages to and from JSON, using the descriptors that reflection serves. */
+/** Converts gRPC messages to and from JSON, using the same descriptors as gRPC server reflection. */
 import { create, createFileRegistry, fromBinary, fromJson, type JsonValue, toBinary, toJson } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 import { defined } from '@polder/core';

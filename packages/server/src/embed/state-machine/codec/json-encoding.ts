@@ -76,7 +76,7 @@ export class JsonEncoding implements StateEncoding {
     return this.#containers.length === 0;
   }
 
-  /** Throws the errors of `JSON.stringify`. */
+  /** Throws the same errors as `JSON.stringify`. */
   next(): Uint8Array | null {
     const hasParts = this.#partIndex < this.#parts.length;
     if (!this.isStateCopied && !(hasParts && this.#isMemoryLow())) {
@@ -139,7 +139,7 @@ export class JsonEncoding implements StateEncoding {
     this.#endPart(container);
     this.#containers.pop();
     this.#openContainers.delete(container.value);
-    // The outermost container only holds the state.
+    // The outermost container is only a wrapper around the state, so it has no brackets.
     if (this.#containers.length > 0) this.#parts.push({ type: 'close', text: container.names === null ? ']' : '}' });
     return VALUE_OVERHEAD;
   }

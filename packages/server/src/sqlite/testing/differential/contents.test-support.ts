@@ -3,7 +3,7 @@ import type { Sql } from '../../index.ts';
 import { canonicalize } from './script.test-support.ts';
 import { NOISE_COLUMN } from './special-objects.test-support.ts';
 
-/** The table in which concurrent calls record their order. It exists in the cluster, but not in the oracle. */
+/** The table in which concurrent calls record their order. It exists in the cluster, but not in plain SQLite. */
 export const JOURNAL_TABLE = 'journal';
 
 export interface Contents {
@@ -43,7 +43,7 @@ function selectAll(table: string, hasRowid: boolean): string {
   return hasRowid ? `select rowid as "(rowid)", * from ${table} order by rowid` : `select * from ${table}`;
 }
 
-/** Returns the statements that remove what a scenario has created. They work with foreign keys on and off. */
+/** Returns the statements that remove what a scenario has created. They work whether or not foreign keys are enforced. */
 export function buildCleanupStatements(sql: Sql): string[] {
   const queryNames = (text: string) =>
     sql

@@ -1,4 +1,7 @@
-/** The statements of one call. The cluster and plain SQLite run them through the same code. */
+/**
+ * A script is the list of statements that one transaction callback runs. The same code runs it against the cluster and
+ * against plain SQLite.
+ */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { SQLInputValue, Sql } from '../../index.ts';
@@ -17,18 +20,18 @@ export interface GeneratedStatement {
 
 export interface ScriptStatement extends GeneratedStatement {
   readonly method: 'all' | 'get' | 'iterate' | 'run' | 'exec';
-  /** Whether the function catches an error from this statement and continues. */
+  /** Whether the transaction callback catches an error from this statement and continues. */
   readonly isCaught: boolean;
 }
 
 export interface Script {
   readonly statements: readonly ScriptStatement[];
   /**
-   * What the function does after its statements. `throw`: it throws. `await`: it waits for the event loop, and then
-   * reruns the statements. `leak`: it returns, and a callback reruns the statements later.
+   * What the transaction callback does after its statements. `throw`: it throws. `await`: it yields to the event loop,
+   * and then reruns the statements. `leak`: it returns, but schedules the statements to run again later.
    */
   readonly ending: 'return' | 'throw' | 'await' | 'leak';
-  /** Whether the function awaits a microtask before each statement. */
+  /** Whether the transaction callback awaits a microtask before each statement. */
   readonly isAsync: boolean;
 }
 
@@ -46,8 +49,8 @@ const MAX_PRINTED_CHARS = 60;
 export function runScript(sql: Sql, { statements, ending }: Script): unknown[] {
   const runAll = (): unknown[] => statements.map((statement) => runStatement(sql, statement));
   const results = runAll();
-  if (ending === 'throw') throw new Error('The function changed its mind.');
-  // The late statements must throw. If any takes effect instead, the comparison with plain SQLite catches it.
+  if (ending === 'throw') throw new Error('Deliberate error from the script.');
+  // The leaked statements must throw. If any takes effect instead, the comparison with plain SQLite catches it.
   if (ending === 'leak') void captureOutcome(nextIteration().then(runAll));
   return results;
 }

@@ -64,7 +64,7 @@ export const ELECTION_BUGS = defineRaftBugs({
       rules: { isUpToDate: (candidate, voter) => candidate.index >= voter.index },
     },
     needs: {
-      why: 'the old leader must have more entries than its successor has written when the successor dies',
+      why: 'the new leader must crash while its log is still shorter than that of the old leader',
       schedule: oldLeaderReturns,
     },
   },
@@ -80,7 +80,7 @@ export const ELECTION_BUGS = defineRaftBugs({
       rules: { isUpToDate: (candidate, voter) => candidate.term > voter.term || candidate.index >= voter.index },
     },
     needs: {
-      why: 'the old leader must have more entries than its successor has written when the successor dies',
+      why: 'the new leader must crash while its log is still shorter than that of the old leader',
       schedule: oldLeaderReturns,
     },
   },
@@ -154,7 +154,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     source: 'dissertation §6.4.1: "a leader must give up its lease before it transfers leadership"',
     change: { rules: { keepsLeaseInTransfer: () => true } },
     needs: {
-      why: 'the leader must be cut off between its request and the election, and immediately serve a read',
+      why: 'the leader must be partitioned between its transfer request and the election, and immediately serve a read',
       schedule: raftLeaseSchedules.handOver,
     },
   },

@@ -100,7 +100,7 @@ describe('sequential operations', () => {
     ['balanced', kv.registers()],
     ['read-heavy', kv.registers({ mix: READ_HEAVY })],
     ['write-heavy', kv.registers({ mix: WRITE_HEAVY, keys: 5, hot: true })],
-  ])('%s registers hold the last written value, and a cas succeeds only if it matches', (_, workload) => {
+  ])('%s registers hold the last written value, and a cas succeeds only on the expected value', (_, workload) => {
     const history = runSequentially(workload);
     const registers = new Map<string, Json>();
     for (const { f, key, argument, completion, value } of history) {
