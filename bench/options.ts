@@ -5,7 +5,7 @@ export interface BenchOptions {
   readonly json: boolean;
   /** Whether to print the benchmark's Markdown table, if it has one. */
   readonly markdown: boolean;
-  /** A shorter run with rough figures. */
+  /** Whether to do a shorter, less accurate run. */
   readonly quick: boolean;
   /** Duration of the `idle` and `queue-soak` benchmarks. */
   readonly minutes: number | null;

@@ -12,7 +12,7 @@ export function positionPx({ fromMs, toMs, fromPx, toPx }: LogScale, ms: number)
   return fromPx + Math.min(Math.max(fraction, 0), 1) * (toPx - fromPx);
 }
 
-/** Returns ticks at 1, 2 and 5 times each power of ten, and more on a short axis. */
+/** Returns ticks at 1, 2 and 5 times each power of ten. An axis with a narrow range gets denser ticks. */
 export function ticksMs({ fromMs, toMs }: LogScale): number[] {
   const multipliers = toMs / fromMs > 20 ? [1, 2, 5] : [1, 1.5, 2, 3, 5, 7];
   const ticks: number[] = [];

@@ -12,7 +12,7 @@ import { benchWatches, type WatchesRow } from './watches.ts';
 const ROWS = ['calls', 'locks', 'watches', 'queue'] as const;
 
 export interface ClientReport {
-  /** Null if only the queue was measured, which needs no etcd. */
+  /** Null if only the queue benchmark ran, because that benchmark does not use etcd. */
   readonly etcdVersion: string | null;
   /** The machine's load average at the end of the run. */
   readonly load: number;

@@ -14,7 +14,7 @@ export interface QueueCountRow {
   readonly startSeconds: number;
   readonly clientCpuMs: number;
   readonly memberCpuMs: number;
-  /** Memory growth of the workers' process. */
+  /** Memory growth of the client process, which runs the workers. */
   readonly residentBytes: number;
   readonly retainedBytes: number;
   /** CPU use while all queues are empty, as a fraction of one core. */

@@ -1,4 +1,6 @@
-/** Adds and processes jobs with one of the queue libraries, used as its documentation shows. */
+/**
+ * A benchmark child process that enqueues and runs jobs. It uses each queue library as that library's docs recommend.
+ */
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';

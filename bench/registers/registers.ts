@@ -1,6 +1,6 @@
 /**
- * Measures register writes and reads at each consistency level. Compares them with puts to the Raft key-value store on
- * the same members, and with puts to etcd.
+ * Measures the performance of registers at each consistency level, for both writes and reads. The baselines are puts to
+ * the Raft key-value store on the same members, and puts to etcd.
  */
 import { Cluster, installedStores } from '../kv/cluster.ts';
 import {
@@ -40,9 +40,9 @@ export interface RegistersReport
 }
 
 interface Loads {
-  /** The load on Polder, for both the registers and the key-value store. */
+  /** Generates the load on Polder, for both the registers and the key-value store. */
   readonly polder: LoadGenerator<RegisterOperation | 'put'>;
-  /** The load on etcd, or null if etcd is not installed. */
+  /** Null if etcd is not installed. */
   readonly etcd: LoadGenerator<'put'> | null;
 }
 
@@ -109,7 +109,7 @@ function createSubjects({ polder, etcd }: Loads): Subject[] {
   ];
 }
 
-/** Writes the keys for the reads, and warms up the JIT compiler. */
+/** Preloads the keys that will be read, and warms up the JIT compiler. */
 async function warmUp({ polder, etcd }: Loads, subjects: readonly Subject[], requests: number): Promise<void> {
   for (const write of [...REGISTER_WRITES, 'put'] as const) await polder.preloadKeys(write);
   await etcd?.preloadKeys('put');

@@ -1,6 +1,6 @@
 /**
- * Measures puts and linearizable reads on Polder, etcd and antietcd. It uses JSON over HTTP/1.1, which is antietcd's
- * only API.
+ * Benchmarks Polder, etcd and antietcd with puts and linearizable reads. All requests use JSON over HTTP/1.1, which is
+ * antietcd's only API.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
@@ -36,8 +36,8 @@ const WORKLOADS = [
   { operation: 'read', keys: 1_000 },
 ] as const;
 /**
- * `--stale_read 0` routes reads to the leader. By default, reads may be stale. The timeouts are raised too: with the
- * defaults, the leader starts an election whenever a follower lags by more than a second.
+ * With `--stale_read 0`, the leader serves all reads. By default, reads may be stale. The other flags raise timeouts:
+ * with the defaults, the leader starts an election whenever a follower lags by more than a second.
  */
 const ANTIETCD_FLAGS = ['--stale_read', '0', '--replication_timeout', '60000', '--forward_timeout', '60000'] as const;
 

@@ -65,7 +65,7 @@ async function waitUntilFinished(scheduler: Scheduler): Promise<void> {
 }
 
 describe('the job scheduler', () => {
-  it('applies each job’s effect once if the leader dies between the effect and its commit', async () => {
+  it('applies each job’s effect once if the leader dies after the effect but before recording it', async () => {
     const ledger = new Ledger();
     const network = new LocalNetwork();
     const killedLeader = new Deferred<Scheduler>();

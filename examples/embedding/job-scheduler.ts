@@ -4,7 +4,7 @@
  * A job may *start* more than once. If the leader dies between the effect and `finish`, the next leader cannot tell
  * that the effect happened, and restarts the job. A partitioned leader may also write late. Replication prevents
  * neither, so each claim carries an increasing fencing token. The system that `perform` writes to must reject stale
- * tokens and deduplicate completed jobs. Otherwise the guarantee is at-least-once, or at-most-once if jobs are never
+ * tokens and deduplicate completed jobs. Without that, you get at-least-once, or at-most-once if jobs are never
  * reclaimed.
  */
 import { OperationError, type Replicated, type ReplicatedSession, type ReplicatedStateMachine } from '@polder/server';
@@ -88,7 +88,8 @@ export function runJobs(scheduler: Scheduler, perform: (claim: Claim) => Promise
     isBusy = true;
     try {
       for (let term = findTermWithWork(scheduler); term !== null; term = findTermWithWork(scheduler)) {
-        // The session retries a claim whose response is lost. Otherwise the job would be stuck until the next term.
+        // The session retries a claim whose response is lost. Without that retry, the job would be stuck until the next
+        // term.
         session ??= await scheduler.session();
         const claim = await session.propose({ type: 'claim', term });
         if (claim === null) continue;
@@ -96,7 +97,7 @@ export function runJobs(scheduler: Scheduler, perform: (claim: Claim) => Promise
         await session.propose({ type: 'finish', ...claim });
       }
     } catch (error) {
-      // This member has stopped leading or running. The next leader claims the job again.
+      // This member has lost leadership or has stopped. The next leader claims the job again.
       if (!(error instanceof OperationError)) throw error;
     } finally {
       isBusy = false;

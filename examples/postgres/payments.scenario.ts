@@ -1,4 +1,4 @@
-/** A service that retries a transaction after any error, even if only the response to `COMMIT` was lost. */
+/** Tests a service that retries a transaction after any error, even if only the response to `COMMIT` was lost. */
 import {
   check,
   crash,

@@ -1,4 +1,4 @@
-// Adds jobs with BullMQ, and works on them. The first attempt of some jobs fails.
+// Adds and processes jobs with BullMQ. Some jobs fail on their first attempt.
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FlowProducer, Queue, Worker } from 'bullmq';
@@ -14,7 +14,7 @@ const state = { completed: [], unfinished: null, broken: null };
 globalThis.polder?.expose(() => state);
 
 async function work(job) {
-  if (job.name === 'delayed' && Date.now() < job.timestamp + DELAY_MS) state.broken = `${job.id} began before its time`;
+  if (job.name === 'delayed' && Date.now() < job.timestamp + DELAY_MS) state.broken = `${job.id} started before its delay had elapsed`;
   if (job.name === 'parent' && Object.keys(await job.getChildrenValues()).length < 2) {
     state.broken = `${job.id} began before its children were completed`;
   }
@@ -39,7 +39,7 @@ const addersByKind = {
     flows.add({ ...flowNode('parent', id), children: [flowNode('child', `${id}a`), flowNode('child', `${id}b`)] }),
 };
 
-/** Number of jobs that this process has added. A poll's result is stale if this changes during the poll. */
+/** Number of jobs that this process has added. If the count changes during a poll, the poll's result is stale. */
 let addedCount = 0;
 
 async function add(kind, id) {

@@ -6,7 +6,8 @@ import type { Handler } from './handler.ts';
 
 export function front(store: Store): Handler {
   const stock = balancer(store.follow({ prefix: 'services/stock/' }));
-  // The balancer fails over to another stock service. The breaker fails fast while all of them are down.
+  // The balancer fails over between instances of the stock service. The breaker fails fast while all instances are
+  // down.
   const policy = pipeline('stock', breaker({ failureRate: 0.5, openFor: '500ms', maxOpenFor: '1s' }), timeout('2s'));
 
   return async (order) => {

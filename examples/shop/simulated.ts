@@ -60,7 +60,7 @@ function findProblem(store: StoreContents, accepted: readonly string[]): string 
   const sold = INITIAL_STOCK - Number(store['stock/book']);
   return sold === idsUnder('reserved/').length
     ? null
-    : `${sold} books left the stock, for ${idsUnder('reserved/').length} orders`;
+    : `${sold} books were taken from stock, but there are ${idsUnder('reserved/').length} orders`;
 }
 
 /** The store is one process without a disk, so only the services crash or pause. */
@@ -94,7 +94,7 @@ export default scenario({
   .workload(
     directWorkload(
       'orders', // The name of this custom workload.
-      'none', // No built-in model: the check above verifies the history.
+      'none', // No built-in model: `accountsCheck` verifies the history.
       (
         { draw, fresh }, // `draw(n)` is a random integer below n, and `fresh()` is a unique value.
       ) => (draw(8) === 0 ? { f: 'audit', key: '', value: null } : { f: 'order', key: '', value: fresh() }),

@@ -13,12 +13,12 @@ export type InjectedBug =
   | 'reads only once'
   /** A node acknowledges a value that it is still writing to its disk. */
   | 'confirms early'
-  /** A node compares versions, awaits the disk and then replaces its version, which may have changed meanwhile. */
+  /** A node compares versions, awaits a disk write, and then overwrites `latest`, which may have changed meanwhile. */
   | 'awaits in between';
 
 interface Version {
   readonly number: number;
-  /** Orders versions with the same number. */
+  /** Breaks ties between versions with the same number. */
   readonly tag: number;
   readonly value: unknown;
 }

@@ -1,11 +1,11 @@
 /**
  * Two-phase commit (Gray, 1978; presumed abort: Mohan and Lindsay, 1983). Member 1 coordinates. A member votes yes only
- * after it has stored its vote. The coordinator announces a decision only after it has stored it. A member in doubt
+ * after it has stored its vote. The coordinator announces a decision only once it is stored. A member in doubt
  * asks the coordinator.
  *
  *   npx polder hunt --scenario examples/simulation/two-phase-commit.ts --seeds 1000
  *
- * The command finds no violation unless an injected `bug` sends a vote or decision before storing it.
+ * This finds no violation, unless you inject a `bug` that sends a vote or decision before storing it.
  */
 import {
   blackout,
@@ -107,7 +107,7 @@ class Member implements Participant<Message> {
       case 'decide':
         return this.#decide(transaction, message.decision);
       case 'ask':
-        // Presumed abort: if the coordinator has no record of the transaction, it cannot have committed, so it aborts.
+        // Presumed abort: a transaction that the coordinator has no record of cannot have committed, so abort it.
         if (entry.deciding === null && entry.client === 0) this.#decide(transaction, 'abort');
         else if (entry.decision !== null)
           this.#self.send(from, { type: 'decide', transaction, decision: entry.decision });

@@ -1,4 +1,4 @@
-/** Generates docs/ETCD.md from test/etcd/notes.ts. Run it with `npm run commands`. */
+/** Generates docs/ETCD.md from test/etcd/notes.ts. To update the page, run `npm run commands`. */
 import { startMember } from '@polder/server';
 import { formatTable } from '@polder/test-support/markdown';
 import { expect, test } from 'vitest';

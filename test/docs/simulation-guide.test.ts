@@ -69,7 +69,7 @@ async function runNodeTest(cwd: string, file: string): Promise<string> {
   return (await result.catch((error: { stdout: string }) => error)).stdout;
 }
 
-test('the ten-line test finds the lost update, and passes after the repair', async () => {
+test('the ten-line test finds the lost update, and passes after the fix', async () => {
   const [bank = '', bankTest = '', excerpt = ''] = extractBlocks('A test of ten lines');
   const cwd = join(folder, 'bank');
   await mkdir(cwd, { recursive: true });

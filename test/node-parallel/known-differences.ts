@@ -32,7 +32,7 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
     'net-server-listen-path',
   ],
   '`watchFile` reports the device and block size of the disk for a missing file, instead of zeros.': ['fs-watchfile'],
-  'The lists of active handles, requests and resources are empty. They exist so that metrics libraries start.': [
+  'The lists of active handles, requests and resources are empty. They are stubs for metrics libraries.': [
     ...['process-getactivehandles', 'process-getactiverequests', 'process-getactiveresources'],
     ...['process-getactiveresources-track-active-handles', 'process-getactiveresources-track-active-requests'],
     ...['process-getactiveresources-track-interval-lifetime', 'process-getactiveresources-track-multiple-timers'],

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The files of `common` that common.fixture.ts replaces. */
+/** The modules in Node's `test/common` directory that common.fixture.ts replaces. */
 export const COMMON_HELPERS = ['index', 'countdown', 'duplexpair', 'fixtures', 'tmpdir'];
 
 const TEST_FILE_NAME = /^test-(?:async-local-storage|dgram|dns|fs|http|net|path|process|timers|zlib)(?:-.*)?\.js$/;

@@ -1,6 +1,6 @@
 // Packs all packages as npm would publish them, and installs them into an empty project. Then compiles code against
 // their types, runs it, and starts the CLI.
-// Usage: node test/release/packages.mjs <node package | this>...
+// Usage: node test/release/packages.mjs <npm package of a Node binary, or "this" for the running Node>...
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
@@ -93,7 +93,7 @@ export function acquireSlot() {
 }
 // @ts-expect-error: proves that the types do not resolve to \`any\`
 export const wrong: Promise<string> = users.run(() => 1);
-// @ts-expect-error: a breaker that never opens
+// @ts-expect-error: without a threshold, the breaker would never open
 breaker({});
 export { BreakerCore, isResilienceError, prometheusText, simulateFleet, VirtualPlatform };
 `;

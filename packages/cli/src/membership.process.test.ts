@@ -22,7 +22,7 @@ const ETCDCTL_TIMEOUT_FLAGS = ['--command-timeout=60s', '--dial-timeout=20s'];
 const run = promisify(execFile);
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
 if (!hasEtcdctl) {
-  process.stderr.write('skipped: etcdctl is not installed (Debian: etcd-client), its membership test does not run\n');
+  process.stderr.write('skipped: etcdctl is not installed (Debian: etcd-client), so the etcdctl membership test cannot run\n');
 }
 
 let directory = '';
@@ -57,7 +57,7 @@ async function startCluster(...flags: string[]): Promise<ChildProcess> {
       errorLines.push(line);
       if (line.startsWith('The cluster stays up')) resolve();
     });
-    child.once('exit', (code) => reject(new Error(`polder up ended with ${code}: ${errorLines.join('\n')}`)));
+    child.once('exit', (code) => reject(new Error(`polder up exited with code ${code}: ${errorLines.join('\n')}`)));
   });
   return child;
 }
@@ -78,7 +78,7 @@ async function polder(...args: string[]): Promise<string> {
     style: (_: unknown, text: string) => text,
   };
   const code = await runProgram(args, terminal);
-  if (code !== 0) throw new Error(`polder ${args.join(' ')} ended with ${code}: ${errorLines.join('\n')}`);
+  if (code !== 0) throw new Error(`polder ${args.join(' ')} exited with code ${code}: ${errorLines.join('\n')}`);
   return out.join('\n');
 }
 
@@ -118,7 +118,7 @@ async function nextMemberId(): Promise<number> {
   return status.configuration.nextMember;
 }
 
-/** Starts a process that waits to be added. Pass `reserved` if the member was already added with that ID and port. */
+/** Starts a process that waits to be added. Pass `reservation` if the member was already added with that ID and port. */
 async function startJoiner(
   name: string,
   reserved?: { readonly id: number; readonly peerPort: number },

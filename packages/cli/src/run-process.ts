@@ -2,10 +2,10 @@ import type { CommandGroup } from './cluster-groups.ts';
 import { runCommand } from './run-command.ts';
 import { createProcessTerminal } from './terminal.ts';
 
-/** Runs the command that this process was started for, and ends the process. */
+/** Runs the command given in `process.argv`, then exits. */
 export async function runProcess(groups: readonly CommandGroup[]): Promise<void> {
-  // A closed pipe is not an error, as in `polder get ... | head`. If a command must clean up before it exits, it adds
-  // its own listener.
+  // A closed pipe (as in `polder get ... | head`) is not an error. A command that must clean up before exiting adds its
+  // own listener.
   process.stdout.on('error', () => {
     if (process.stdout.listenerCount('error') === 1) process.exit(0);
   });

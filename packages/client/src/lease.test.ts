@@ -80,7 +80,7 @@ test('without renewal, the lease expires after its TTL', async () => {
   expect(sent).toEqual([]);
 });
 
-test('a lease that the server does not know is lost immediately', async () => {
+test('a lease is lost immediately if the server reports that it does not exist', async () => {
   const { lease } = startLease(async () => 0);
   expect(await waitForLoss(lease)).toMatchObject({ atMs: 3_000, reason: { code: 'LeaseLost' } });
 });

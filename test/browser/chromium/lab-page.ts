@@ -14,13 +14,15 @@ const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', imp
 /** Timeout for page actions. It is generous because pages are slow on a busy machine. */
 const ACTION_TIMEOUT_MS = 120_000;
 
-/** Speeds up the clocks that the lab's animations follow. Playwright's own clock can jump, but not run faster. */
+/**
+ * Speeds up the clocks that drive the lab's animations. Playwright's own clock can jump ahead, but cannot run faster.
+ */
 const FAST_FORWARD_SCRIPT = `{
   const SPEED = 15;
-  const [now, onFrame, every] = [performance.now.bind(performance), requestAnimationFrame, setInterval];
+  const [now, realRaf, realSetInterval] = [performance.now.bind(performance), requestAnimationFrame, setInterval];
   performance.now = () => now() * SPEED;
-  window.requestAnimationFrame = (draw) => onFrame((time) => draw(time * SPEED));
-  window.setInterval = (act, ms) => every(act, ms / SPEED);
+  window.requestAnimationFrame = (draw) => realRaf((time) => draw(time * SPEED));
+  window.setInterval = (callback, ms) => realSetInterval(callback, ms / SPEED);
 }`;
 
 const executablePath = chromiumPath();

@@ -128,9 +128,8 @@ export async function withCurrentRoles<MemberType extends Replica>({
 }
 
 /**
- * Runs an experiment that relies on the cluster's current roles. A busy machine may cause more than `expectedElections`
- * elections. Such a run proves nothing, so it is retried on a new cluster from `prepare`. The result of the tenth
- * attempt is always accepted.
+ * Runs an experiment that relies on the cluster's current roles. A busy machine may cause more elections than expected.
+ * Such a run proves nothing, so it is retried on a new cluster. The result of the last attempt is always accepted.
  */
 export async function withElections<MemberType extends Replica, Result>(
   expectedElections: number,

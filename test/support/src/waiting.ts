@@ -36,7 +36,7 @@ export async function waitFor<Value>(
   }
 }
 
-/** Retries `attempt` while it fails with an error that a busy machine can cause. The tenth failure is thrown. */
+/** Retries `attempt` after each retryable error, such as one caused by a busy machine. Makes at most ten attempts. */
 export async function retryOn<Value>(
   attempt: () => Promise<Value>,
   isRetryable: (error: Error & { readonly code?: string | number }) => boolean,

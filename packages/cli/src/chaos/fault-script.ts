@@ -28,7 +28,7 @@ export interface FaultScript {
   readonly members: number;
   /** Sorted by time. */
   readonly faults: readonly TimedFault[];
-  /** The default factor by which the times of the script are stretched. */
+  /** The default factor by which the script's timestamps are multiplied. */
   readonly slowdown: number;
 }
 
@@ -63,7 +63,7 @@ const FAULT_DEFINITIONS: Readonly<Record<string, { readonly fields: Readonly<Rec
 type Fields = Record<string, unknown>;
 
 /**
- * Reads and validates a script. `processes` is the number of workload processes. For an invalid step, throws a
+ * Reads and validates a script. `processCount` is the number of workload processes. For an invalid step, throws a
  * `CommandError` that names the step and the remedy.
  */
 export function readScript(path: string, processes = 0): FaultScript {

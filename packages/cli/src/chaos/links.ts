@@ -56,9 +56,9 @@ export class Links {
   }
 
   /**
-   * Returns all link rules of a member. Rules are enforced by the receiver, not the sender. The reason: a newly started
-   * member accepts rule changes only after it has reached the leader. If a rule blocked its outgoing traffic, that rule
-   * might never be lifted.
+   * Returns all link rules of a member. The receiver enforces each rule, because a newly started member accepts rule
+   * changes only after reaching the leader. A rule that blocked the member's own outgoing traffic might therefore never
+   * be lifted.
    */
   rulesFor(member: number, members: readonly { readonly id: number; readonly name: string }[]): LinkFault[] {
     const peers = members.filter(({ id }) => id !== member);

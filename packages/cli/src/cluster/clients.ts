@@ -1,4 +1,4 @@
-/** Creates clients of `@polder/client` with the user and certificates given to this process. */
+/** Creates `@polder/client` clients that use the credentials and certificates given to this process. */
 import { ClientError, EtcdClient, type EtcdClientOptions } from '@polder/client/etcd';
 import { PolderMember } from '@polder/client/polder';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -29,15 +29,15 @@ export function toCommandError(error: ClientError): CommandError {
 }
 
 /**
- * Returns whether `--user a:b` means the user name `a:b` rather than name:password. In that case, the password comes
- * from POLDER_PASSWORD. To find out, this function tries to log in both ways.
+ * Returns whether `--user a:b` is a single user name (with the password in POLDER_PASSWORD) rather than name:password.
+ * To decide, this function tries to log in both ways.
  */
 export async function isUserNameWithColon(flags: ClusterFlags): Promise<boolean> {
   if (!isAmbiguousUser(flags, process.env)) return false;
   return (await isLoginRejected(flags)) === true && (await isLoginRejected({ ...flags, isWholeName: true })) === false;
 }
 
-/** Whether the cluster rejects the credentials. null if it did not respond in time. */
+/** Whether the cluster rejects the credentials. Returns null if the cluster does not respond in time. */
 async function isLoginRejected(flags: ClusterFlags): Promise<boolean | null> {
   const client = createEtcdClient(
     locateCluster(flags).members.map(({ url }) => url),

@@ -3,7 +3,7 @@ import { credentialsFor } from './credentials.ts';
 import type { LocatedCluster } from './locate.ts';
 import { currentUser } from './user.ts';
 
-/** Connects a `Store` with the user and certificates given to this process. */
+/** Connects to the cluster, using the credentials and certificates that this process was given. */
 export function connectStore(
   { members }: LocatedCluster,
   options: Omit<ConnectOptions, 'tls' | 'user'>,

@@ -6,7 +6,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 const encoder = new TextEncoder();
 const EMPTY = new Uint8Array(0);
 
-/** Parses `value("k") = "v"`, `version("k") > "0"`, and the same with `create` and `mod`. */
+/** Parses a comparison such as `value("k") = "v"` or `version("k") > "0"`. The other targets are `create` and `mod`. */
 export function parseCompare(text: string): rpc.Compare {
   const match = /^\s*(value|val|version|ver|create|c|mod|m)\(\s*(.+?)\s*\)\s*(!=|=|<|>)\s*(.*?)\s*$/.exec(text);
   if (match === null) {

@@ -43,7 +43,7 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
       const advice = shouldOpen
         ? 'If no browser opens, open this address yourself.'
         : 'Open this address in a browser.';
-      terminal.progress(`${advice} Ctrl-C stops the page.`);
+      terminal.progress(`${advice} Press Ctrl-C to stop.`);
       await new Promise<void>((resolve) => {
         for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, resolve);
       });
@@ -58,7 +58,7 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
   });
 }
 
-/** Loads the simulator only if it is needed. */
+/** Bundles the user's scenario, if any. The imports are dynamic, so that the simulator loads only when needed. */
 async function loadUserScenario(flags: ScenarioFlags): Promise<ServedScenario | null> {
   if (flags.scenario === undefined && flags.export === undefined) return null;
   const [{ resolveScenarioSource }, { bundleScenario }, { interruptible }] = await Promise.all([
@@ -85,7 +85,7 @@ async function findCluster(flags: ClusterFlags, terminal: Terminal): Promise<(()
     return data === undefined ? () => cluster : () => locateCluster({ ...flags, data });
   } catch (error) {
     if (hasClusterFlag || !(error instanceof CommandError)) throw error;
-    if (error.exitCode !== ExitCode.noCluster) terminal.progress(`The page shows no real cluster. ${error.message}`);
+    if (error.exitCode !== ExitCode.noCluster) terminal.progress(`The Live view is unavailable. ${error.message}`);
     return null;
   }
 }

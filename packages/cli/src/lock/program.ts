@@ -11,8 +11,8 @@ const MAX_TTL_SECONDS = 86_400;
 /** The longest delay of a Node timer. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 /**
- * Flags that both `polder lock` and many other programs accept. If `lock` consumed one that was meant for the wrapped
- * command, it would report success without running that command as typed.
+ * Flags that are accepted both by `polder lock` and by many other programs. If such a flag were meant for the wrapped
+ * command but consumed by `polder lock`, polder would report success without running the command as typed.
  */
 const AMBIGUOUS_FLAGS = ['-h', '--help', '--json'];
 const SEPARATOR_ADVICE = 'Put -- before a command that has flags: polder lock NAME -- COMMAND ARGUMENTS';
@@ -24,7 +24,7 @@ exit code becomes that of polder: 128+N after signal N, 127 if it is not found, 
 It inherits stdin, but cannot open /dev/tty, so sudo and ssh cannot prompt for a password.`;
 
 export function addLockCommands(program: Command, terminal: Terminal, setExitCode: (code: number) => void): void {
-  // Otherwise the top-level --version would match in `polder lock NAME node --version`.
+  // Without this, polder itself would handle the --version in `polder lock NAME node --version`.
   program.enablePositionalOptions();
   addLock(program, terminal, setExitCode);
   addElect(program, terminal);
@@ -63,7 +63,7 @@ function addElect(program: Command, terminal: Terminal): void {
     .action((name: string, proposal: string | undefined, options: ClusterFlags & HoldOptions & { listen?: true }) => {
       checkName(name);
       if ((proposal === undefined) !== (options.listen === true)) {
-        throw new CommandError(ExitCode.unknown, 'Give either a proposal, to campaign, or --listen, to observe.');
+        throw new CommandError(ExitCode.unknown, 'Pass either a proposal (to campaign) or --listen (to observe).');
       }
       return proposal === undefined
         ? observe(locateCluster(options), name, options, terminal)

@@ -73,7 +73,7 @@ export interface MessageCounts {
   readonly received: number;
 }
 
-/** `servers` counts messages between nodes and services. `clients` counts messages that clients send or receive. */
+/** `clients` counts the messages that clients send or receive. `servers` counts all other messages. */
 export interface JournalCounts {
   readonly all: MessageCounts;
   readonly clients: MessageCounts;
@@ -135,7 +135,7 @@ export interface Latency {
   readonly meanMs: number;
 }
 
-/** Samples a delay in milliseconds: constant, uniform in [0, 2 mean), or exponential. */
+/** Samples a delay in milliseconds: constant, uniform in [0, 2 × mean), or exponential. */
 export function sampleLatencyMs({ distribution, meanMs }: Latency, stream: SeededStream): number {
   switch (distribution) {
     case 'constant':

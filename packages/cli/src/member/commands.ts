@@ -12,7 +12,7 @@ import { hasStarted, type JoinOptions, joinAsLearner, parseAddress, waitUntil } 
 import { MembershipRejection, sendMembershipRequest } from './membership-call.ts';
 
 const ATTEMPT_TIMEOUT_MS = 5_000;
-/** The minimum timeout of an attempt. A shorter one would likely expire, which leaves its outcome unknown. */
+/** The minimum timeout of an attempt. With less time, the attempt would likely time out with an unknown outcome. */
 const MIN_ATTEMPT_MS = 1_000;
 const CALL_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 10_000;
@@ -129,7 +129,7 @@ export async function transferLeadership(
 
 /**
  * Applies the changes and prints progress. Retries, up to the time limit, in three cases: an earlier change is still in
- * progress, the register store has not applied that change yet, or `learner` has not caught up with the leader.
+ * progress, the register store has not applied the earlier change yet, or `learner` has not caught up with the leader.
  */
 async function changeWhenReady(
   cluster: LocatedCluster,
@@ -176,7 +176,7 @@ function isApplied(changes: readonly MemberChangeById[], { members }: ClusterVie
 /** Waits until a removed member has stopped, and drops it from the cluster file. */
 async function waitForExit({ local }: LocatedCluster, name: string, terminal: Terminal): Promise<void> {
   if (local === null) {
-    terminal.progress(`Its process stops by itself, with exit code ${ExitCode.removed}.`);
+    terminal.progress(`The removed member exits automatically, with code ${ExitCode.removed}.`);
     return;
   }
   const { directory } = local;
@@ -205,7 +205,7 @@ function printNotStarted(
   const members = `${name}=${id}@${address}:${port}/${address}:CLIENT_PORT`;
   const command = `polder serve --join --name ${shellQuote(name)} --cluster CLUSTER --data DIRECTORY --members ${shellQuote(members)}`;
   terminal.progress(
-    `The member was added, but does not answer at ${peerUrl} yet, and has no vote until it does. Start it with:\n  ${command}`,
+    `The member was added, but does not answer at ${peerUrl} yet, so it cannot vote. Start it with:\n  ${command}`,
   );
   terminal.data(
     options.json === true

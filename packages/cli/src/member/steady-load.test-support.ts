@@ -1,4 +1,4 @@
-/** Puts a light load on a cluster during membership changes, and records the clients' history. */
+/** Generates light load on a cluster during membership changes, and records the clients' history. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';
@@ -48,7 +48,7 @@ export class SteadyLoad {
     member.close();
   }
 
-  /** Runs a client. After an error it fails over to another current member. */
+  /** Runs one client, which fails over to the next member after each error. */
   async #runClient(clientIndex: number): Promise<void> {
     const client = new RecordedClient(this.recorder);
     let memberIndex = clientIndex;

@@ -96,14 +96,14 @@ function formatVisibility({ visibility, probedUs }: PlanReport, comparison: PbsC
     '',
   ];
   const headers = STRONG_PROBE_DELAYS_US.map((us) =>
-    us === 0 ? 'AT ONCE' : us === 1_000_000 ? '1 S' : `${us / 1_000} MS`,
+    us === 0 ? '0 MS' : us === 1_000_000 ? '1 S' : `${us / 1_000} MS`,
   );
   return formatTable(['WRITTEN', 'READ', 'TRIED', ...headers, '99 % BY'], [...rows, pbsRow]);
 }
 
 /**
- * Returns how long a write takes to become visible to at least `fraction` of reads, and to stay so. The result is one
- * of the delays in `probedUs`, or null if none is long enough.
+ * Returns the delay after which a write stays visible to at least `fraction` of reads. The result is one of the delays
+ * in `probedUs`, or null if none is long enough.
  */
 export function timeToVisibilityUs(
   { seen }: PlannedVisibility,
@@ -117,7 +117,7 @@ export function timeToVisibilityUs(
 
 function formatTimeToVisibility(visibility: PlannedVisibility, probedUs: readonly number[], fraction: number): string {
   const us = timeToVisibilityUs(visibility, probedUs, fraction);
-  return us === null ? 'later' : us === 0 ? 'at once' : `${formatMilliseconds(us)} ms`;
+  return us === null ? 'later' : us === 0 ? '0 ms' : `${formatMilliseconds(us)} ms`;
 }
 
 function formatStrongLatency({ requests }: PlanReport, comparison: PbsComparison): string {

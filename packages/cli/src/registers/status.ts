@@ -6,7 +6,7 @@ import { formatTable } from '../terminal.ts';
 
 export interface RegistersRow {
   readonly name: string;
-  /** The status of the member's registers, or null if it did not respond. */
+  /** The status of the member's registers, or null if the member did not respond. */
   readonly status: RegistersStatus | null;
   /** The number of writes that other members have and this one lacks, or null if it did not respond. */
   readonly behind: number | null;

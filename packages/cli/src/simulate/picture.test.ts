@@ -27,7 +27,7 @@ test('draws a line for each operation, and marks the one that violates lineariza
   expect(lines[0]).toContain('member 1 loses power');
 });
 
-test('also draws other violations, and histories with unknown operations', () => {
+test('also draws violations of other invariants, and histories with custom operations', () => {
   const otherViolation = { ...violation, rule: 'Election Safety' };
   expect(drawRun({ history, faultTimes, violation: otherViolation })).not.toContain('→ p2');
   const customHistory = history.map((each) => ({ ...each, f: 'push' }) as unknown as HistoryEvent);

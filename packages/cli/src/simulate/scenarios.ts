@@ -1,4 +1,4 @@
-/** Finds scenarios: built-in ones by name, and the user's own by module. */
+/** Loads a built-in scenario by name, or a user's scenario from a module. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -49,7 +49,7 @@ export function toScenarioFlags(source: ScenarioSource): string[] {
   return ['--scenario', path, ...(exportName === 'default' ? [] : ['--export', exportName])];
 }
 
-/** Splits scenario flags that were joined with spaces, as resume files store them. The path may contain spaces. */
+/** Splits the space-separated scenario flags that a resume file stores. The path itself may contain spaces. */
 export function splitFlags(text: string): string[] {
   const [, flag = '--scenario', value = text, exportName] =
     /^(--protocol|--scenario) (.*?)(?: --export (\S+))?$/s.exec(text) ?? [];

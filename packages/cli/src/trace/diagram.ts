@@ -10,8 +10,8 @@ export interface DiagramOptions extends TraceOptions {
 }
 
 /**
- * Writes SVG to `--output` if given. Without it, prints text if `--text` is set or stdout is piped, and otherwise
- * writes `<path>.svg`.
+ * With `--output`, writes SVG to that file. Without `--output`, writes `<path>.svg` by default, but prints a text
+ * diagram instead if `--text` is set or stdout is piped.
  */
 export function traceDiagram(path: string, options: DiagramOptions, terminal: Terminal, isTty: boolean): void {
   const log = readLog(path, options);

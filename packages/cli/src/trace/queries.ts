@@ -17,10 +17,7 @@ export interface QueryOptions extends TraceOptions {
   readonly json?: boolean;
 }
 
-/**
- * Counts the events in the causal past or future of the named event, or concurrent with it. Lists up to `limit` of
- * them.
- */
+/** Counts the events that have the given causal relation to the named event, and lists up to `limit` of them. */
 export function traceRelation(path: string, name: string, relation: Relation, options: QueryOptions): string {
   const log = readLog(path, options);
   const event = findEvent(log, name);

@@ -58,7 +58,7 @@ function writeLog(content: string, name = 'shop.log'): string {
   return path;
 }
 
-test('summary counts events, messages and races, and checks all clocks', async () => {
+test('`summary` counts events, messages and races, and checks all clocks', async () => {
   const path = writeLog(writeShiViz([{ label: 'first run', events: buildShopEvents() }]));
   const { code, out } = await run('summary', path);
   expect(code).toBe(0);
@@ -77,7 +77,7 @@ test('summary counts events, messages and races, and checks all clocks', async (
   expect(json).toMatchObject({ valid: true, events: 7, messages: 3, races: [{ key: 'order 17', count: 1 }] });
 });
 
-test('summary reports the file, line and expected value of the first malformed clock, and exits with 1 (C4)', async () => {
+test('`summary` exits with 1 and gives the location and expected value of the first bad clock (C4)', async () => {
   const path = writeLog(
     writeShiViz([{ label: '', events: buildShopEvents() }], 'default').replace(
       '{"orders":1,"stock":2}',
@@ -120,7 +120,7 @@ test('the commands `past`, `future` and `concurrent` list events with their line
   });
 });
 
-test('chain prints the shortest causal chain, or exits with 1 and explains why there is none', async () => {
+test('`chain` prints the shortest causal chain, or exits with 1 and explains why there is none', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   const { code, out } = await run('chain', path, 'orders:1', 'stock:2');
   expect(code).toBe(0);
@@ -131,7 +131,7 @@ test('chain prints the shortest causal chain, or exits with 1 and explains why t
   expect((await run('chain', path, 'orders:2', 'orders:1')).progress).toContain('it happened after orders:1');
 });
 
-test('diagram prints text when piped or with --text, and writes SVG on a TTY or with --output', async () => {
+test('`diagram` prints text when piped or with --text, and writes SVG on a TTY or with --output', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   const captured = captureOutput();
   traceDiagram(path, { limit: 10 }, captured.terminal, false);

@@ -52,7 +52,8 @@ test('polder up starts a cluster that survives a killed member, and exits cleanl
     expect(await polder('get', 'key', ...dataFlags)).toContain('value');
     const { members } = JSON.parse(await polder('status', '--json', ...dataFlags)) as { members: { state: string }[] };
     expect(members.map(({ state }) => state)).toContain('failed');
-    // The failed partition must change no link. With m1 down, separating m2 from m3 would block the next write.
+    // `polder partition` fails because m1 is down, and must leave all links intact. If it separated m2 from m3, the
+    // next write would block.
     await expect(polder('partition', 'm1,m2', 'm3', ...dataFlags)).rejects.toThrow('no link was changed');
     await polder('put', 'key', 'next', ...dataFlags);
     await polder('recover', 'm1', ...dataFlags);
@@ -64,7 +65,7 @@ test('polder up starts a cluster that survives a killed member, and exits cleanl
   expect(await exit).toEqual([0, null]);
 });
 
-test('polder up --auto-replace restores members that are wiped, whether running or stopped', async () => {
+test('polder up --auto-replace replaces a member whose data is wiped, whether it was running or not', async () => {
   const directory = temporaryDirectory();
   const data = join(directory, 'data');
   const environment = { XDG_STATE_HOME: directory, POLDER_DATA: data };

@@ -33,7 +33,7 @@ const BACKOFF = { baseDelay: 10, maxDelay: 250 } as const;
 const MAX_RETRIES = 2;
 const USAGE = "api.fetch('/users/7', { method: 'DELETE' })";
 
-/** One request with its retries, each sent to a different backend. */
+/** One request and its retries. Each attempt goes to a different backend. */
 export class BalancedCall {
   readonly #backends: Backends;
   readonly #options: FetchOptions;
@@ -112,7 +112,7 @@ export class BalancedCall {
     const url = parseBackendUrl(address, this.#protocol ?? undefined);
     if (this.#protocol === 'https:' && url.protocol !== 'https:') {
       throw misuseError(
-        `The call asks for https, but the backend is ${redactAddress(address)}. Register it with https://, or call a path.`,
+        `The URL requires https, but the backend is ${redactAddress(address)}. Register it with https://, or pass only a path.`,
       );
     }
     url.pathname = url.pathname.replace(/\/$/, '') + this.#url.pathname;
@@ -135,6 +135,6 @@ export class BalancedCall {
 
 function noBackendError(hasTriedAnyBackend: boolean): ClientError {
   if (hasTriedAnyBackend)
-    return new ClientError('NoAnswer', 'unknown', 'The call failed, and no other backend is left to retry it.');
+    return new ClientError('NoAnswer', 'unknown', 'The call failed, and no other backend is available for a retry.');
   return new ClientError('NoAnswer', 'notApplied', 'There is no backend. Start one, or wait until one is registered.');
 }

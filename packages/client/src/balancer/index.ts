@@ -51,8 +51,8 @@ export class Balancer extends Backends implements Disposable {
 }
 
 /**
- * Creates a load balancer. `source` is `store.follow({ prefix: 'services/api/' })`, or a list of addresses, which `set`
- * can replace.
+ * Creates a load balancer. `source` is either `store.follow({ prefix: 'services/api/' })` or a list of addresses. To
+ * replace the list later, call `set()`.
  */
 export function balancer(source: BackendSource, options?: BalancerOptions): Balancer {
   return new Balancer(source, options);

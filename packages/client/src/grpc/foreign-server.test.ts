@@ -43,8 +43,8 @@ test('an HTTP error is reported with its status, and the call may have had an ef
 test.each([
   ['is compressed', Uint8Array.of(1, 0, 0, 0, 1, 7)],
   ['has an unknown flag', Uint8Array.of(2, 0, 0, 0, 1, 7)],
-  ['announces 4 GiB', Uint8Array.of(0, 255, 255, 255, 255)],
-  ['is cut short', Uint8Array.of(0, 0, 0, 0, 2, 7)],
+  ['declares a length of 4 GiB', Uint8Array.of(0, 255, 255, 255, 255)],
+  ['is truncated', Uint8Array.of(0, 0, 0, 0, 2, 7)],
   ['is missing', NO_BYTES],
 ])('a response that %s fails with INTERNAL, not as a definite rejection', async (_, body) => {
   respondWith(body, { 'grpc-status': '0' });

@@ -26,7 +26,7 @@ it('key-value pairs round-trip through a range response', () => {
   );
 });
 
-it('decodePair decodes a well-formed pair, and consumes nothing if it is truncated or unusual', () => {
+it('decodePair decodes a well-formed pair, but consumes no bytes of a truncated or unusual pair', () => {
   const expected: KeyValue = {
     key: Uint8Array.of(7),
     createRevision: 2n ** 40n,

@@ -87,14 +87,14 @@ test('rejects a non-empty target unless `replace` is set', async () => {
   expect(await contents(target)).toEqual(await contents(source));
 });
 
-test('rejects a copy of a cluster into itself', async () => {
+test('refuses to copy a cluster into itself', async () => {
   expect(await failureOf(copy(source, connectTo(sourceServer), {}, clock))).toMatchObject({
     message: expect.stringContaining('same cluster'),
   });
   expect(await contents(source)).toEqual([]);
 });
 
-test('rejects a revision gap that would take too many writes to close', async () => {
+test('fails if raising the target’s revision to the source’s would take too many writes', async () => {
   const farAheadSource: BasicStore = { ...source, get: async () => ({ entry: null, revision: 5_000_000 }) };
   const failure = await failureOf(copy(farAheadSource, target, {}, clock));
   expect(failure).toMatchObject({ code: 'Misused', message: expect.stringContaining('--bump-revision') });

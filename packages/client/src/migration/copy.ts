@@ -1,7 +1,7 @@
 /**
- * Copies a store to another cluster while programs still write to the source. The copy compares both stores in key
- * order and writes only the differences, so it can resume after an interruption. It then follows the source's changes,
- * and finishes when a final comparison finds no differences.
+ * Copies a store to another cluster while programs still write to the source. A copy job compares both stores in key
+ * order and writes only the differences, so it can resume after an interruption. The job then follows the source's
+ * changes, and finishes when a final comparison finds no differences.
  */
 
 import type { BasicStore } from '../store/types.ts';
@@ -17,8 +17,8 @@ import { Writer } from './writer.ts';
 
 export interface CopyOptions {
   /**
-   * The copy keeps replicating new writes until this signal is aborted. By default, it ends as soon as both stores are
-   * equal.
+   * Triggers the cutover: new writes are replicated until this signal is aborted. By default, copying ends as soon as
+   * both stores are equal.
    */
   readonly until?: AbortSignal | undefined;
   /** Interrupts the copy. A later call continues it. */
@@ -36,9 +36,9 @@ export interface CopyProgress {
    * is being raised to the source's.
    */
   readonly phase: 'copying' | 'raising' | 'following';
-  /** Keys compared in this phase. */
+  /** The number of keys compared in this phase. */
   readonly keys: number;
-  /** Changes written to the target since the beginning. */
+  /** The total number of changes written to the target so far. */
   readonly written: number;
   /** The source's revision, or the target's in the phase `raising`. */
   readonly revision: number;
@@ -55,13 +55,13 @@ export interface CopyResult {
   readonly sourceRevision: number;
   readonly targetRevision: number;
   /**
-   * Whether the source stayed unchanged during the final comparison. If not, a program is still writing to it, or a
-   * lease expired.
+   * Whether the source stayed unchanged during the final comparison. If false, a program is still writing to the
+   * source, or a lease has expired.
    */
   readonly isQuiet: boolean;
 }
 
-/** Once the copy has stopped following the source, it fails if this many comparisons in a row find differences. */
+/** After the cutover, copying fails if this many comparisons in a row find differences. */
 const MAX_COMPARISONS = 10;
 
 export async function copy(
@@ -136,7 +136,7 @@ class CopyJob {
   }
 
   /**
-   * Replicates the source's changes until the signal `until` is aborted. Returns early if the watch may have missed
+   * Replicates the source's changes until `cutover` is aborted. Returns early if the watch may have missed
    * changes; the caller must then compare the stores again.
    */
   async #follow(revision: number, until: AbortSignal): Promise<void> {
@@ -181,7 +181,7 @@ class CopyJob {
     };
   }
 
-  /** Raises the target's revision to that of the source. The copy's final write then takes it above the source's. */
+  /** Raises the target's revision to match the source's. The job's final write then puts the target ahead. */
   async #raiseTargetRevision(revision: number): Promise<void> {
     if (this.#options.raiseRevision === false) return;
     await this.#target.raiseRevision(revision, (currentRevision) => this.#report('raising', 0, currentRevision));

@@ -28,8 +28,8 @@ export function partitionOf(key: Uint8Array, clusterCount: number): number {
 }
 
 /**
- * Returns the index of a span's cluster. Returns null if the span covers several first segments, because it may then
- * cover several clusters.
+ * Returns the index of the cluster that holds a key span. Returns null if keys in the span can differ in their first
+ * segment, because such keys may belong to different clusters.
  */
 export function partitionOfSpan({ from, to }: KeySpan, clusterCount: number): number | null {
   if (clusterCount === 1 || to === null || isOneKey(from, to)) return partitionOf(from, clusterCount);
@@ -39,7 +39,7 @@ export function partitionOfSpan({ from, to }: KeySpan, clusterCount: number): nu
   return Buffer.compare(to, end) <= 0 ? partitionOf(from, clusterCount) : null;
 }
 
-/** Whether `to` is the first key after `from`. */
+/** Whether the span [from, to) contains only the key `from`. */
 function isOneKey(from: Uint8Array, to: Uint8Array): boolean {
   return to.length === from.length + 1 && to.at(-1) === 0 && Buffer.compare(to.subarray(0, -1), from) === 0;
 }

@@ -28,8 +28,8 @@ export interface WakeUp {
 }
 
 /**
- * Legacy workers read the same key as a comma-separated list of slots. The commas make that list look full, so that
- * legacy workers admit no jobs concurrently (Q6 in SPEC.md).
+ * Stores the number of slots in use. Legacy workers read the same key as a comma-separated list of slots. The trailing
+ * commas make that list look full, so that legacy workers admit no jobs concurrently (Q6 in SPEC.md).
  */
 export function putSlotsInUse(keys: QueueKeys, group: string, count: number): Operation {
   return put(`${keys.slots}${group}`, `${SLOTS_PREFIX}${count}${','.repeat(MAX_GROUP_LIMIT - 1)}`);
@@ -58,8 +58,8 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   const markBacklogged = put(`${keys.backlogMarkers}${group}`, '');
   const wakeUp = putWakeUp(keys, sortKeys.create(0), { group, released: 0 });
   const isLegacy: Comparison = { ...(slotsKey.is(SLOTS_PREFIX) as Comparison), result: 'less' };
-  // A wake-up is needed only if the backlog is empty. Otherwise either no slot is free or an admission is already
-  // pending.
+  // A wake-up is needed only if the backlog is empty. A non-empty backlog means that no slot is free or that an
+  // admission is already pending.
   const mayHaveFreeSlot = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
   const admitOperations = [
     putSlotsInUse(keys, group, 1),

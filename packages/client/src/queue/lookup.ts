@@ -1,4 +1,4 @@
-/** Finds and lists the jobs of the current layout. */
+/** Finds and lists jobs that are stored in the current (non-legacy) layout. */
 import { type Condition, createdAt, del, get, key, type Operation, put } from '../store/operations.ts';
 import type { BasicStore, Entry, Lease, RangeResult } from '../store/types.ts';
 import { cancellationKey, markerKey, type OpenClaim, parseOpenClaims, parseWorkerName } from './claims.ts';
@@ -28,14 +28,15 @@ import { getWithLimits, isUnchanged, takeBatch, when } from './transactions.ts';
  */
 const MIN_READ_BYTES = 2 * SMALL_PAYLOAD_BYTES;
 
-/** Maximum jobs per removal. Each needs up to five of a transaction's 128 operations. */
+/** Maximum number of jobs removed in one transaction. Each job needs up to five of the 128 allowed operations. */
 export const MAX_REMOVALS_PER_TXN = 20;
 
-/** A job of any layout. */
+/** A job, independent of its storage layout. */
 export interface JobView extends Pick<StoredJobOptions, 'key' | 'priority'> {
   readonly id: string;
   readonly value: unknown;
   readonly sortKey: string;
+  /** When the job joined its group's backlog. */
   readonly joinedMs?: number | undefined;
   /** Overrides the sort key in listings. */
   readonly order?: string | undefined;
@@ -91,7 +92,7 @@ export class JobLookup {
 
   /**
    * Returns the jobs with this id, newest first. Several jobs can share an id after its dedup key has expired, or after
-   * `replace`. Running jobs are included only if `withClaims` is set.
+   * `replace`. Running jobs are included only if `includeRunning` is set.
    */
   async find(id: string, withClaims: boolean): Promise<FoundJobs> {
     const keys = this.#keys;
@@ -200,8 +201,8 @@ export class JobLookup {
     const [keys, sortKeys] = [this.#keys, this.#sortKeys];
     const entry = parseEntry(stored);
     const conditions = [isUnchanged(stored.key, stored)];
-    // Trigger an admission for the group even if this job holds no slot. It may have blocked a later job with a higher
-    // concurrency limit.
+    // Trigger an admission for the group even if this job holds no slot: the job may have been blocking a later job
+    // with a higher concurrency limit.
     const leaveOperations = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
     const view = toJobView(entry);
     const reschedule = (afterMs: number): Removal => {

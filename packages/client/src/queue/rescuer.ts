@@ -21,7 +21,7 @@ interface ClaimLayout {
   readonly requeueAll: (listRange: RangeResult) => Promise<readonly Operation[]>;
 }
 
-/** Starts the rescuer. Ring the returned alarm whenever a worker leaves the registry. */
+/** Starts the rescuer. Whenever a worker leaves the registry, call `ring()` on the result to wake the rescuer. */
 export function startRescuer(scope: WorkerScope): Alarm {
   const { claims, workers, legacy } = scope.keys;
   const layouts: readonly ClaimLayout[] = [

@@ -19,6 +19,7 @@ export class Keyspace {
     this.#prefix = bytes(prefix);
   }
 
+  /** The length of the prefix, in bytes. */
   get prefixBytes(): number {
     return this.#prefix.length;
   }

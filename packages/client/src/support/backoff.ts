@@ -12,13 +12,13 @@ export interface BackoffPolicy {
 
 const DEFAULT_POLICY: BackoffPolicy = { initialMs: 50, maxMs: 2_000 };
 
-/** Returns the delay that follows `retries` earlier retries. `random` is uniform in [0, 1). */
+/** Returns the next delay. `retries` is the number of retries so far, and `random` is uniform in [0, 1). */
 export function backoffDelayMs(policy: BackoffPolicy, retries: number, random: number): number {
   const { initialMs, maxMs, jitter: [min, max] = [0.5, 1] } = policy;
   return Math.min(maxMs, initialMs * 2 ** retries) * (min + random * (max - min));
 }
 
-/** Counts the retries of one loop. */
+/** The backoff state of one retry loop. */
 export class Backoff {
   /** Retries since the last reset. */
   retries = 0;
@@ -30,7 +30,7 @@ export class Backoff {
     this.#policy = policy;
   }
 
-  /** Counts a retry and returns its delay, for callers that compare it with a deadline before they sleep. */
+  /** Counts a retry and returns its delay without sleeping, so that the caller can first check a deadline. */
   nextDelayMs(): number {
     return backoffDelayMs(this.#policy, this.retries++, this.#clock.random());
   }

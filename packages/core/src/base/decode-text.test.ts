@@ -35,7 +35,7 @@ describe('decodes every supported encoding', () => {
   });
 });
 
-test('rejects other encodings with the reason and the line, instead of replacing characters', () => {
+test('throws a descriptive error for other encodings, instead of inserting replacement characters', () => {
   const latin1 = Uint8Array.from('first\nsecond\ncafé\n', (character) => character.charCodeAt(0));
   expect(() => decodeText(latin1)).toThrow(/not UTF-8 from line 3 on, but perhaps Latin-1 or Windows-1252.*iconv/);
   expect(() => decodeText(utf8(TEXT).subarray(0, 13))).toThrow(/not UTF-8 from line 1 on/);

@@ -15,7 +15,7 @@ import { CLOCK_VALIDATOR, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.
 
 const SET_VALIDATOR = createValidator((value) => value instanceof DottedVersionVectorSet, 'a DottedVersionVectorSet');
 
-/** Maximum number of concurrent values per id. Otherwise a client that never reads could add values forever. */
+/** Maximum number of concurrent values per id. Without a limit, a client that never reads could add values forever. */
 export const MAX_SIBLINGS_PER_ID = 1024;
 
 interface Entry<Value> {
@@ -32,7 +32,7 @@ export class DottedVersionVectorSet<Value> {
 
   private constructor(entries: readonly Entry<Value>[]) {
     if (!Array.isArray(entries))
-      throw invalidArgument('A set is not created with new', 'DottedVersionVectorSet.empty()');
+      throw invalidArgument('The constructor is private', 'DottedVersionVectorSet.empty()');
     this.#entries = entries;
   }
 
@@ -160,7 +160,7 @@ function syncEntries<Value>(a: Entry<Value>, b: Entry<Value>): Entry<Value> {
   return newer.values.length <= keepCount ? newer : { ...newer, values: newer.values.slice(0, keepCount) };
 }
 
-/** Merges two lists ordered by id. `mergeEntries` merges the elements of an id that is in both lists. */
+/** Merges two lists that are sorted by id. If both lists have an entry for an id, `mergeEntries` combines the two. */
 function mergeSortedEntries<Value>(
   a: readonly Entry<Value>[],
   b: readonly Entry<Value>[],

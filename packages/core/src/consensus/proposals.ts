@@ -8,7 +8,7 @@ import type { SharedMessage } from './shared-message.ts';
 const MAX_PENDING = 8192;
 /** Maximum total size of pending commands. A single larger command is accepted if nothing else is pending. */
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
-/** Maximum total size of commands in flight to the leader. The connection would drop frames beyond its buffer. */
+/** Maximum total size of commands in flight to the leader. The connection drops frames when its buffer overflows. */
 const MAX_IN_FLIGHT_BYTES = 8 * 1024 * 1024;
 const MAX_MESSAGE_PROPOSALS = 1024;
 const MAX_MESSAGE_BYTES = 1024 * 1024;
@@ -80,9 +80,9 @@ export class Proposals extends Archivable {
   }
 
   /**
-   * Sends the proposals that are due. A leader passes `append`, which adds a proposal to its log or returns false if it
-   * is too busy. A follower passes null, and the proposals are forwarded to `leader`. They are retransmitted after an
-   * election timeout, in case the message is lost or the leader fails.
+   * Sends the proposals that are due. A leader passes `append`, which adds a proposal to the log, or returns false if
+   * the leader is too busy. A follower passes null, and the proposals are forwarded to `leader`. Forwarded proposals
+   * are retransmitted after an election timeout, in case the message is lost or the leader fails.
    */
   send(leader: number, append: ((proposal: Proposal) => boolean) | null): void {
     if (leader === 0 || this.#pending.size === 0) return;
@@ -145,8 +145,8 @@ export class Proposals extends Archivable {
     if (origin?.member !== this.#context.member || origin.boot !== this.#context.boot) return;
     const { sequence } = origin;
     const pending = this.#pending.get(sequence);
-    // If the disk lost the tail of the log, this boot may reuse an earlier boot number. That boot's entries must not
-    // resolve current proposals.
+    // If the disk lost the tail of the log, this boot may have the same number as an earlier boot. Entries from the
+    // earlier boot must not resolve current proposals.
     const isFromThisBoot =
       pending === undefined ? sequence <= this.#highestSequence : equalBytes(pending.command, command);
     if (!isFromThisBoot) return this.#context.emit(STOP_ON_REUSED_BOOT);
@@ -224,7 +224,7 @@ function markSent(pending: PendingProposal, retransmitUs: number): void {
   pending.nextSendUs = retransmitUs;
 }
 
-/** Splits proposals into messages, each bounded in number and size. */
+/** Splits proposals into messages, limiting each message's proposal count and byte size. */
 function splitIntoMessages(proposals: readonly Proposal[]): Proposal[][] {
   const messages: Proposal[][] = [];
   let bytes = Number.POSITIVE_INFINITY;

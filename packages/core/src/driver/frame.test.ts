@@ -4,7 +4,7 @@ import { decodeFrame, FrameReader, FrameWriter, type ReadResult, toFrameBuffers,
 
 const MESSAGE: RaftMessage = { type: 'readIndex', boot: 3, batch: 4 };
 
-it('a frame carries the sender’s cluster ID, unless the peer cannot parse it', () => {
+it('a frame carries the sender’s cluster ID, unless the peer does not support that field', () => {
   const writer = new FrameWriter(raftCodec, 9);
   const frames = [2 ** 48, undefined, 0].map((cluster) => writer.encode(MESSAGE, cluster));
   expect(frames.map((frame) => decodeFrame(raftCodec, frame))).toEqual(

@@ -19,7 +19,10 @@ export interface HealthSample {
   readonly isRepairing: boolean;
 }
 
-/** Decides whether a member is healthy enough to lead and to accept requests. Changes are reported to the replica. */
+/**
+ * Decides whether a member is healthy enough to lead and to accept requests, and notifies the replica when that
+ * changes.
+ */
 export class Health extends Archivable {
   readonly #options: HealthOptions;
   readonly #rules: StallRules;
@@ -27,7 +30,9 @@ export class Health extends Archivable {
   readonly applyLag: ApplyLagMeter;
   #fitness: LeaderEligibility = 'sound';
   isDiskStalled = false;
-  /** Whether requests that depend on applying an entry are rejected, so that their clients try another member. */
+  /**
+   * Whether to reject requests that must wait for an entry to be applied, so that clients fail over to another member.
+   */
   isRejectingRequests = false;
   /** Counts the log's completed disk operations, starting at 1. The stall detector treats any change as progress. */
   logOperationCount = 1;

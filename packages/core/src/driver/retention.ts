@@ -13,15 +13,18 @@ export interface RetentionOptions {
    * instead. Default: 64 MiB.
    */
   readonly snapshotBytes?: number;
-  /** Maximum number of entries from before a snapshot that stay in memory, for peers that are slightly behind. Default: 1,000. */
+  /**
+   * Maximum number of entries kept in memory after a snapshot has covered them, for peers that are slightly behind.
+   * Default: 1,000.
+   */
   readonly trailingEntries?: number;
   /** Maximum total size of the trailing entries. Default: 64 MiB. */
   readonly trailingBytes?: number;
 }
 
 /**
- * Default `snapshotEntries` without a durable store. It is higher than the next constant because each snapshot writes
- * the whole state. With a durable store, a snapshot costs only one log record.
+ * Default `snapshotEntries` without a durable store, where each snapshot writes the whole state. With a durable store,
+ * a snapshot costs only one log record, so snapshots can be more frequent.
  */
 const SNAPSHOT_ENTRIES = 100_000;
 const DURABLE_SNAPSHOT_ENTRIES = 10_000;

@@ -66,8 +66,8 @@ class Member {
   }
 
   /**
-   * Completes the pending disk operations, and any further operations that they trigger. `prefix` selects operations by
-   * file name. If `until` is set, stops after the first operation of that type.
+   * Completes the pending disk operations on files that match `filePrefix`, and any further operations that they
+   * trigger. Stops early after the first operation of type `stopAfter`.
    */
   runDisk(prefix = '', until: DiskOperation['type'] | null = null): void {
     const isNext = ({ operation }: PendingOperation) =>
@@ -100,8 +100,8 @@ const persistEffect = (entry: Entry) =>
 const applyEffect = (entry: Entry) => ({ type: 'apply', entry, after: entry.index }) as const;
 
 /**
- * The log records snapshots in the order in which they are written. If the older, local snapshot were recorded last,
- * the next startup would use it, and the entries between the two snapshots would be missing.
+ * Snapshots are recorded in the log in the order in which they finish writing. If the older, local snapshot were
+ * recorded last, the next startup would load that snapshot, and the entries between the two would be missing.
  */
 it("starts no local snapshot until the log has recorded the leader's newer one (R17)", () => {
   const leader = new Member();

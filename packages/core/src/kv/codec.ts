@@ -55,7 +55,7 @@ const writer = new ByteWriter(16 * 1024);
 
 /**
  * Encodes a request that has passed `checkKvRequest`. Throws `InvalidRequest` rather than produce undecodable bytes:
- * such a log entry would crash every member, again on each restart.
+ * such a log entry would put every member into a crash loop.
  */
 export function encodeKvRequest(request: KvRequest): Uint8Array {
   writer.clear();
@@ -109,7 +109,7 @@ function encode(writer: ByteWriter, request: KvRequest, depth: number): void {
       }
       return;
     case 'compact':
-      if (depth > 0) throw invalidRequestError('A transaction cannot compact');
+      if (depth > 0) throw invalidRequestError('A transaction cannot contain a compaction');
       writer.u8(COMPACT);
       encodeInteger(writer, request.revision);
       return writer.bool(request.physical ?? false);
@@ -245,7 +245,7 @@ function decode(reader: ByteReader, depth: number): KvRequest {
 
 function decodeClient(reader: ByteReader, caller: Caller, depth: number): ClientRequest {
   const request = decode(reader, depth + 1);
-  if (request.type === 'client') throw malformedError('comes from two clients');
+  if (request.type === 'client') throw malformedError('nests one client request inside another');
   return { type: 'client', caller, request };
 }
 
@@ -333,7 +333,7 @@ function encodeEnum<Name extends string>(writer: ByteWriter, names: readonly Nam
 
 function decodeEnum<Name extends string>(reader: ByteReader, names: readonly Name[]): Name {
   const name = names[reader.u8()];
-  if (name === undefined) throw malformedError('holds an unknown option');
+  if (name === undefined) throw malformedError('contains an unknown enum value');
   return name;
 }
 

@@ -8,10 +8,7 @@ export interface RegisterTiming {
   readonly exchangeUs: number;
   /** Timeout after which an unanswered request or an unacknowledged write is retransmitted. */
   readonly retryUs: number;
-  /**
-   * The interval between audits. An audit compares checksums of this member's data with one peer's, in round-robin
-   * order.
-   */
+  /** The interval between audits. Each audit compares data checksums with one peer. Peers are chosen round-robin. */
   readonly auditUs: number;
   /** The suspicion timeout. A peer that has been silent for this long is considered away (down). */
   readonly awayUs: number;
@@ -53,7 +50,10 @@ export interface RegisterLimits {
    * fails with `Contended` at this limit.
    */
   readonly rounds: number;
-  /** Maximum number of concurrent values of one key at one member. Further writes must replace some of them. */
+  /**
+   * Maximum number of siblings (concurrent values) per key at one member. At this limit, a write must replace a
+   * sibling.
+   */
   readonly siblings: number;
 }
 

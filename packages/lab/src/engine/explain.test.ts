@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { replaceIdsWithNames } from '../run/scene.ts';
 import { createTestRun } from './session.test-support.ts';
 
-test('member numbers are replaced by the letters shown in the picture', () => {
+test('member ids are replaced by the letters shown in the cluster diagram', () => {
   expect(replaceIdsWithNames('Member 2 sends vote {term: 2} to members 1, 3 and 4.')).toBe(
     'B sends vote {term: 2} to A, C and D.',
   );

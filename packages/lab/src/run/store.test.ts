@@ -148,7 +148,7 @@ describe('time', () => {
   });
 });
 
-test('a change in the past forks the run, and keeps the original that the user has seen', async () => {
+test('a change at an earlier playback position forks the run, and preserves the original', async () => {
   const { run, settle } = await openRun(FAULT_FREE_SETUP);
   const beganUs = run.atUs.value;
   run.stop(1);

@@ -7,7 +7,7 @@ import type { OpenedFile, WorkerResponse } from '../views/runs/opened.ts';
 import { download, toFileName } from './download.ts';
 import { shareableLink } from './link-for-others.ts';
 
-/** Only this many steps from the end of a longer run are saved. */
+/** A longer run is truncated to its last `MAX_SAVED_STEPS` steps. */
 const MAX_SAVED_STEPS = 30_000;
 
 export async function saveRun(run: RunStore, view: string): Promise<void> {

@@ -23,7 +23,7 @@ const CONNECTION_LOST_CODES = new Set([
   'ETIMEDOUT',
   'ESOCKETTIMEDOUT',
   'ERR_CANCELED', // axios, also when its signal timed out
-  'ERR_BODY_PARSE_FAILURE', // got
+  'ERR_BODY_PARSE_FAILURE', // the `got` package
   'ERR_HTTP2_GOAWAY_SESSION',
   'ERR_HTTP2_SESSION_ERROR',
   'ERR_HTTP2_STREAM_CANCEL',
@@ -130,8 +130,8 @@ export function classifyConnectionError(name: unknown, code: unknown, text: stri
 }
 
 /**
- * Whether the message describes a lost connection. Set `isBug` if the error's type suggests a programming error. Such a
- * message may mention a connection by coincidence, so only the known `fetch` messages then match.
+ * Whether the message describes a lost connection. The message of a programming error (judged by the error's type) may
+ * mention a connection by coincidence, so for such errors only the known `fetch` messages match.
  */
 export function mentionsLostConnection(text: string, isBug: boolean): boolean {
   return FETCH_FAILED.test(text) || (!isBug && CONNECTION_LOST_TEXT.test(text));

@@ -23,7 +23,7 @@ const createRules = (overrides: Partial<BreakerRules> = {}): BreakerRules => ({
 });
 
 /**
- * 'call' starts a call, and 'wait' advances the clock. An object ends the first or last call in flight with `verdict`.
+ * 'call' starts a call, and 'wait' advances the clock. `{ end, verdict }` completes the first or last call in flight.
  */
 type Step = 'call' | 'wait' | { readonly end: 'first' | 'last'; readonly verdict: Verdict };
 

@@ -217,11 +217,13 @@ class HedgeRace {
     }
     if (this.#firstFailure === null) this.#firstFailure = attempt;
     else releaseResponse(attempt.outcome);
-    // A failure does not trigger a hedge. That is a retry policy's job.
+    // A failure does not trigger a hedge: retrying after a failure is the retry policy's job.
     if (this.#runningCount === 0) this.#finish(this.#firstFailure);
   }
 
-  /** Cancels the other attempts. The winner's signal stays live, because the caller may still read its body. */
+  /**
+   * Cancels the other attempts. The winner is not aborted, because the caller may still be reading the response body.
+   */
   #finish(winner: FinishedAttempt): void {
     this.#finished = true;
     const failure = this.#firstFailure;

@@ -5,7 +5,7 @@ export class RateLimitCore {
   readonly permits: number;
   readonly perMs: number;
   readonly burst: number;
-  /** Negative while calls wait for future tokens. */
+  /** The token balance. It is negative when waiting calls have reserved future tokens. */
   #tokens: number;
   #lastRefillMs: number | null = null;
 
@@ -60,7 +60,7 @@ export class RateLimitCore {
   }
 }
 
-/** Compacting the list copies it, so wait until at least this many entries have expired. */
+/** Minimum number of expired entries before `#startTimes` is compacted, because compaction copies the array. */
 const COMPACTION_THRESHOLD = 1_000;
 
 /** A sliding-window log: admits at most `permits` calls in any interval of `perMs`. */

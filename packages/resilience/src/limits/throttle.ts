@@ -69,7 +69,7 @@ class ThrottleStage extends SlowPathStage {
     if (this.#core.decide(call.runtime.now(), call.runtime.random())) return ADMITTED;
     return call.reject(
       'THROTTLED',
-      `"${this.#name}" is shedding load because the target rejects many calls. Let it recover.`,
+      `"${this.#name}" is shedding load because the target rejects many calls. Let the target recover.`,
     );
   }
 

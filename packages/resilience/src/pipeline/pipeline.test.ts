@@ -38,7 +38,7 @@ describe('a pipeline', () => {
     ).rejects.toBe(workError);
   });
 
-  test('returns outcomes as values from tryRun', async () => {
+  test('tryRun returns the outcome instead of throwing', async () => {
     const { clock } = setUp();
     const users = createFullPipeline(clock);
     expect(await users.tryRun(() => 7)).toEqual({ ok: true, value: 7 });
@@ -76,7 +76,7 @@ describe('a pipeline', () => {
     expect(await circuit.run(() => 1)).toBe(1);
   });
 
-  test('P14: an abort during backoff rejects immediately with its reason, and stops the retries', async () => {
+  test('P14: an abort during backoff rejects the call with the abort reason, and stops the retries', async () => {
     const { clock, runtime } = setUp();
     const controller = new AbortController();
     let calls = 0;
@@ -168,7 +168,7 @@ describe('a pipeline', () => {
     expect(users.counters().listenersThrown).toBe(2);
   });
 
-  test('P22: a timeout inside a retry policy aborts that attempt alone', async () => {
+  test('P22: a timeout inside a retry policy aborts only the current attempt', async () => {
     const { clock, runtime } = setUp();
     const users = pipeline(
       'users',
@@ -258,7 +258,7 @@ describe('a pipeline', () => {
     expect(limit.core.running).toBe(0);
   });
 
-  test('rejects policies of different runtimes, and the same policy twice', () => {
+  test('throws if its policies use different runtimes, or if a policy appears twice', () => {
     const one = retry({ runtime: new VirtualPlatform().runtime });
     const other = retry({ runtime: new VirtualPlatform().runtime });
     expect(() => pipeline('mixed', one, other)).toThrow(expect.objectContaining({ code: 'MISCONFIGURED' }));

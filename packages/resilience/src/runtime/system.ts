@@ -15,7 +15,7 @@ interface Clock {
 export class SystemClock {
   #performanceNow = (performance as Clock).now;
   #dateNow = (Date as Clock).now;
-  /** Reads the most recently seen `performance.now`, even after it has been replaced. */
+  /** Calls the `performance.now` function that was last seen, even if the global has since been replaced. */
   #readPerformanceNow = bindNow(performance);
   #offsetMs = 0;
   #fakeDate = detectFakeDate(this.#readPerformanceNow());
@@ -95,7 +95,7 @@ class SystemTimer implements TimerHandle {
   constructor(delayMs: number, callback: () => void) {
     this.#callback = callback;
     this.#clear = clearTimeout;
-    // Node truncates fractional delays, which would fire too early.
+    // Round up: Node truncates fractional delays, so the timer would fire too early.
     this.#timer = setTimeout(() => this.#fire(), Math.ceil(delayMs));
   }
 

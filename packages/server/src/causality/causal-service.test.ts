@@ -18,7 +18,7 @@ async function serve(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('logs events from inside the event listeners of a request body', async () => {
+test('logEvent works inside a listener on the request stream', async () => {
   const url = await serve((request, response) => {
     request.resume().on('end', () => response.end(logEvent('charged')?.text));
   });

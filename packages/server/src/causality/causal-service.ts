@@ -192,7 +192,7 @@ export class CausalService {
     try {
       return action();
     } catch (error) {
-      // The log must not break its service. After a failed write a line may be incomplete, so logging stops.
+      // A logging failure must not break the service. A failed write may leave an incomplete line, so logging stops.
       this.#failure = error;
       return null;
     }

@@ -490,7 +490,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   onStarted(): void {
-    // A full disk is fatal only during startup. From now on, wait for space, because reads can still be served.
+    // A full disk is fatal only during startup. From now on writes wait for space, and reads are still served.
     this.#disk.waitWhenFull();
     this.admission.onStarted();
     this.#quorumMonitor.start(this.tcp !== null || this.options.network !== undefined);

@@ -47,7 +47,7 @@ export class MembershipClient {
     this.#host = host;
   }
 
-  /** The members as far as this member knows. */
+  /** Returns this member's view of the membership. */
   list(): readonly MemberView[] {
     return this.#host.clusterMembers.members.map(toMemberView);
   }
@@ -69,12 +69,12 @@ export class MembershipClient {
     return found === undefined ? { id, name: `member ${id}`, votes: false } : toMemberView(found);
   }
 
-  /** Makes a learner a voter as soon as it has caught up. */
+  /** Promotes a learner to voter as soon as it has caught up. */
   async promote(name: string, options?: CallOptions): Promise<void> {
     await this.#change([this.#changeByName('promote', name)], options);
   }
 
-  /** Makes a voter a learner. */
+  /** Demotes a voter to learner. */
   async demote(name: string, options?: CallOptions): Promise<void> {
     await this.#change([this.#changeByName('demote', name)], options);
   }
@@ -84,7 +84,7 @@ export class MembershipClient {
     await this.#change([this.#changeByName('remove', name)], options);
   }
 
-  /** Replaces a member in one step: the learner becomes a voter, and `old` is removed. */
+  /** Replaces a member in one step: promotes the learner and removes the old member. */
   async replace(old: string, learner: string, options?: CallOptions): Promise<void> {
     await this.#change([this.#changeByName('promote', learner), this.#changeByName('remove', old)], options);
   }
@@ -101,7 +101,7 @@ export class MembershipClient {
     const names = this.#host.clusterMembers.members.map((each) => each.name).join(', ');
     const hint =
       names === ''
-        ? 'This member waits to be added, so it has no member list yet. Use another member.'
+        ? 'This member is waiting to be added, so it has no member list yet. Use another member.'
         : `The members are ${names}.`;
     throw new OperationError('MemberNotFound', 'notApplied', `There is no member ${name}. ${hint}`);
   }

@@ -1,6 +1,6 @@
 /**
- * Measures one member's work: requests, phases, disk and peers. The results appear in `/metrics`, the log of slow
- * requests and traces.
+ * Measures one member's work: requests, phases, disk and peers. The results appear in `/metrics`, in traces, and in the
+ * slow-request log.
  */
 import { performance } from 'node:perf_hooks';
 import type { Configuration, DriverStatus } from '@polder/core';
@@ -26,7 +26,10 @@ export interface MemberTelemetryOptions {
   /** Returns the 64-bit id that etcd's clients see for a member. */
   readonly getEtcdId: (member: number) => bigint;
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
-  /** Log requests that take longer than this, with the time that each phase took. Default: 500; Infinity: log none. */
+  /**
+   * Requests slower than this are logged, with the duration of each phase. Infinity disables this logging. Default:
+   * 500.
+   */
   readonly slowRequestMs?: number | undefined;
 }
 
@@ -86,7 +89,7 @@ export class MemberTelemetry {
     const { waiting, failed, seconds } = requests;
     const { configuration } = this.#options.status();
     const isLearner = configuration.members.some(({ id, votes }) => id === this.#options.member && !votes);
-    out.gauge('etcd_server_is_learner', 'Whether this member does not vote. 1 is yes, 0 is no.', isLearner ? 1 : 0);
+    out.gauge('etcd_server_is_learner', 'Whether this member is a learner. 1 is yes, 0 is no.', isLearner ? 1 : 0);
     out.gauge('etcd_server_proposals_pending', 'Proposals that are waiting for their outcome.', waiting.proposal);
     out.counter(
       'etcd_server_proposals_failed_total',
@@ -151,7 +154,7 @@ export class MemberTelemetry {
       'Time to open a TCP connection to a peer.',
       this.#probe.roundTripHistograms.map(([peer, seconds]) => [{ To: formatEtcdId(peer) }, seconds] as const),
     );
-    out.counter('polder_peer_connections_lost_total', 'Connections to peers that broke.', counters.connectionsLost);
+    out.counter('polder_peer_connections_lost_total', 'Peer connections that were lost.', counters.connectionsLost);
     out.counter(
       'polder_peer_frames_refused_total',
       'Rejected frames and handshakes, by reason.',

@@ -13,13 +13,13 @@ export const writeProcessMetrics: MetricSource = (out) => {
   out.gauge('process_resident_memory_bytes', 'Resident memory.', rss);
   out.gauge(
     'process_start_time_seconds',
-    'When the process started, in seconds since 1970.',
+    'Process start time, in Unix seconds.',
     performance.timeOrigin / 1_000,
   );
   out.gauge('nodejs_heap_size_used_bytes', 'The part of the JavaScript heap that is in use.', heapUsed);
   out.counter(
     'polder_event_loop_busy_seconds_total',
-    'Time in which the event loop was busy. A rate near 1 means that all requests are delayed.',
+    'Total busy time of the event loop. A rate near 1 means that all requests are delayed.',
     performance.eventLoopUtilization().active / 1_000,
   );
   const openFileCount = countOpenFiles();

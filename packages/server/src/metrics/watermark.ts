@@ -1,6 +1,6 @@
 /** Size of the ring buffer, which gains one record each time the position advances. */
 const CAPACITY = 8192;
-/** Advances that are closer together than this belong to the same tick and are merged. */
+/** Two advances within this window belong to the same tick, and share one record. */
 const MERGE_WINDOW_US = 20;
 
 /**

@@ -66,10 +66,10 @@ function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Expo
     'Registers, including tombstones that some members have not seen.',
     status.records,
   );
-  out.gauge('polder_registers_joined', 'Whether this member takes part in majorities.', status.joined ? 1 : 0);
+  out.gauge('polder_registers_joined', 'Whether this member counts towards quorums.', status.joined ? 1 : 0);
   out.gauge(
     'polder_registers_staleness_seconds',
-    'This member has seen every write older than this.',
+    'Upper bound on the age of any write that this member has not seen.',
     stalenessMs === null ? [] : stalenessMs / 1_000,
   );
   out.gauge(
@@ -86,7 +86,7 @@ function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Expo
   out.counter('polder_registers_unknown_outcomes_total', 'Writes with an unknown outcome.', counters.unknownOutcomes);
   out.counter(
     'polder_registers_read_repairs_total',
-    'Strong reads that wrote their value to a majority first.',
+    'Strong reads that wrote their value back to a majority before returning.',
     counters.readRepairs,
   );
   out.counter(
@@ -96,7 +96,7 @@ function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Expo
   );
   out.counter(
     'polder_registers_drift_refusals_total',
-    'Rejected timestamps that differed too much from this member’s clock.',
+    'Timestamps rejected for differing too much from this member’s clock.',
     counters.driftRefusals,
   );
 }

@@ -37,7 +37,7 @@ export class SqliteCluster {
     return db;
   }
 
-  /** Returns the members with the current leader first. */
+  /** Starts all members and returns them, leader first. */
   async startAll(): Promise<[ReplicatedSqlite, ReplicatedSqlite, ReplicatedSqlite]> {
     const all = await Promise.all(NAMES.map((name) => this.start(name)));
     await Promise.all(all.map((db) => db.read(() => null)));

@@ -50,8 +50,8 @@ export class SqliteMember {
   }
 
   /**
-   * The state machine, or null while the database is corrupt or under repair, and after closing. Installing a snapshot
-   * from the leader replaces it with a new instance.
+   * The state machine. It is null while the database is corrupt or under repair, and after the member closes.
+   * Installing a snapshot from the leader creates a new instance.
    */
   get machine(): SqliteMachine | null {
     if (this.closeSignal.aborted || this.host.status().isRepairing) return null;
@@ -75,7 +75,7 @@ export class SqliteMember {
   }
 
   /**
-   * Calls `use` once this member has applied everything that was committed before the call. If there is no leader,
+   * Calls `read` once this member has applied everything that was committed before the call. If there is no leader,
    * retries until the timeout.
    */
   async whenCurrent<Value>(use: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {

@@ -79,7 +79,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   expect([existsSync(existingDirectory), readdirSync(existingDirectory)]).toEqual([true, []]);
 });
 
-it('a backup fails if a concurrent backup has taken its path, or if a stray WAL file is there', async () => {
+it('a backup fails if its path is used by a concurrent backup, or has a stray WAL file', async () => {
   const [db, file] = [await startSingleMember(), join(temporaryDirectory(), 'backup.sqlite')];
   await db.migrate(CREATE_NOTES);
   const outcomes = await Promise.allSettled([db.backup(file), db.backup(file)]);

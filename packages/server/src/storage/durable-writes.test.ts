@@ -63,7 +63,7 @@ function enabledAuth(): KvStateMachine['auth'] {
 }
 
 const WRITES: Record<string, (directory: string) => unknown> = {
-  'a new data directory with new parents': async (directory) =>
+  'a new data directory with missing parent directories': async (directory) =>
     (await FileDisk.open(join(directory, 'new', 'data'), OWNER)).close(),
   'the stored users': (directory) => new AuthCache(directory).save(enabledAuth()),
   'a backup of a state machine': (directory) => counter.backup(join(directory, 'backup')),
@@ -94,7 +94,7 @@ describe.each(Object.entries(WRITES))('%s', (_, write) => {
   });
 });
 
-test('a new data directory and its new parents are private', async () => {
+test('a new data directory, and any parent directory created for it, is private', async () => {
   const parent = join(temporaryDirectory(), 'new');
   await (await FileDisk.open(join(parent, 'data'), OWNER)).close();
   expect([parent, join(parent, 'data')].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o700]);

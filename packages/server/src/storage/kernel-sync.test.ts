@@ -1,6 +1,6 @@
 /**
- * Tests durability against the real Linux kernel. Other tests inject faults at higher layers, so they do not cover this
- * one.
+ * Tests durability against the real Linux kernel. Other tests inject faults at higher layers, so they never exercise
+ * the system calls.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statfsSync } from 'node:fs';

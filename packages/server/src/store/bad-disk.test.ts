@@ -58,7 +58,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     // the repair snapshot.
     for (const member of cluster.members) await readValue(member, 'key/29');
     for (const member of cluster.members) {
-      await waitFor('the end of transfers', async () =>
+      await waitFor('snapshot transfers to finish', async () =>
         (await get(member, '/metrics')).body.includes('polder_snapshots_sending 0'),
       );
     }
@@ -129,7 +129,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     });
   });
 
-  it('if the store file is missing at startup, the member serves no data until it is repaired', async () => {
+  it('a member whose store file is missing at startup serves no data until the store is repaired', async () => {
     const { leader, followers, startedMembers, directory } = await start();
     const [victim, other] = followers;
     const store = join(directory, victim.name, 'store-0-0');

@@ -1,4 +1,4 @@
-/** Tests members that run PBFT in one process. */
+/** Tests an in-process PBFT cluster. */
 import { generateKeyPairSync } from 'node:crypto';
 import { afterEach, expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';

@@ -1,11 +1,11 @@
 /**
- * What other members need to know about a member: its name and addresses. The cluster configuration stores this as the
- * member's opaque context. A process also sends it in the peer handshake, even before it is a member.
+ * What other members need to know about a member: its name and addresses. The cluster configuration stores this record
+ * as the member's opaque context. A process also sends the record in its peer handshake, even before joining.
  */
 import { ByteReader, ByteWriter, PolderError, withReplacementStage } from '@polder/core';
 
 export interface MemberContext {
-  /** The member's name, unique among the current members. A later member may reuse it. */
+  /** The member's name, unique among the current members. The name of a removed member may be reused. */
   readonly name: string;
   readonly peerHost: string;
   readonly peerPort: number;
@@ -45,7 +45,7 @@ export function readMemberContext(reader: ByteReader): MemberContext {
     peerPort <= 65_535 &&
     clientPort <= 65_535;
   if (!isValid)
-    throw new PolderError('MalformedBytes', 'A member’s addresses are invalid. It may run another version.');
+    throw new PolderError('MalformedBytes', 'A member’s addresses are invalid. It may be running another version.');
   return { name, peerHost, peerPort, clientHost, clientPort };
 }
 

@@ -29,11 +29,13 @@ const MAX_PENDING_HANDSHAKES = 64;
  * removed.
  */
 const MAX_GUESTS = 32;
-/** Idle time before TCP keep-alive probes start. It matters only for releases that send no keep-alive frames. */
+/**
+ * Idle time before TCP keep-alive probes start. Needed only for peers on old releases that send no keep-alive frames.
+ */
 const TCP_KEEP_ALIVE_MS = 5_000;
 /**
- * Maximum number of accepted connections. It covers members, guests and pending handshakes, with as many again for TLS
- * handshakes.
+ * Maximum number of accepted connections. Half are meant for members, guests and pending peer handshakes, and half for
+ * TLS handshakes.
  */
 const MAX_INBOUND_CONNECTIONS = 256;
 
@@ -73,7 +75,7 @@ export interface PeerTransportOptions {
   readonly admission?: {
     /** Returns the greeting: a frame of admission data that this member sends after its hello. */
     encodeGreeting(): Uint8Array;
-    /** Returns a rejection, or null to admit the connecting member. `greeting` is the frame that followed its hello. */
+    /** Returns a rejection, or null to admit the member. `greeting` is the frame that the member sent after `hello`. */
     checkHandshake(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
     /**
      * Called when a peer has dialled an id other than this member's. Returns the rejection to send if this member is
@@ -161,7 +163,7 @@ export class PeerTransport implements Network {
   /** Replaces the list of peers. */
   setPeers(peers: readonly PeerAddress[]): void {
     const ids = new Set(peers.map(({ id }) => id));
-    assert(ids.size === peers.length && !ids.has(this.#options.member), 'peers are distinct other members');
+    assert(ids.size === peers.length && !ids.has(this.#options.member), 'peer ids are unique and exclude self');
     for (const { id, host, port, others = [] } of peers) {
       const peer = this.#peers.get(id) ?? this.#addPeer(id, true);
       peer.isConfigured = true;
@@ -252,7 +254,8 @@ export class PeerTransport implements Network {
   // ── frames and links ────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Sends a frame, or drops and counts it if the peer is disconnected or too slow. The protocols retransmit as needed.
+   * Sends a frame. If the peer is disconnected or too slow, drops the frame and increments a counter. The protocols
+   * retransmit as needed.
    */
   send(to: number, frame: Uint8Array, channel: number = CHANNELS.replica): void {
     assert(channel >= 0 && channel < CHANNELS.keepAlive, 'the channel is not reserved');
@@ -267,7 +270,7 @@ export class PeerTransport implements Network {
     if (!wasForwarded) this.#counters.droppedByFault++;
   }
 
-  /** Sends all frames that were queued in this tick now, without waiting for the tick to end. */
+  /** Immediately sends all queued frames, without waiting for the current tick to end. */
   flush(): void {
     for (const peer of this.#peers.values()) peer.flush();
   }
@@ -299,7 +302,7 @@ export class PeerTransport implements Network {
     return [...this.#peers.values()].filter(({ isConfigured }) => isConfigured).map(({ traffic }) => traffic);
   }
 
-  /** Injects a fault into one link, or removes it. */
+  /** Sets or clears the injected fault on one link. */
   setLink(to: number, direction: LinkDirection, fault: LinkFault): void {
     const peer = this.#requirePeer(to, 'a link fault targets a known peer');
     if (direction !== 'out') peer.inboundLink.setFault(fault);
@@ -371,7 +374,7 @@ export class PeerTransport implements Network {
   #warnAboutLimit(maximum: number): void {
     this.#rateLimitedLogger.warn(
       { maximum },
-      'the peer port rejects connections: too many are open. Find out who opens them',
+      'too many connections to the peer port; rejecting new ones. Check which hosts are connecting',
     );
   }
 
@@ -389,8 +392,8 @@ export class PeerTransport implements Network {
       const guestCount = [...this.#peers.values()].filter(({ isConfigured }) => !isConfigured).length;
       return guestCount < MAX_GUESTS ? null : wrongMemberRejection('Too many unknown members are connected.');
     }
-    // Accept a member with the wrong data directory, so that the replica can tell it about the mismatch. But never let
-    // it displace an open connection from the process with the right directory.
+    // Accept a process with the wrong data directory, so that the replica can notify it of the mismatch. But such a
+    // process must never displace an open connection from the process with the right directory.
     const directory = this.#options.directoryOf?.(member) ?? 0;
     const wouldDisplace = directory !== 0 && hello.directory !== directory && peer.incomingConnection?.isOpen === true;
     return wouldDisplace ? wrongDirectoryRejection(hello, directory) : null;

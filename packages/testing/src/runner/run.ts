@@ -76,7 +76,7 @@ export async function shrink<Types extends ProtocolTypes>(
 
 /** Options of `play`. */
 export interface PlayOptions<Types extends ProtocolTypes> extends RunOptions {
-  /** Called with the run before its first event, for example to set `run.simulation.trace`. */
+  /** Called before the run's first event, for example to set `run.simulation.trace`. */
   readonly onBegin?: (run: Run<Types>) => void;
 }
 

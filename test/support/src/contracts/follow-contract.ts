@@ -39,7 +39,7 @@ export function followContract(start: StartWorld): void {
     }
     expect(statesSeen).toBeLessThan(20);
     await fastReader.return?.();
-    expect(formatState(first ?? undefined), 'a map does not change while the program uses it').toBe('');
+    expect(formatState(first ?? undefined), 'a yielded state is never mutated').toBe('');
     await states.return?.();
   });
 

@@ -111,7 +111,7 @@ test('the run fails if a test fails, does not finish, or is skipped without bein
     unhandled: `test('leaks', async () => { Promise.reject(new Error('lost')); await new Promise(setImmediate); });`,
     killed: `test('dies', () => { process.kill(process.pid, 'SIGKILL'); });`,
   };
-  const { code, summary } = await startGate(files, { allowedSkips: { 'listed.test.js': 'Only skips.' } }).ended;
+  const { code, summary } = await startGate(files, { allowedSkips: { 'listed.test.js': 'This file may skip tests, but not fail.' } }).ended;
   expect(code).toBe(1);
   const failedFiles = summary.flatMap((line) => /^FAILED (\S+)\.test\.js:/.exec(line)?.[1] ?? []);
   expect(new Set(failedFiles)).toEqual(new Set(Object.keys(files)));
@@ -122,7 +122,7 @@ test('the run fails if its command runs no test, as after a broken build', async
   expect([code, summary]).toEqual([1, [expect.stringContaining('No test ran.'), 'counts 0 1']]);
 });
 
-test('a command that fails after all tests have passed fails the run', async () => {
+test('the run fails if its command exits with an error after all tests have passed', async () => {
   const command = ['sh', '-c', 'vitest run "$@"; exit 3', 'sh'];
   const { code, summary } = await startGate({ a: PASSING_TEST }, { command }).ended;
   expect([code, summary]).toEqual([1, [expect.stringContaining('It ended with 3'), 'counts 1 1']]);
@@ -141,7 +141,7 @@ test('the run fails if the list of allowed skips is too long', async () => {
 });
 
 test('at the time limit, the summary names the file that hangs', async () => {
-  const { pid, runsOf, ended } = startGate({ hangs: `test('for ever', () => new Promise(() => {}), 200_000);` });
+  const { pid, runsOf, ended } = startGate({ hangs: `test('never finishes', () => new Promise(() => {}), 200_000);` });
   await expect.poll(() => runsOf('hangs')).toBe(1);
   process.kill(-Number(pid), 'SIGTERM');
   expect(await ended).toEqual({

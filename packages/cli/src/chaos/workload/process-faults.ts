@@ -13,7 +13,7 @@ export type CutMode = (typeof CUT_MODES)[number];
 
 export type ProcessFault = { readonly process: number } & (
   | { readonly type: 'killProcess' | 'startProcess' | 'pauseProcess' | 'resumeProcess' | 'reconnect' }
-  /** Without `members`, the process is cut off from all of them. */
+  /** If `members` is omitted, the process is cut off from every member. */
   | { readonly type: 'cutOff'; readonly how: CutMode; readonly members?: readonly number[] }
   | { readonly type: 'shiftClock'; readonly driftPpm: number; readonly aheadMs: number }
 );
@@ -21,7 +21,7 @@ export type ProcessFault = { readonly process: number } & (
 interface FaultDefinition<SpecificFault> {
   readonly fields: Readonly<Record<string, FaultField>>;
   readonly isRepair?: (fault: SpecificFault) => boolean;
-  /** Returns the rest of a sentence that starts with the process, such as "is killed". */
+  /** Returns the phrase that follows "process N" in the fault's description, such as "is killed". */
   readonly describe: (fault: SpecificFault) => string;
 }
 

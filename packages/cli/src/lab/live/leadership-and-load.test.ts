@@ -7,7 +7,7 @@ import { increaseSince, LoadTracker, parseCounters, quantileMs } from './load.ts
 import { findLeader } from './observe.ts';
 import { ClusterPoller } from './watch.ts';
 
-test('keeps an hour of leaders and leaderless periods', () => {
+test('keeps one hour of leadership history, including leaderless periods', () => {
   const leadership = new LeaderHistory();
   leadership.record(1_000, 'm1', 1);
   leadership.record(2_000, 'm1', 1);
@@ -78,7 +78,7 @@ const metrics = (id: string, quick: number, slow: number, slowest: number): stri
     `etcd_network_peer_round_trip_time_seconds_bucket{To="b",le="+Inf"} ${quick}`,
   ].join('\n');
 
-test('measures load, slow requests and round trips between two readings', () => {
+test('measures load, slow requests and round-trip times between two scrapes', () => {
   const load = new LoadTracker();
   const read = (atMs: number, ...counts: readonly [number, number, number]): void => {
     const counters = ['a', 'b'].map((id) => [id, parseCounters(metrics(id, ...counts), atMs)] as const);

@@ -9,7 +9,7 @@ import {
   type WorkloadOptions,
 } from './workload.ts';
 
-/** g-counter adds values from 0 to 9, pn-counter from -5 to 4. */
+/** The deltas range from 0 to 9 for g-counter, and from -5 to 4 for pn-counter. */
 export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): Workload {
   return {
     createSession: (call) => ({

@@ -20,7 +20,7 @@ const registerAnomalies = (...transactions: Transaction[]): string[] =>
 const listAnomalies = registerAnomalies;
 
 describe('registers', () => {
-  test('allows reads of committed values, missing values, and values with an unknown outcome', () => {
+  test('allows reads of committed writes, of absent keys, and of writes with an unknown outcome', () => {
     expect(registerAnomalies(committed(['w', 1, 1], ['r', 1, 1]), committed(['r', 1, 1], ['r', 2, null]))).toEqual([]);
     expect(registerAnomalies(indeterminate(['w', 1, 1]), committed(['r', 1, 1]))).toEqual([]);
   });

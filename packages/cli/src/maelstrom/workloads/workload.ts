@@ -46,12 +46,12 @@ export interface Workload {
   check(history: readonly Operation[]): Findings;
 }
 
-/** The node sent a response that the workload does not allow, which is a failure of the node. */
+/** Thrown when a node sends a response that the workload does not allow. This counts as a bug in the node. */
 export class InvalidReplyError extends Error {
   override readonly name = 'InvalidReplyError';
 }
 
-/** Reads a field of a response, and throws if it has the wrong form. */
+/** Returns a field of a response. Throws `InvalidReplyError` if the field's value is invalid. */
 export function readField<T>(reply: Body, name: string, isValid: (value: unknown) => value is T, expected: string): T {
   const value = reply[name];
   if (isValid(value)) return value;

@@ -1,6 +1,6 @@
 /**
- * Saves the progress of a campaign (a search over many seeds by `polder hunt`), so that it can continue after it was
- * stopped or killed.
+ * Saves the progress of a campaign (a search over many seeds by `polder hunt`), so that a stopped or killed campaign
+ * can be resumed.
  */
 import { existsSync, writeFileSync } from 'node:fs';
 import type { CampaignReport } from '@polder/core/simulation';

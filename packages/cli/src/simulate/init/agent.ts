@@ -142,8 +142,8 @@ function toJsonSchema(schema: unknown): unknown {
 }
 
 function watchExpress({ application, Router }: Express): void {
-  // Record mounts as they happen, because they cannot be recovered later. An Express layer compiles its mount path to a
-  // matcher, and hides a mounted application in a closure.
+  // Track each mount when `use` is called, because mounts cannot be recovered later: an Express layer compiles its
+  // mount path to a matcher, and hides a mounted application in a closure.
   const mountPaths = new WeakMap<object, string>();
   const mountedApps = new WeakMap<object, object>();
   const getRouter = (app: object): ExpressRouter =>

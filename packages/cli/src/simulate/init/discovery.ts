@@ -1,4 +1,4 @@
-/** Probes a service until it finds a way to start it. */
+/** Finds out how to start a service, by trying start commands and environment variables. */
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { type Databases, readSchema } from './databases.ts';

@@ -25,15 +25,15 @@ export interface InitFlags {
 /** An .mjs file is an ES module in every kind of project, and `tsc` ignores it. */
 const DEFAULT_SCENARIO_FILE = 'polder.scenario.mjs';
 const SETUP_HEADER = '// Applies the migrations. It runs in the simulator, before each start of the service.\n';
-const STAGGER_CODE = `// Members take turns, so that they do not race to create the tables.
+const STAGGER_CODE = `// Members start at staggered times, so that they do not race to create the tables.
 await new Promise((done) => setTimeout(done, 250 * (process.env.MEMBER - 1)));
 `;
 const DEFAULT_PORT = 3_000;
 const MAX_LINE_LENGTH = 300;
 
 /**
- * Throws a `CommandError` if there is no service, or if the scenario file exists. A service that does not start in the
- * simulator still gets a scenario, which the user can then fix.
+ * Throws a `CommandError` if there is no service, or if the scenario file exists. If the service fails to start in the
+ * simulator, a scenario is still written, so that the user can fix it by hand.
  */
 export async function init(
   flags: InitFlags,
@@ -81,7 +81,7 @@ export async function init(
     `Wrote ${createdFiles.join(' and ')} for:`,
     ...formatSummary(discovery, exploration, databases),
     ...(todo.length === 0 ? [] : ['Left to do:', ...todo.map((each) => `  - ${each}`)]),
-    'It checks that the service neither crashes nor answers with a server error. Add checks for your own guarantees.',
+    'The scenario checks that the service never crashes or returns a 5xx status. Add checks for your own guarantees.',
     'Run it with:',
     `  ${polderCommand()} hunt --scenario ${shellQuote(scenario)} --seeds 20`,
   ];
@@ -99,7 +99,10 @@ export async function init(
   return ExitCode.ok;
 }
 
-/** Members share one PostgreSQL, and migration tools race on an empty database, so their starts are staggered. */
+/**
+ * All members share one PostgreSQL server, and concurrent migrations of an empty database would race. The setup file
+ * therefore staggers the members' startup.
+ */
 function generateSetup(code: string, isDatabaseShared: boolean): string {
   return SETUP_HEADER + (isDatabaseShared ? code.replace('\n\n', `\n\n${STAGGER_CODE}\n`) : code);
 }

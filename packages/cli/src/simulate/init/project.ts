@@ -7,10 +7,7 @@ import { readTextFile } from '../../files/text-file.ts';
 
 const EXTENSIONS = ['', '.js', '.mjs', '.cjs', '.ts', '.mts', '.cts'];
 const OUTPUT_FOLDERS = ['dist', 'build', 'out', 'lib'];
-/**
- * Folders that are not searched. Any migrations or API descriptions in them are copies, or do not belong to the
- * service.
- */
+/** Folders to skip. Any migrations or API descriptions there are either copies or unrelated to the service. */
 const SKIPPED_FOLDERS = /^(?:\..*|node_modules|dist|build|out|coverage|tests?|__tests__|fixtures)$/;
 const MAX_DEPTH = 6;
 

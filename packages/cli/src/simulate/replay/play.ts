@@ -1,4 +1,4 @@
-/** Runs a trace again, and shrinks it. */
+/** Replays a trace, and optionally shrinks it. */
 import { PolderError } from '@polder/core';
 import {
   EVENTS_PER_HASH,
@@ -34,7 +34,6 @@ export async function replayTrace(
   const effectiveTrace = varied ? (report.trace ?? trace) : trace;
   const shrunk =
     shouldShrink && report.violation !== null ? await investigate(scenario, effectiveTrace, { onProgress }) : null;
-  // The events that led to the violation, for the report.
   const story =
     shrunk?.story ??
     (report.violation === null ? [] : (await narrateRun(scenario, effectiveTrace.seed, effectiveTrace)).story);

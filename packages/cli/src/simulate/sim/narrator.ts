@@ -68,7 +68,7 @@ function healedEvents({ violation, simulatedUs }: RunReport, faultPhaseUs: numbe
   return endUs >= faultPhaseUs ? [{ type: 'healed', atUs: faultPhaseUs }] : [];
 }
 
-/** Sorts by time, and keeps the order of events at the same time. */
+/** A stable sort by time. */
 function sortByTime(events: readonly SimEvent[]): SimEvent[] {
   return events.toSorted((a, b) => a.atUs - b.atUs);
 }

@@ -8,7 +8,7 @@ import { loadScenario } from '../scenarios.ts';
 import { narrate } from '../sim/narrator.ts';
 import type { BugExplanation, DetectionResult, Job, JobType, Result, Update } from './jobs.ts';
 
-/** Throws a `CommandError` or a `PolderError` if the user can fix the problem. */
+/** Problems that the user can fix are thrown as a `CommandError` or a `PolderError`. */
 export async function performJob(job: Job, emit: (update: Update<JobType>) => void): Promise<Result<JobType>> {
   switch (job.type) {
     case 'describe':
@@ -50,7 +50,7 @@ async function runSeeds({ source, from, seeds: count }: Job<'seeds'>): Promise<R
   try {
     return await run(scenario, { from, seeds: count, onSeed });
   } catch (error) {
-    // The user can fix a `PolderError`. Any other error is a bug, so its stack helps.
+    // The user can fix a `PolderError`. Any other error is a bug, so include its stack trace.
     const isUserError = error instanceof Error && error.name === 'PolderError';
     const details = error instanceof Error ? ((isUserError ? null : error.stack) ?? error.message) : String(error);
     throw new CommandError(ExitCode.unknown, `Seed ${from + completedCount} could not run: ${details}`, {

@@ -6,14 +6,13 @@ import type { FromWorker, ToWorker } from './jobs.ts';
 import { performJob } from './perform.ts';
 
 const port = parentPort;
-if (port === null) throw new Error('this module is a worker thread: it is started by worker-thread.ts');
+if (port === null) throw new Error('this module must run in a worker thread started by worker-thread.ts');
 
 // By default, V8's polymorphic inline caches hold four object shapes. Events, messages and effects have more. Raising
 // the limit speeds up simulations by 5 to 10%.
 setFlagsFromString('--max-valid-polymorphic-map-count=16');
 
-// Publish the shared step counter as a global. Simulations write their current step to it, and `hang-detector.ts`
-// watches it.
+// Publish the shared step counter as a global. Simulations update the counter, and `hang-detector.ts` monitors it.
 Object.assign(globalThis, { [Symbol.for('polder.pulse')]: workerData });
 
 port.on('message', ({ id, job }: ToWorker) => {

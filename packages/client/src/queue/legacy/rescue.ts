@@ -34,8 +34,8 @@ export async function requeueLegacyClaims(
 
 /**
  * Whether the job's group slot (`turn`) has leaked: the handler completed the job, but the worker died before releasing
- * the slot. The marker in the claim list cannot show this. A job that was requeued for a retry has the same marker, but
- * rightly keeps its slot (Q5 in ../SPEC.md). So this function searches for the job.
+ * the slot. The marker in the claim list is not enough to detect a leak: a job that was requeued for a retry has the
+ * same marker, and must keep its slot (Q5 in ../SPEC.md). So this function checks whether the job still exists.
  */
 async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: number): Promise<boolean> {
   const { context, keys, signal } = scope;

@@ -33,7 +33,7 @@ export interface AcquireOptions {
 }
 
 /**
- * Resolves when this waiter is among the first `holders` waiters. If its lease expires first, it rejoins at the back of
+ * Resolves when this waiter is among the first `maxHolders` waiters. If its lease expires first, it rejoins at the back of
  * the queue.
  */
 export async function acquire(context: RecipeContext, name: string, options: AcquireOptions): Promise<Ownership> {
@@ -59,7 +59,7 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
   }
 }
 
-/** A waiter's key, and the store's revision when it was read. */
+/** A waiter's entry, and the store revision at which the entry was read. */
 interface WaiterEntry {
   readonly entry: Entry;
   readonly revision: number;

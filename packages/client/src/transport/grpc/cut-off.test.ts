@@ -38,7 +38,7 @@ test('a read that is pending at a partitioned member fails over to another membe
   expect((await store.get('ready', { timeout: LONG_TIMEOUT })).entry?.text).toBe('');
 });
 
-test('a raw etcd client gets "no leader" from a partitioned member, and is served once it rejoins', async () => {
+test('a partitioned member returns "no leader" to raw etcd clients until the partition heals', async () => {
   const { network, follower } = await startThreeMembers();
   const { hostname, port } = new URL(follower.clientUrl ?? '');
   const client = await GrpcClient.connect(hostname, Number(port), 60_000);

@@ -183,7 +183,8 @@ class MemberTransport implements Transport {
     } finally {
       watchController.release();
     }
-    // An abort by the caller ends the loop normally. Closing the store throws, so that changes are not missed silently.
+    // If the caller aborted, the iteration ends normally. If the store was closed, it throws, so that changes are not
+    // missed silently.
     if (signal?.aborted !== true && this.#closeController.signal.aborted) throw storeClosedError();
   }
 }
@@ -288,7 +289,7 @@ function toClientError(error: unknown, type: 'read' | 'write'): ClientError {
   };
   // An error without a code is a bug, which must not look like a failed request.
   if (code === undefined) throw error;
-  // Reads change nothing.
+  // A read has no side effects, so its outcome is always `notApplied`.
   return new ClientError(toErrorCode(code), type === 'read' ? 'notApplied' : (outcome ?? 'unknown'), message, {
     cause: error,
     from: fromRevision,

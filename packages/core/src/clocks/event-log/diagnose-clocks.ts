@@ -8,7 +8,7 @@ interface Finding {
   readonly reason: string;
   /** See `ClockProblem.absent`. */
   readonly absentProcess: string | null;
-  /** The other events used to check this event's clock. If one of them is also wrong, it is blamed instead. */
+  /** The events against which this event's clock was checked. An invalid event among them takes the blame instead. */
   readonly comparedWith: readonly EventId[];
   readonly expectedCounts: readonly number[];
 }
@@ -33,7 +33,7 @@ export function diagnose(table: EventTable): ClockProblem {
   const blamedEvent =
     wrongEvents.find((event) => findings.get(event)?.comparedWith.every((other) => !findings.has(other))) ??
     wrongEvents[0];
-  assert(blamedEvent !== undefined, 'clocks that are not closed have an event to blame');
+  assert(blamedEvent !== undefined, 'a log with invalid clocks has an event to blame');
   const { reason, absentProcess, expectedCounts } = defined(
     findings.get(blamedEvent),
     'the blamed event has a finding',
@@ -64,7 +64,7 @@ function sortProcessEvents(table: EventTable, slot: number): EventId[] {
   return events.sort((a, b) => a.position - b.position || a.event - b.event).map(({ event }) => event);
 }
 
-/** Returns null if the event is correct. `index`: its position among the events of its process, from 0. */
+/** Returns null if the event is valid. `index` is the event's 0-based position within its process. */
 function examineEvent(
   table: EventTable,
   eventsByProcess: readonly EventId[][],

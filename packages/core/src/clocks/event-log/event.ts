@@ -1,7 +1,7 @@
 import { createValidator } from '../../base/argument-checks.ts';
 import { CLOCK_VALIDATOR, type VectorClock } from '../vector-clock.ts';
 
-/** The kind of an event. Logs from other tools do not record it, so their events have the kind null. */
+/** The kind of an event. Logs from other tools record no kinds, so their events have `kind: null`. */
 export type EventKind = 'local' | 'send' | 'receive';
 
 /** An event of a process. `clock` includes the event itself. `key` names the data that the event accessed, if known. */
@@ -13,7 +13,7 @@ export interface LoggedEvent {
   readonly text: string;
 }
 
-/** An event in a log. `sequence`: its position among the events of its process, from 1. */
+/** An event in a log. `sequence` is the event's 1-based position within its process. */
 export interface StoredEvent extends LoggedEvent {
   readonly sequence: number;
   /** The 1-based number of the line that holds the event's clock, or 0 if the event was not read from a file. */
@@ -23,7 +23,7 @@ export interface StoredEvent extends LoggedEvent {
 /** The index of an event, in the order in which the log was read. */
 export type EventId = number;
 
-/** An event's id, or the event as `EventRecorder` or `EventLog.event` returned it. */
+/** Either an event's id, or an event object returned by `EventRecorder` or `EventLog.event`. */
 export type EventReference = EventId | LoggedEvent;
 
 export const LOGGED_EVENT = createValidator((value) => {

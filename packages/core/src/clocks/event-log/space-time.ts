@@ -15,9 +15,9 @@ const MAX_NAME_LENGTH = 16;
 export interface SpaceTimeRow {
   readonly id: EventId;
   readonly event: StoredEvent;
-  /** The column of its process, from 0. */
+  /** The 0-based column of the event's process. */
   readonly column: number;
-  /** Rows of the events on other processes that are direct causes of this one. */
+  /** The rows of this event's direct causes on other processes. */
   readonly from: readonly number[];
 }
 

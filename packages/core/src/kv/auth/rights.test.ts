@@ -119,7 +119,7 @@ test('a request is allowed iff the user has permission for every key that it rea
   }
 });
 
-test('a member that installs a snapshot forgets the permissions that it had cached', () => {
+test('installing a snapshot invalidates the permission cache', () => {
   const read = { type: 'range', key: keyAt(0) } as const;
   const [leader, follower] = [machineWith(['read']), machineWith(['read'])];
   expect(isAllowed(follower, read)).toBe(true);

@@ -2,7 +2,7 @@
  * An in-memory index of a tree's expected contents, as of the last settled transaction. It holds a digest per key
  * range. For a mutable tree it also holds each entry's checksum, by key hash.
  *
- * A damaged page can hide an entry or resurrect an older copy. Reads detect both by checking against this index. The
+ * A damaged page can hide an entry or resurrect an older copy. Checking each read against this index detects both. The
  * index is complete once a full scan has matched the tree's digest, or if the tree is empty.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
@@ -49,8 +49,8 @@ export class EntryIndex {
   }
 
   /**
-   * Whether the index contains the key with this checksum; null matches any checksum. False is definite, but true may
-   * be a hash collision.
+   * Whether the index contains the key with this checksum. A null checksum matches any. Hash collisions can cause false
+   * positives, but there are no false negatives.
    */
   has(hash: KeyHash, checksum: number | null): boolean {
     return this.#table.has(hash, checksum);
@@ -78,7 +78,7 @@ export class EntryIndex {
   }
 
   /**
-   * Marks the index complete without a pass, because the tree is empty. Any entries indexed earlier have since been
+   * Marks the index complete without a scan, because the tree is empty. Any entries indexed earlier have since been
    * deleted.
    */
   onTreeEmpty(): void {
@@ -90,8 +90,8 @@ export class EntryIndex {
   }
 
   /**
-   * Called when a transaction ends. `readOldBucket` reads the tree as it was before; it is null if the transaction
-   * failed.
+   * Called when a transaction ends. `readOldBucket` reads the tree's state from before the transaction. Pass null if
+   * the transaction failed.
    */
   onSettled(readOldBucket: BucketSource | null): void {
     const buildTally = this.#buildTally;
@@ -101,7 +101,7 @@ export class EntryIndex {
         : this.#pendingChanges.filter(([, { key }]) => buildTally.isBehindCursor(key));
     this.#pendingChanges = [];
     if (readOldBucket === null) return;
-    // While the index is being built, its last bucket also covers entries that it has not counted yet.
+    // While the index is being built, the last bucket's key range also includes entries that are not indexed yet.
     const source: BucketSource = (bucket) => (buildTally !== null && bucket.to === null ? null : readOldBucket(bucket));
     this.#ranges = this.#ranges.after(
       changes.map(([, change]) => change),

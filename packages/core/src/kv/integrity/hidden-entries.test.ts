@@ -1,6 +1,6 @@
 /**
- * Tests page corruption that hides an entry or brings back an older version of it. Per-entry checksums cannot detect
- * either case, because every visible entry is intact.
+ * Tests the detection of corrupt pages that hide an entry or resurrect an older version. Per-entry checksums cannot
+ * detect either case, because every visible entry is intact.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

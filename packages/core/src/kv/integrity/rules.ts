@@ -1,4 +1,4 @@
-/** The checks that keep damaged data from reaching readers. Tests replace one at a time to inject bugs. */
+/** The checks that keep damaged data from reaching readers. Tests inject bugs by overriding individual checks. */
 export interface IntegrityRules {
   /** Whether an entry passes its checksum. */
   readonly isIntact: (storedChecksum: number, computedChecksum: number) => boolean;

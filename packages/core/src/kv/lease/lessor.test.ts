@@ -63,7 +63,7 @@ describe('a lessor', () => {
     expect([lessor.isLeader, lessor.renew(60 * SECOND, 7n)]).toEqual([false, false]);
     expect(tick(60 * SECOND)).toEqual([]);
     expect(lessor.remainingUs(60 * SECOND, 7n)).toBe(10 * SECOND);
-    // A new term means that another member may have led in between.
+    // The term has changed, so another member may have been the leader in the meantime.
     expect(lessor.onTurn(69 * SECOND, { role: 'leader', term: 5 }, machine)).toEqual([]);
     expect(lessor.remainingUs(69 * SECOND, 7n)).toBe(10 * SECOND);
     tick(70 * SECOND, FOLLOWER);

@@ -32,9 +32,9 @@ export interface StreamOptions extends InitialValues {
    */
   readonly maxStates?: number;
   /**
-   * Limits how long an operation may stay pending, measured in returns of other operations on the same key. After that,
-   * the checker ignores the pending operation's result, so the verdict is `unknown` at best. The limit bounds memory,
-   * because the checker retains state while a result is pending. Default: 100,000.
+   * The maximum number of operations on the same key that may return while one operation is still pending. Beyond this
+   * limit, the checker ignores the pending operation's result, so the verdict is `unknown` at best. The limit bounds
+   * memory, because the checker retains state while a result is pending. Default: 100,000.
    */
   readonly maxOpenReturns?: number;
   /** The minimum number of successful operations for a `valid` verdict, as for `checkLinearizable`. */
@@ -56,7 +56,7 @@ const DEFAULT_MAX_OPEN_RETURNS = 100_000;
  * An online linearizability checker, which consumes a history event by event. Its memory use does not depend on the
  * length of the history. It grows only with the number of keys, in-flight operations and indeterminate operations.
  * The verdict covers the history so far. A violation is reported as soon as no future events could explain the
- * responses. Even a `fail` event can trigger one, if the failed operation's effect was already observed.
+ * responses. Even a `fail` event can reveal a violation, if the failed operation's effect was already observed.
  */
 export class LinearizabilityChecker {
   readonly #maxStates: number;

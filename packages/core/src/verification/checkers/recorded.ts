@@ -32,8 +32,8 @@ export interface ConsistencyVerdict<Violation> {
 }
 
 /**
- * Builds a verdict. Any violation makes it `invalid`, even if other parts could not be checked. Otherwise, a reason
- * makes it `unknown`.
+ * Builds a verdict. It is `invalid` if there is any violation, even if parts of the history could not be checked.
+ * Without violations, a non-null `reason` yields `unknown`.
  */
 export function buildVerdict<Violation>(
   violations: readonly Violation[],
@@ -44,8 +44,8 @@ export function buildVerdict<Violation>(
 }
 
 /**
- * Returns a `Map` key. Two keys are equal if and only if their JSON values are. Primitives, the most common case, are
- * their own key.
+ * Converts a value to a `Map` key. Two values get the same key if and only if they are equal as JSON. Primitives, the
+ * most common case, are returned unchanged.
  */
 export function toMapKey(input: unknown): unknown {
   const value = toJsonValue(input);
@@ -96,8 +96,8 @@ export function getWrittenValue({ f, value }: RecordedOperation): unknown {
 }
 
 /**
- * The checkers need each value to identify a unique write. Returns why that does not hold for this history, or null if
- * it does.
+ * The checkers require each value to identify a unique write. Returns the reason if this history violates that
+ * requirement, or else null.
  */
 export function whyAmbiguous(operations: readonly RecordedOperation[]): string | null {
   const writers = new Map<string, RecordedOperation>();
@@ -129,5 +129,5 @@ export function whyInconclusive(operations: readonly RecordedOperation[]): strin
 /** Describes a thin-air read: a read of a value that was never written. */
 export function describeThinAirRead(operation: RecordedOperation): string {
   const start = describeOperation(operation);
-  return `${start.slice(0, 1).toUpperCase()}${start.slice(1)} saw what no operation can have written.`;
+  return `${start.slice(0, 1).toUpperCase()}${start.slice(1)} saw a value that no operation could have written.`;
 }

@@ -33,15 +33,13 @@ interface LocalState {
   readonly nowUs: number;
   /** The replica's serialized state. */
   readonly replicaState: Uint8Array;
-  /**
-   * Records that are not durable yet, grouped by step. `mark` is the write sequence number of a group's last record.
-   */
+  /** Records that are not durable yet, grouped by the step that wrote them. */
   readonly pendingWrites: readonly { readonly mark: WriteSequenceNumber; readonly records: readonly LogRecord[] }[];
   /** The sequence number of the last durable write. */
   readonly durableWriteSeq: WriteSequenceNumber;
   /** Envelope ids of the messages that wait for a write to become durable. */
   readonly heldMessages: readonly { readonly envelope: number; readonly after: WriteSequenceNumber }[];
-  /** Committed entries that wait to be applied. `after` is the write sequence number that must first be durable. */
+  /** Committed entries that cannot be applied until a write is durable. */
   readonly heldEntries: readonly { readonly entry: Entry; readonly after: WriteSequenceNumber }[];
   readonly view: MemberView;
 }
@@ -271,7 +269,7 @@ export class LocalStates<Message> {
     const isReady = (held: { readonly after: WriteSequenceNumber }) => held.after <= local.durableWriteSeq;
     for (const { envelope } of local.heldMessages.filter(isReady)) sentEnvelopes.push(envelope);
     local.heldMessages = local.heldMessages.filter((held) => !isReady(held));
-    // Entries are applied in index order, so one that waits holds back those after it.
+    // Entries are applied in index order, so a waiting entry blocks all later entries.
     const firstWaiting = local.heldEntries.findIndex((held) => !isReady(held));
     const applied = local.heldEntries
       .slice(0, firstWaiting === -1 ? local.heldEntries.length : firstWaiting)

@@ -9,7 +9,6 @@ import type { Goal, Model, Property } from './model.ts';
 import type { ExplorableSystem, SystemBounds, SystemView } from './system.ts';
 
 const BUDGETS = ['timeouts', 'proposals', 'crashes', 'duplicates', 'drops'] as const;
-/** Sentinel for "no envelope". */
 const NONE = -1;
 
 type Budget = (typeof BUDGETS)[number];
@@ -25,7 +24,7 @@ export interface SystemState {
   readonly facts: number;
   /** The envelopes in flight, in ascending order. The same envelope may occur more than once. */
   readonly network: readonly number[];
-  /** How much of each bound the path to this state has used. */
+  /** How much of each budget was spent on the path to this state. */
   readonly spent: Readonly<Record<Budget, number>>;
   /**
    * The number of members that have acted or received a message so far. Symmetry reduction uses it to decide who may

@@ -53,7 +53,7 @@ function runAndGetErrorMessage(
 }
 
 describe('an exception in a callback', () => {
-  it('is reported with its file and line, the callback and its arguments', () => {
+  it('is reported with the source location, the callback’s name and the callback’s arguments', () => {
     expect(runAndGetErrorMessage('tell')).toMatch(
       /^No crash: member 2: TypeError: nothing there at describe-crash\.test\.ts:\d+:\d+, in onMessage\(1, \{"type":"word","text":"boo"\}\)$/,
     );
@@ -64,7 +64,7 @@ describe('an exception in a callback', () => {
     expect(message).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
   });
 
-  it('points to the user’s calling line if the error was thrown inside this package', () => {
+  it('is attributed to the user’s call site if it was thrown inside this package', () => {
     const corePath = new URL('../../base/assert.ts', import.meta.url).pathname;
     const error = new PolderError('Refused', 'no');
     error.stack = `Error: no\n    at assert (${corePath}:7:9)\n    at Mine.onTimer (file:///home/me/my%20app/mine.ts:26:12)`;

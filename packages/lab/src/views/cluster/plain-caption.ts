@@ -45,7 +45,7 @@ function describeEvent({ type, process, f, key, value }: HistoryEvent): string {
   }
 }
 
-/** Extracts the consistency level and the value of a register request, without its session token. */
+/** Extracts the consistency level and the value from a register request. The session token is dropped. */
 function unwrapValue(value: unknown): { readonly level: string; readonly value: unknown } {
   if (typeof value !== 'object' || value === null || !('level' in value) || !('v' in value))
     return { level: '', value: value ?? null };

@@ -98,7 +98,7 @@ function RingTimeline({ run, position }: TimelineProps<RingPosition>): JSX.Eleme
   );
 }
 
-/** A lesson with its own picture has no run to draw, so its timeline only names the steps. */
+/** A lesson with a custom picture has no cluster run, so its timeline shows only the step names. */
 function PictureTimeline({ run, position }: TimelineProps<PicturePosition>): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;

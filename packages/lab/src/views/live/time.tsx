@@ -34,7 +34,7 @@ export function Time({ connection }: { readonly connection: Connection }): JSX.E
 function Drawing({ shapes, width }: { readonly shapes: HistoryShapes; readonly width: number }): JSX.Element {
   const { ticks, bands, leaderlessLabels, latencyPath, latencyLabel, ariaLabel } = shapes;
   return (
-    <svg width={width} height={86} role="img" aria-label={`Who led: ${ariaLabel}`}>
+    <svg width={width} height={86} role="img" aria-label={`Leader history: ${ariaLabel}`}>
       {ticks.map(({ x, text, anchor }) => (
         <text key={x} class="tick" x={x} y={84} text-anchor={anchor}>
           {text}

@@ -1,4 +1,4 @@
-/** The Runs view: opens files, explains their violations, and shows where they occur. */
+/** The Runs view: opens a file, explains its violations, and shows where each violation occurs. */
 import './runs.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -99,13 +99,12 @@ async function showInCluster(): Promise<void> {
 
 interface FilePanelProps {
   readonly viewer: FileViewer;
-  /** Called to show the run in the Cluster view. */
   readonly onWatch: () => void;
 }
 
 function FilePanel({ viewer, onWatch }: FilePanelProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
-  // `opened.told` is the replayed run, or null if the file is not a run.
+  // `told` is the replayed run, or null if the file is not a run.
   const opened = viewer.openedFile.value;
   return (
     <div class="file-words">

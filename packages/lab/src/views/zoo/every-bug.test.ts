@@ -10,8 +10,8 @@ import { decorateWorlds } from './scenes.ts';
 type FailingRun = Awaited<ReturnType<typeof findFailingRun>>;
 
 /**
- * Returns the requests and faults up to `untilUs`. Restarts are omitted because they differ between the two runs:
- * replicas stop themselves only in the buggy run.
+ * Returns the requests and faults up to `untilUs`. Restarts are omitted because they differ between the buggy run and
+ * the correct run: only buggy replicas stop themselves.
  */
 function inputsUntil({ history, faults }: Recording, untilUs: number) {
   return {

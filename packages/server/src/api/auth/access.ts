@@ -36,7 +36,9 @@ export interface Requester {
  */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
 const CATCH_UP_TIMEOUT_MS = 2_000;
-/** Timeout of a password check. Checks run one at a time, so a hundred concurrent clients need several seconds. */
+/**
+ * Timeout of a password check. Passwords are checked sequentially, so a hundred concurrent logins take several seconds.
+ */
 const PASSWORD_TIMEOUT_MS = 30_000;
 const TOKEN_BYTES = 24;
 /** Maximum number of ways to split `name:password`. There can be several, because names may contain colons. */
@@ -165,7 +167,7 @@ export class AccessControl {
 
   #checkPassword(name: string, password: string, signal: AbortSignal, address: string): Promise<boolean> {
     const user = this.#startGuard.users.auth.user(name);
-    // Each pair of address and user has its own queue, so a brute-force attacker delays mainly itself. All unknown
+    // Each (address, user) pair has its own queue, so a brute-force attack mainly delays the attacker. All unknown
     // users at one address share a queue.
     const queueKey = `${address} ${user === undefined ? '' : name}`;
     return this.#passwords.matches(user?.password ?? null, password, signal, queueKey);

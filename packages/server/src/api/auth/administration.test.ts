@@ -24,7 +24,7 @@ afterEach(async () => {
   await member.close();
 });
 
-test('resetPassword creates root, and later replaces its password and invalidates its tokens', async () => {
+test('resetPassword creates the root user; a second call changes the password and invalidates tokens', async () => {
   const isEnabled = async (caller: Client) =>
     rpc.AuthStatusResponse.decode(await caller.call('Auth/AuthStatus', rpc.AuthStatusRequest)).enabled;
   await reset('root', 'old');
@@ -58,8 +58,8 @@ test('an empty-range permission that reaches the log is applied, and can be revo
 
 test.each([
   ['no permission', undefined],
-  ['an end before its key', { permType: 0 as Type, key: utf8('z'), rangeEnd: utf8('a') }],
-  ['an end equal to its key', { permType: 0 as Type, key: utf8('k'), rangeEnd: utf8('k') }],
+  ['a range that ends before it starts', { permType: 0 as Type, key: utf8('z'), rangeEnd: utf8('a') }],
+  ['a range that ends where it starts', { permType: 0 as Type, key: utf8('k'), rangeEnd: utf8('k') }],
   ['an unknown type', { permType: 7 as Type, key: utf8('a'), rangeEnd: utf8('') }],
 ])('a grant with %s grants nothing', async (_, perm) => {
   await member.propose({ type: 'auth', command: { do: 'addRole', role: 'reader' } }, { timeoutMs: 60_000 });

@@ -12,7 +12,9 @@ const DAMAGE_CODES = [...LOG_DAMAGE, ...STATE_DAMAGE];
 const RETRANSMIT_MS = 100;
 /** How long to wait for connections to running peers. */
 const CONNECT_TIMEOUT_MS = 1_000;
-/** How long to wait for acknowledgements. A peer acknowledges with its next broadcast, which it sends every second. */
+/**
+ * How long to wait for acknowledgements. Peers piggyback them on their alarm broadcasts, which are sent every second.
+ */
 const ACK_TIMEOUT_MS = 3_000;
 
 /**
@@ -23,7 +25,7 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   if (!(error instanceof PolderError) || !DAMAGE_CODES.includes(error.code) || optionsToRejoin(options, error) !== null)
     return;
   const peers = options.members.filter(({ id }) => id !== options.self.id);
-  // Skip the alarm under PBFT. This member has no log, so its handshake could lead a new member to bootstrap a second
+  // Skip the alarm under PBFT. This member has no log, so its handshake could cause a new member to bootstrap a second
   // cluster.
   if (peers.length === 0 || protocolOf(options.consensus).signs) return;
   const ackedPeers = new Set<number>();

@@ -38,7 +38,7 @@ afterAll(async () => {
   await member.close();
 });
 
-test('a deletion returns all previous values, its count and its revision', async () => {
+test('a DeleteRange response has all previous values, the number of deleted keys and the revision', async () => {
   const bytes = await call('KV/DeleteRange', rpc.DeleteRangeRequest, { ...ALL_KEYS, prevKv: true });
   const { header, deleted, prevKvs } = rpc.DeleteRangeResponse.decode(bytes);
   expect([header?.revision, deleted]).toEqual([BigInt(member.status().revision), BigInt(KEYS.length)]);

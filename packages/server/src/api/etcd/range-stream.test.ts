@@ -87,7 +87,7 @@ function openSlowStream(sourceStore: MemoryStore, stallMs?: number) {
   return { handler, recorded };
 }
 
-test('the merged chunks equal the response of Range, and errors match too', async () => {
+test('RangeStream returns the same data and the same errors as Range', async () => {
   const key = fc.oneof(fc.nat(KEY_COUNT + 10).map(keyAt), fc.constantFrom(ALL_KEYS.key, utf8('')));
   const numberUpTo = (max: number) => fc.oneof(fc.constant(0), fc.integer({ min: -1, max })).map(BigInt);
   const requests = fc.record({
@@ -158,7 +158,7 @@ test('releases the store’s view when the client disconnects or stops reading',
   expect(stalled.recorded.endReason).toMatchObject({ code: GrpcCode.deadlineExceeded });
 });
 
-test('metrics label each stream with its type from the proto files', async () => {
+test('each stream’s grpc_type metric label matches its type in the proto files', async () => {
   const metrics = await (await fetch(`http://127.0.0.1:${listener.port}/metrics`)).text();
   const findGrpcType = (method: string) => new RegExp(`grpc_type="(\\w+)".*grpc_method="${method}"`).exec(metrics)?.[1];
   expect(['RangeStream', 'Snapshot', 'Watch'].map(findGrpcType)).toEqual([

@@ -92,10 +92,10 @@ export function etcdMethods(
   ];
 }
 
-/** An encoded response. A large one is encoded in steps, and is therefore a promise. */
+/** An encoded response, or a promise for a large response that is encoded incrementally. */
 type ResponseBytes = Uint8Array | Promise<LongResponse>;
 
-/** Creates a KV method. Each one decodes and validates a request, passes it to the store, and encodes the response. */
+/** Creates a KV method, which decodes and validates a request, passes it to the store, and encodes the response. */
 function kvMethod<Wire, Type extends KvResponse['type']>(
   store: Store,
   name: string,

@@ -207,7 +207,7 @@ describe.each([1, 3])('a program that restarts all %i members', (count) => {
     }
   });
 
-  it('sees the whole state of its state machine immediately', async () => {
+  it('can immediately read the complete state of a custom state machine', async () => {
     const startAll = async (): Promise<Replicated<string, number, readonly string[]>[]> => {
       const machine = { stateMachine: () => new List(), network, timing: FAST_TIMING, members };
       const replicas = await Promise.all(

@@ -27,7 +27,7 @@ describe('a command', () => {
     expect(await member.propose(['a', 'b'])).toEqual(['a', 'b']);
   });
 
-  test('is rejected if check returns a value instead of throwing', async () => {
+  test('is rejected if the `check` callback returns a value instead of throwing', async () => {
     const member = await startEcho({ check: () => false });
     await expect(member.propose([])).rejects.toMatchObject({ code: 'CommandRefused', outcome: 'notApplied' });
   });
@@ -92,7 +92,7 @@ describe('a session resumed from an old token', () => {
     await expect((await member.session(token)).propose(command)).rejects.toMatchObject({ code: 'ResultNotKept' });
   });
 
-  test('gets an unknown outcome once later commands were applied', async () => {
+  test('gets an unknown outcome if later commands have already been applied', async () => {
     const member = await startEcho();
     const session = await member.session();
     const { token } = session;

@@ -66,7 +66,7 @@ it.each(['raft', 'paxos'] as const)(
   },
 );
 
-it('a member writes its log to the logTo stream', async () => {
+it('a member writes log messages to the stream given as `logTo`', async () => {
   const lines: string[] = [];
   const member = await startLengthCounter({ logTo: { write: (line: string) => lines.push(line) } });
   await member.close();

@@ -60,7 +60,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   /** The first corruption error, or null while the database is intact. */
   damage: PolderError | null = null;
   /**
-   * The id of the batch that this member created. The member's shadow (the private copy on which transactions run)
+   * The id of the last batch that this member created. The member's shadow (the private copy on which transactions run)
    * already has the pages of that batch.
    */
   ownBatchId = 0;
@@ -201,7 +201,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
       if (code !== SQLITE.full && code !== SQLITE.ioError && !(cause instanceof Error && 'syscall' in cause))
         throw cause;
       const problem = `The database cannot be written: ${(cause as Error).message}. Nothing is lost`;
-      throw new PolderError('DiskFull', `${problem}. Free space on the disk, and start this member again.`, { cause });
+      throw new PolderError('DiskFull', `${problem}. Free up disk space, then restart this member.`, { cause });
     }
   }
 
@@ -267,8 +267,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   onReplaced(successor: this): void {
-    // Preserve the legacy file, unless the successor has its own. In that case, the successor preserves its file when
-    // it is converted.
+    // Preserve the legacy file, unless the successor has a legacy file of its own, which will be preserved after
+    // conversion.
     if (this.legacy !== null && successor.legacy === null) moveOutOfStore(this.legacy.path);
   }
 

@@ -155,8 +155,8 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Handles an error from reading `store`. Reads report checksum failures themselves, but a wrong entry count or a
-   * malformed entry must be reported here.
+   * Handles an error from reading `store`. The read path already reports checksum failures, but a wrong entry count or
+   * a malformed entry must be reported here.
    */
   #onError(error: unknown, store: OpenStore | null): void {
     if (this.#stopController.signal.aborted || INTERRUPTION_CODES.includes((error as { code?: unknown }).code)) return;

@@ -20,8 +20,8 @@ export interface TlsFiles {
    */
   readonly trustedCaFile?: string;
   /**
-   * Certificate revocation lists (CRL) of these CAs, in PEM or DER. New connections with a revoked certificate are
-   * rejected. Requires `trustedCaFile`, which must then also contain intermediate CAs. Default: none.
+   * Certificate revocation lists (CRLs) of the trusted CAs, in PEM or DER. New connections with a revoked certificate
+   * are rejected. Requires `trustedCaFile`, which must then also contain intermediate CAs. Default: none.
    */
   readonly crlFile?: string;
   /**
@@ -109,8 +109,8 @@ export class Certificates {
   }
 
   /**
-   * Returns the certificates for a new handshake. Replaced files are used once they are complete and the key matches
-   * the certificate. Until then, the previous certificates stay in use.
+   * Returns the certificates for a new handshake. If the files have changed, the new contents are used once they are
+   * complete and the key matches the certificate. Until then, the previous certificates stay in use.
    */
   current(): Credentials {
     try {
@@ -127,7 +127,7 @@ export class Certificates {
     return this.#current;
   }
 
-  /** Checks the other side's certificate. Returns an OpenSSL error code if it is rejected, and null otherwise. */
+  /** Returns an OpenSSL error code if the other side's certificate must be rejected, or null if it is acceptable. */
   findRejectionCode(certificateDer: Buffer): string | null {
     if (!this.#hasAllowedName(certificateDer)) return 'CERT_NAME_NOT_ALLOWED';
     if (this.#revocations === null) return null;
@@ -152,7 +152,7 @@ export class Certificates {
     return Number.isFinite(seconds) ? seconds : null;
   }
 
-  /** Expiry of the current certificate, in seconds since 1970. */
+  /** Expiry of the current certificate, as a Unix time in seconds. */
   expiresSeconds(): number {
     return Date.parse(new X509Certificate(this.current().cert).validTo) / 1_000;
   }

@@ -45,7 +45,7 @@ export function createSqlite3Addon(opener: Opener, pool: ThreadPool, host: Host)
     VERSION: engine.readString(engine.call('libversion')),
     VERSION_NUMBER: engine.call('libversion_number'),
     SOURCE_ID: engine.readString(engine.call('sourceid')),
-    // The package adds methods to these classes, so each process needs its own.
+    // The sqlite3 package adds methods to these classes, so each process needs separate subclasses.
     Database: class Database extends DatabaseBase {
       constructor(filename: unknown, ...rest: unknown[]) {
         super({ opener, pool, host }, filename, rest);
@@ -58,10 +58,10 @@ export function createSqlite3Addon(opener: Opener, pool: ThreadPool, host: Host)
   };
 }
 
-/** The state of each database, which the program does not see. */
+/** Each database's scheduler. The `WeakMap` hides the scheduler from the program. */
 const schedulers = new WeakMap<object, Scheduler>();
 
-/** Orders the calls of one connection. An exclusive call runs alone. */
+/** Schedules the calls on one connection. An exclusive call never overlaps with another call. */
 class Scheduler {
   connection: Connection | null = null;
   isSerialized = false;
@@ -119,7 +119,7 @@ class Scheduler {
     pool.submit(() => attempt(0, 0));
   }
 
-  /** Marks a call as finished. The `complete` callback passed to `submit` must call this. */
+  /** Marks a call as finished. Every `complete` callback passed to `submit` must invoke this method. */
   finishCall(): void {
     this.#inFlightCount--;
   }
@@ -168,7 +168,7 @@ class DatabaseBase {
 
   exec(sql: unknown, callback?: Callback): this {
     if (typeof sql !== 'string') throw new TypeError('Argument 0 must be a string');
-    // A retry after a lock wait skips the statements that have already run.
+    // Tracks progress, so that a retry after SQLITE_BUSY skips the statements that have already run.
     const progress = { offset: 0 };
     return this.#runExclusively((connection) => connection.exec(sql, undefined, progress), callback);
   }
@@ -235,7 +235,6 @@ class StatementBase {
   readonly #queue: Call[] = [];
   #compiled: Compiled | null = null;
   #state: 'preparing' | 'idle' | 'busy' | 'failed' | 'finalized' = 'preparing';
-  /** Whether `get` has passed the last row. */
   #isPastLastRow = false;
 
   constructor(database: object, sql: unknown, callback?: Callback) {

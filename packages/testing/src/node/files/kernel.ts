@@ -15,7 +15,6 @@ const DEVICES = ['/dev/null', '/dev/stdout', '/dev/stderr'];
 
 type FileAction = Extract<Parameters<ReportAction>[0], { type: 'file' }>;
 
-/** A path as the program gave it, or a file descriptor. */
 export type Target = string | number;
 
 export interface FileStatus extends Attributes {
@@ -40,12 +39,12 @@ interface OpenFile {
 }
 
 /**
- * The file system calls of one process, as Linux performs them for the root user. Each call takes effect immediately.
- * Written bytes survive a power loss once their file is synced. Changes to directories survive once any directory is
- * synced.
+ * Implements one process's file syscalls, with the semantics that Linux has for the root user. Each syscall takes
+ * effect immediately. Written bytes survive a power loss once their file is synced. Changes to directories survive once
+ * any directory is synced.
  */
 export class Kernel {
-  /** Reports file operations to the tracer. It must be set before each call on the program's behalf. */
+  /** Reports file operations to the tracer. Callers must set this field before each syscall that the program makes. */
   reportAction: ReportAction | null = null;
   umask = 0o022;
   readonly #host: Host;
@@ -120,7 +119,7 @@ export class Kernel {
     this.#openFiles.delete(fd);
   }
 
-  /** Without a position, reads at the descriptor's current offset. */
+  /** If `position` is null, reads at the descriptor's current offset. */
   read(fd: number, length: number, position: number | null): Uint8Array {
     const openFile = this.#getOpenFile(fd, 'read');
     const { entry, flags } = openFile;
@@ -143,7 +142,7 @@ export class Kernel {
     return bytes;
   }
 
-  /** Without a position, writes at the descriptor's current offset. The bytes are copied. */
+  /** If `position` is null, writes at the descriptor's current offset. The bytes are copied. */
   write(fd: number, data: Uint8Array, position: number | null): void {
     const openFile = this.#getOpenFile(fd, 'write');
     const { entry, flags } = openFile;

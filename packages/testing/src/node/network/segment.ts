@@ -9,13 +9,13 @@ const KINDS = ['open', 'accept', 'data', 'end', 'ack', 'reset', 'probe', 'window
 
 export interface Segment {
   readonly kind: (typeof KINDS)[number];
-  /** The sender's ID of the connection. */
+  /** The ID that the sender assigned to the connection. */
   readonly from: number;
-  /** The receiver's ID of the connection; 0 if the sender does not know it yet. */
+  /** The ID that the receiver assigned to the connection, or 0 if the sender does not know that ID yet. */
   readonly to: number;
   /** The sequence number. It counts the segments that need an ACK. */
   readonly sequence: number;
-  /** The cumulative ACK: the number of segments that the sender has received in order. */
+  /** The number of segments that the sender has received in order. */
   readonly acknowledged: number;
   /** The right edge of the sender's receive window, in bytes since the connection began. */
   readonly windowEdge: number;

@@ -72,7 +72,7 @@ class ThreadStream extends EventEmitter {
     this.writableEnded = true;
   }
 
-  /** There is no thread that could keep the process alive. */
+  /** `ref` and `unref` do nothing, because there is no worker thread to keep the process alive. */
   ref(): void {}
 
   unref(): void {}

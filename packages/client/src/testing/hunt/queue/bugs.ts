@@ -1,7 +1,7 @@
 /**
- * Bugs that are injected into the job queue, at least one for each invariant of `queue/SPEC.md`. Most of them rewrite
- * the queue's transactions on their way to the store. The README of the zoo (the catalogue of injected bugs) lists
- * them.
+ * Bugs that are injected into the job queue, at least one for each invariant of `queue/SPEC.md`. Most work by rewriting
+ * the queue's transactions before they reach the store. All are listed in the README of the zoo (the catalogue of
+ * injected bugs).
  */
 
 import { parseWorkerName } from '../../../queue/claims.ts';
@@ -248,7 +248,10 @@ function withMethods(store: Store, methods: (queue: Queue<unknown>) => Partial<Q
   };
 }
 
-/** Unlike a spread, this keeps methods and does not call getters. */
+/**
+ * Returns a proxy of `target` with some properties overridden. Unlike a spread, it keeps methods and does not call
+ * getters.
+ */
 function overlay<T extends object>(target: T, changes: Partial<T>): T {
   return new Proxy(target, {
     get: (_, name) => {

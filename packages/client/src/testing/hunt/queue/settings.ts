@@ -40,7 +40,7 @@ export type FaultType = (typeof FAULTS)[number];
 
 export interface Group {
   readonly key: string;
-  /** Each job of the group gets one of these limits. */
+  /** Each job of the group gets one of these concurrency limits. */
   readonly limits: readonly number[];
   /** Null if the group's jobs have different priorities. */
   readonly priority: Priority | null;
@@ -52,9 +52,12 @@ export interface Settings {
   readonly faults: readonly FaultType[];
   readonly faultPhaseMs: number;
   readonly quietPhaseMs: number;
-  /** Whether requests are encoded for gRPC, which is slower, or passed directly as for an embedded member. */
+  /**
+   * If true, requests are encoded for gRPC, which is slower. If false, they are passed directly, as to an embedded
+   * member.
+   */
   readonly usesGrpc: boolean;
-  /** The one-way latency. A round trip takes at most the 50 ms that Q8 assumes. */
+  /** The maximum one-way latency. It keeps a round trip within the 50 ms that Q8 assumes. */
   readonly maxLatencyMs: number;
   readonly maxSkewMs: number;
   /** The concurrency of each worker. */
@@ -65,9 +68,9 @@ export interface Settings {
   readonly timeoutMs: number | undefined;
   readonly rateLimit: { readonly limit: number; readonly per: number } | undefined;
   readonly groups: readonly Group[];
-  /** Share of the jobs that belong to a group. */
+  /** The fraction of jobs that belong to a group. */
   readonly keyedShare: number;
-  /** Duration of jobs that are not slow. */
+  /** The maximum duration of a normal job (one that `slowJobs` does not affect). */
   readonly maxJobMs: number;
   /** The number of jobs added before the first worker starts, and how long they wait for that worker. */
   readonly backlog: number;
@@ -75,7 +78,8 @@ export interface Settings {
   /** The number of `addAll` calls that add the backlog. */
   readonly backlogParts: number;
   /**
-   * Share of the batches whose jobs all belong to one group. Only such bursts make fair scheduling differ from FIFO.
+   * The fraction of batches that are bursts: all their jobs belong to one group. Without bursts, fair scheduling
+   * behaves like FIFO.
    */
   readonly burstShare: number;
   /** Mean time between two calls of one producer. */
@@ -102,7 +106,7 @@ const UNUSUAL_NAMES = [
   'long'.repeat(150),
 ];
 
-/** Returns a different name for each number. */
+/** Returns a distinct name for each index. */
 export function unusualName(number: number): string {
   return `${UNUSUAL_NAMES[number % UNUSUAL_NAMES.length]}${number < UNUSUAL_NAMES.length ? '' : number}`;
 }

@@ -115,7 +115,7 @@ export class Simulation {
     return this.settings.features.includes(feature);
   }
 
-  /** Returns true with the given probability if the feature is enabled, and false otherwise. */
+  /** Returns true with the given probability. Always returns false if the feature is disabled. */
   shouldUse(feature: Feature, probability: number): boolean {
     return this.hasFeature(feature) && this.random.chance(probability);
   }
@@ -142,7 +142,7 @@ export class Simulation {
     this.#environment.log(text);
   }
 
-  /** Ends the run. The message is followed by the last events that concern the subject. */
+  /** Fails the run. The report contains `message`, followed by the last trace lines that concern `subject`. */
   violate(invariant: Invariant, message: string, subject: TraceSubject | null = null): void {
     this.#environment.violate(invariant, [message, ...this.#formatTrace(subject).slice(-TRACE_TAIL_LINES)].join('\n'));
   }
@@ -152,7 +152,7 @@ export class Simulation {
     else this.violate('Q10', `Unexpected error: ${describeError(error)}`);
   }
 
-  /** Formats the trace. With a subject, omits the jobs outside the subject's group. */
+  /** Formats the trace. If `subject` is given, omits the lines about jobs outside the subject's group. */
   #formatTrace(subject: TraceSubject | null): string[] {
     const isRelated = (other: TraceSubject | null): boolean =>
       subject === null ||

@@ -149,7 +149,7 @@ describe('drawHtml', () => {
     expect(html).toContain('id="operation-2000"');
   });
 
-  it('gives the same bytes for the same drawing', () => {
+  it('produces identical output for the same drawing', () => {
     expect(drawHtml(structuredClone(DRAWING))).toBe(drawHtml(DRAWING));
   });
 

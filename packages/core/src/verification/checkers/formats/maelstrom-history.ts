@@ -7,8 +7,8 @@ import { type HistoryEvent, malformedHistoryError } from '../history.ts';
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Only these functions are checked here. The other Maelstrom workloads promise less than linearizability, and have
- * their own checkers.
+ * The operation names (`f`) that this checker supports. The other Maelstrom workloads have weaker guarantees than
+ * linearizability, and have their own checkers.
  */
 const SUPPORTED_FUNCTIONS: readonly unknown[] = ['read', 'write', 'cas', 'txn'];
 
@@ -17,7 +17,7 @@ export function isMaelstromCompletion(event: Fields): boolean {
   return event['type'] !== 'invoke' && Object.hasOwn(event, 'result') && Object.hasOwn(event, 'error');
 }
 
-/** Converts a completion to the usual form. Throws `MalformedHistory` for workloads that this checker does not know. */
+/** Converts a completion to Polder's format. Throws `MalformedHistory` for workloads that this checker does not know. */
 export function convertMaelstromCompletion(event: Fields, line: number): Fields {
   const { f, type, value, result } = event;
   if (!SUPPORTED_FUNCTIONS.includes(f)) {

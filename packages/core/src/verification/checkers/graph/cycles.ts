@@ -52,8 +52,8 @@ export class CycleSearch {
   }
 
   /**
-   * Returns the shortest cycle of the given shape among `members`, which are the plain nodes of one strongly connected
-   * component. Returns null if there is none, or if none was found within the visit budget.
+   * Returns the shortest cycle of the given shape among the non-junction nodes of one strongly connected component.
+   * Returns null if there is no such cycle, or if the visit budget runs out before one is found.
    */
   findShortest(
     members: readonly number[],
@@ -78,7 +78,7 @@ export class CycleSearch {
     return best;
   }
 
-  /** Returns a cycle of at most `limit` edges that leaves `origin` through `edge`, or null. */
+  /** Returns a cycle of at most `maxLength` edges that leaves `origin` through `edge`, or null. */
   #searchFrom(
     origin: number,
     edge: number,

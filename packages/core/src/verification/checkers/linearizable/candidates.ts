@@ -24,7 +24,7 @@ export type SlotActions = readonly number[];
 export class Candidates {
   readonly slots: number[] = [];
   readonly kinds: number[] = [];
-  /** For each topic, the last round (call of `choose`) in which it was consumed. */
+  /** For each topic, the last round in which the topic was consumed. Each call to `choose` is one round. */
   readonly #lastConsumedRound: number[] = [];
   /** For each slot, the last round in which it was chosen. */
   readonly #lastChosenRound: number[] = [];

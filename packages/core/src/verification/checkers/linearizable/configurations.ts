@@ -31,7 +31,7 @@ export class Configurations {
   readonly maskWords: number;
   readonly stride: number;
   data: Int32Array;
-  /** Number of records, including superseded ones. */
+  /** Number of records, including dominated ones. */
   count = 0;
   #supersededCount = 0;
   /**
@@ -53,7 +53,7 @@ export class Configurations {
     this.data = new Int32Array(capacity * this.stride);
   }
 
-  /** Number of records without the superseded ones. */
+  /** Number of records, excluding dominated ones. */
   get size(): number {
     return this.count - this.#supersededCount;
   }
@@ -110,7 +110,7 @@ export class Configurations {
     }
   }
 
-  /** Copies a record into `record`, whose bitmasks may be wider. Returns false if the record is superseded. */
+  /** Copies a record into `record`, whose bitmasks may be wider. Returns false if the record is dominated. */
   read(index: number, record: Int32Array, words: number): boolean {
     const offset = index * this.stride;
     const { data } = this;
@@ -152,8 +152,8 @@ export class Configurations {
   }
 
   /**
-   * Returns false if record `i` dominates the new record. Marks record `i` as superseded if the new record dominates
-   * it. If one record covers an operation, it does not matter whether the other has placed it.
+   * Returns false if record `i` dominates the new record. In the reverse case, marks record `i` as `DOMINATED`. An
+   * operation that one record covers may be either placed or unplaced in the other record.
    */
   #survivesComparison(i: number, record: Int32Array, used: UsedSets): boolean {
     const { data, maskWords } = this;

@@ -8,7 +8,7 @@ import { UsedSets } from './used-sets.ts';
 interface IndeterminateKind {
   readonly call: Call;
   readonly action: number;
-  /** The caller's ids of these operations, in invocation order. Each may be used once. */
+  /** The ids of this kind's operations, in invocation order. Each operation may be linearized at most once. */
   readonly operations: number[];
 }
 
@@ -17,7 +17,7 @@ export class IndeterminateKinds {
   #kinds: IndeterminateKind[] = [];
   readonly #kindByAction = new Map<number, number>();
   readonly #producersByTopic = new Map<number, number[]>();
-  /** Kinds for which the model does not say what they produce (see `Model.gives`). */
+  /** Kinds whose produced topics the model does not declare (see `Model.gives`). */
   readonly #kindsWithUnknownTopics: number[] = [];
 
   get size(): number {
@@ -94,7 +94,7 @@ export class IndeterminateKinds {
     return { kinds, used: newUsedSets, translate };
   }
 
-  /** Returns the kinds that produce a topic: a value, for example, that other operations depend on. */
+  /** Returns the kinds that produce `topic`. A topic is anything that other operations depend on, such as a value. */
   producersOf(topic: number): readonly number[] {
     return this.#producersByTopic.get(topic) ?? [];
   }

@@ -3,8 +3,8 @@ import { ALWAYS_MUTATES, type Call, IMPOSSIBLE, type Impossible, type Model, MUT
 import { validateEcho } from './registers.ts';
 
 /**
- * These stand for the two ends of the queue in the dependencies between operations (see `Model.gives`). They are not
- * valid JSON, so they cannot collide with a value.
+ * Sentinels for the two ends of the queue, used to declare dependencies between operations (see `Model.gives`). They
+ * are not valid JSON, so they cannot collide with a value.
  */
 const FRONT = 'front';
 const BACK = 'back';
@@ -31,7 +31,7 @@ export const QUEUE: Model<readonly string[]> = {
     if (argument === undefined || argument === null) return 'enqueues no value: use a non-null value';
     return validateEcho(f, argument, result);
   },
-  // A value stays at the front until it is dequeued. So a successful dequeue can be postponed until it or another
+  // A value stays at the front until it is dequeued, so a successful dequeue can be postponed until the next time any
   // dequeue returns. An enqueue can be postponed past dequeues, but not past other enqueues.
   gives: (call) => (call.f === 'enqueue' ? [canonicalJson(call.argument), BACK] : [FRONT]),
   takes: (call) => (call.f === 'enqueue' ? [BACK] : [FRONT, canonicalJson(call.result ?? null)]),

@@ -1,7 +1,7 @@
 import { canonicalJson, type HistoryEvent, type Operation } from '../history.ts';
 import type { KvHistoryRequest, KvHistoryResponse } from './kv-operation.ts';
 
-/** An operation that may have had an effect, or that has a response. */
+/** An operation that succeeded, or whose outcome is unknown. */
 export interface Call {
   readonly operation: Operation;
   readonly request: KvHistoryRequest;
@@ -9,7 +9,7 @@ export interface Call {
   readonly requestKey: string;
   /** The response, or null if the outcome is unknown. */
   readonly response: KvHistoryResponse | null;
-  /** Whether the response shows that the operation created its revision rather than only observing it. */
+  /** Whether the response shows that the operation created a new revision. */
   readonly didWrite: boolean;
   /** Whether the request contains a put or a delete. */
   readonly mayWrite: boolean;

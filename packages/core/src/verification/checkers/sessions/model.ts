@@ -5,7 +5,7 @@ import type { ConsistencyVerdict, RecordedOperation } from '../recorded.ts';
  * consistent replicated data", PDIS 1994). They are checked separately for each key, and each process counts as a
  * session.
  * If all four hold across keys, the result is causal consistency (Brzezinski, Sobaniec and Wawrzyniak, 2004). Use
- * `checkCausal` to check that.
+ * `checkCausal` to check for causal consistency.
  */
 export type SessionGuarantee = 'read-your-writes' | 'monotonic-reads' | 'monotonic-writes' | 'writes-follow-reads';
 
@@ -21,7 +21,7 @@ export interface VersionedOperation extends RecordedOperation {
   readonly version?: number;
 }
 
-/** Two operations of one session. The second must not show an older state than the first. */
+/** Two operations of one session. The second must not reflect an older state than the first. */
 export interface SessionPair {
   /**
    * The guarantee that orders the pair. Null if the order follows from one of two rules that always hold: the initial

@@ -8,10 +8,10 @@ import type { BugHooks } from '../store/sabotage.ts';
 import type { StoreOptions, StoreTypes } from '../store/types.ts';
 import { PaxosInvariants } from './invariants.ts';
 
-/** Options of `paxos`. */
+/** Options of the `paxos()` function. */
 export type PaxosSimulationOptions = StoreOptions<PaxosMessage, PaxosRules>;
 
-/** How an injected bug changes members that run Paxos. */
+/** The hooks through which a bug is injected into Paxos members. */
 export type PaxosSabotage = BugHooks<PaxosMessage, PaxosRules>;
 
 export const PAXOS_DEFINITION: StoreProtocolDefinition<PaxosMessage, PaxosRules, PaxosInvariants> = {

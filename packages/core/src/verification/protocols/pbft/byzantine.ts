@@ -112,8 +112,8 @@ export class ByzantineMember extends Archivable {
   }
 
   /**
-   * Backs up a peer's suspicion of the primary, but tells only that peer. Sends either this member's own suspicion or a
-   * forged quorum of suspicions.
+   * Supports a peer's suspicion of the primary, but notifies only that peer. Sends either this member's own suspicion
+   * or a forged quorum of suspicions.
    */
   #supportSuspicion(suspicion: Suspicion): void {
     const { member, members, send } = this.#options;
@@ -191,7 +191,10 @@ export class ByzantineMember extends Archivable {
     }
   }
 
-  /** Equivocates: each batch has two versions, and Byzantine members vote for both. The receiver's ID selects one. */
+  /**
+   * Equivocates: returns the conflicting version of a proposal or vote. Byzantine members vote for both versions, and
+   * the receiver's ID determines which version it gets.
+   */
   #equivocate(message: Outgoing): Outgoing {
     if (message.type === 'prepare' || message.type === 'commit') {
       const conflict = this.#conflictingDigests.find(([digest]) => digest === message.digest);
@@ -243,8 +246,8 @@ export class ByzantineMember extends Archivable {
   }
 
   /**
-   * Returns a vote for the empty batch. A forged vote names `voter` and has an invalid signature. Otherwise this member
-   * signs the vote in its own name.
+   * Returns a vote for the empty batch. If `isForged` is true, the vote names `voter` and has an invalid signature. If
+   * false, this member signs the vote in its own name.
    */
   #emptyBatchVote(type: Vote['type'], voter: number, view: number, sequence: number, isForged: boolean): Vote {
     const { member } = this.#options;

@@ -98,7 +98,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     expect(cluster.status(2).executed).toBe(0);
   });
 
-  it('a commit certificate of three members is accepted in any view (PB4)', () => {
+  it('a commit certificate signed by three members is accepted in any view (PB4)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     const { prePrepare, batch } = proposal(cluster, 1, 0, 1, [1]);
     cluster.shouldDrop = () => true;
@@ -150,7 +150,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     expect(cluster.executions.map(({ member }) => member).sort()).toEqual([2, 3, 4]);
   });
 
-  it('the largest requests are executed, even after others in the same batch', () => {
+  it('a very large request is executed, even if it follows another large request in the same batch', () => {
     const cluster = new PbftCluster(4);
     const MIB = 1_024 * 1_024;
     cluster.shouldDrop = (_, to) => to === 1;

@@ -10,7 +10,7 @@ import {
 import { invalidSignature } from './frames.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
-/** Returns the view changes for `view` that the Byzantine members have received, one per sender. */
+/** Returns the VIEW-CHANGE messages for `view` that the Byzantine members have received, one per sender. */
 function receivedViewChanges(cluster: PbftCluster, view: number): ViewChange[] {
   const changes = cluster.byzantineInbox.flatMap(({ message }) =>
     message.type === 'viewChange' && message.view === view ? [message] : [],
@@ -74,7 +74,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(hasEnteredView()).toBe(true);
   });
 
-  it('each member checks the proofs in a view change itself (B3, PB11)', () => {
+  it('each member independently verifies the proofs in a view-change message (B3, PB11)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
@@ -206,7 +206,7 @@ describe('PBFT, view changes (§4.4)', () => {
 
   it('a primary that sends two valid new views cannot make two members execute different batches (PB2)', () => {
     const cluster = new PbftCluster(4, { byzantine: [2] });
-    // Only member 4 receives the prepares, so only it has prepared the batch.
+    // Member 4 is the only member that receives the prepare messages, and so the only one that prepares the batch.
     cluster.shouldDrop = (_, to, { type }) => type === 'commit' || (type === 'prepare' && to !== 4);
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);

@@ -22,8 +22,8 @@ function computeProbeDelays(): number[] {
 }
 
 /**
- * The probe delays for reads at the `strong` level. Only a few of `PROBE_DELAYS_US` are used, so that each delay gets
- * enough samples.
+ * The probe delays for reads at the `strong` level: a small subset of `PROBE_DELAYS_US`, so that each delay gets enough
+ * samples.
  */
 export const STRONG_PROBE_DELAYS_US: readonly number[] = [
   0, 1_000, 10_000, 50_000, 100_000, 200_000, 500_000, 1_000_000,

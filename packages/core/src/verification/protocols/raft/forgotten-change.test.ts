@@ -38,5 +38,5 @@ it('a snapshot that replaces the log also reverts an uncommitted membership chan
   testCluster.transferLeadership(3, 2);
   elect(2);
   testCluster.partition([1, 2], [3, 4, 5]);
-  expect(put(2, 'by two of five')).not.toBe('applied');
+  expect(put(2, 'minority write')).not.toBe('applied');
 });

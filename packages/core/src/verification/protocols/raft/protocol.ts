@@ -19,10 +19,10 @@ export type RaftTypes = StoreTypes;
 export type RaftRequest = StoreRequest;
 /** The outcome of a client's request. */
 export type RaftOutcome = StoreOutcome;
-/** Options of `raft`. */
+/** Options of the `raft()` function. */
 export type RaftSimulationOptions = StoreOptions<RaftMessage, RaftRules>;
 
-/** How an injected bug changes members that run Raft. */
+/** The hooks through which a bug is injected into Raft members. */
 export type RaftSabotage = BugHooks<RaftMessage, RaftRules>;
 
 /** Model-checks the replicas alone, without log, driver and state machine; see explore/SPEC.md. */

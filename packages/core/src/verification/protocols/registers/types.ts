@@ -9,7 +9,7 @@ import type {
 import type { RegisterRules } from '../../../registers/rules.ts';
 import type { MemberChanges } from './agreed-members.ts';
 
-/** Options of `registers`. */
+/** Options of the `registers()` function. */
 export interface RegistersSimulationOptions {
   readonly timing?: RegisterTiming;
   readonly rules?: Partial<RegisterRules>;
@@ -42,7 +42,7 @@ export interface RegistersTypes {
 /** Checkpoints the log every few dozen writes, in chunks of a few versions. */
 export const SMALL_CHECKPOINTS: CheckpointOptions = { growthBytesMin: 8_000, pieceBytes: 250 };
 
-/** Short intervals, so that everything happens within a second or two of virtual time. */
+/** Short intervals, so that every timer fires within a second or two of virtual time. */
 export const FAST_REGISTER_TIMING: RegisterTiming = {
   exchangeUs: 60_000,
   retryUs: 40_000,

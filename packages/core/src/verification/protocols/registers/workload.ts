@@ -28,7 +28,7 @@ export interface InvocationValue {
   readonly context?: string;
 }
 
-/** Options of `levels`. */
+/** Options of the `levels()` workload. */
 export interface LevelsOptions {
   /** Relative frequency of each level. */
   readonly weights?: Readonly<Record<Level, number>>;

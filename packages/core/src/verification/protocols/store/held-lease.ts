@@ -36,7 +36,7 @@ export class LeaseHolder extends Archivable {
     this.#lessor = lessor;
   }
 
-  /** Called before each iteration of the driver. */
+  /** Called before each tick of the driver. */
   onTurn(nowUs: number, driver: DriverApi): void {
     if (nowUs < this.#nextRenewalUs) return;
     this.#nextRenewalUs = nowUs + RENEW_EVERY_US;

@@ -8,7 +8,9 @@ import { done, type Workload } from '../../simulation/workloads/index.ts';
 import type { StoreRequest } from './types.ts';
 import { findValue, get, proposeStep, readStep } from './workloads/kv-requests.ts';
 
-/** One in this many values is large. With more, a run would consist mostly of snapshot transfers. */
+/**
+ * One in this many values is large. If large values were more common, a run would consist mostly of snapshot transfers.
+ */
 const LARGE_ONE_IN = 8;
 const COMPACT_ONE_IN = 60;
 /** Revisions that a compaction keeps, so that slow watches still have a history to search. */
@@ -29,8 +31,8 @@ export function withLargeValues<Part>(part: Part): Part {
 }
 
 /**
- * Adds an operation that compacts the history. It compacts up to `RETAINED_REVISIONS` revisions before the last change
- * of `key-0`.
+ * Adds an operation that compacts the history. The compaction revision is the last modification revision of `key-0`
+ * minus `RETAINED_REVISIONS`.
  */
 export function withCompactions(workload: Workload<StoreRequest>): Workload<StoreRequest> {
   return {

@@ -51,10 +51,7 @@ function crashAtEveryOccurrence(crashPoint: CrashPoint): FaultSource {
   return createFaultSource(crashPoint, 1, () => planImmediately({ type: 'await', moment: crashPoint, steps }));
 }
 
-/**
- * Returns each crashed member's state just before the crash. `unsaved` counts its pending disk syncs, and `leads` is
- * true if it was the leader.
- */
+/** Returns each crashed member's state just before the crash. */
 function collectCrashes(faults: FaultSource, seedCount = 10): { readonly unsaved: number; readonly leads: boolean }[] {
   const crashes: { unsaved: number; leads: boolean }[] = [];
   for (let seed = 1; seed <= seedCount; seed++) {

@@ -46,7 +46,7 @@ export interface Trace {
   /** The length of the fault phase, in microseconds. */
   readonly troubleUs: number;
   /**
-   * Whether the script contains every operation of the run, so that the run does not depend on the workload. Otherwise,
+   * Whether the script contains every operation of the run, so that the run does not depend on the workload. If false,
    * clients continue with the workload after `troubleUs`, and the members must make progress. Default: false.
    */
   readonly complete?: boolean;
@@ -111,7 +111,7 @@ export function parseTrace(text: string): Trace {
 const INTEGER_OPERATION_FIELDS = ['client', 'member', 'timeoutUs'] as const;
 
 function validateStep(step: Partial<ScriptStep>): string | null {
-  if (!Number.isSafeInteger(step.atUs)) return 'it has no time';
+  if (!Number.isSafeInteger(step.atUs)) return 'atUs is not an integer';
   if (step.do === 'fault') return typeof step.fault?.type === 'string' ? null : 'it has no fault';
   if (step.do !== 'operation' || step.operation === undefined) return 'it is neither an operation nor a fault';
   const { operation } = step;
@@ -127,7 +127,7 @@ function malformedTraceError(problem: string, cause?: unknown): PolderError {
 
 /** What a run records for its trace. */
 interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
-  /** True while the script is being recorded, so that it contains every step so far. */
+  /** Whether the script contains every step so far. True while the script is still being recorded. */
   readonly scripting: boolean;
   readonly frames: readonly FrameOverride[];
 }

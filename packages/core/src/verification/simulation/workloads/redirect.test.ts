@@ -4,7 +4,7 @@ import type { RunReport } from '../search/run-state.ts';
 import { scenario } from '../search/scenario.ts';
 import { directWorkload } from './workload.ts';
 
-/** Runs three members without faults. `redirect` returns the member to redirect to, or null to accept the operation. */
+/** Runs three members without faults. If `getRedirectTarget` returns null, the member accepts the operation. */
 function runWithRedirects(redirect: (member: number) => number | null): RunReport {
   const create = (self: Self<Message>) => ({
     state: null,

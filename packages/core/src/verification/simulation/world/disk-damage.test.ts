@@ -9,7 +9,7 @@ const readContents = (disk: SimulatedDisk, file: string): string | null => {
 };
 
 describe('a full disk', () => {
-  it('rejects appends and new files, but still syncs, reads and removes', () => {
+  it('rejects appends and new files, but still allows syncing, reading and removing files', () => {
     const disk = createDiskWithFile('abc');
     disk.setFull(true);
     expect(append(disk, 'a', 'def')).toMatchObject({ type: 'error', code: 'ENOSPC' });
@@ -51,7 +51,7 @@ describe('a misdirected write', () => {
     expect(readContents(disk, 'a')).toBe('aXYdef\0\0g');
   });
 
-  it('may be undone by a crash, but only until it is synced', () => {
+  it('may be undone by a crash, unless the file has been synced', () => {
     const outcomes = new Set<string | null>();
     for (let seed = 0; seed < 40; seed++) {
       const disk = createDiskWithFile('abcdef');

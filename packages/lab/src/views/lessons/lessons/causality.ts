@@ -13,7 +13,7 @@ const CUSTOMER_AT_C = { type: 'receive', at: C, text: 'customer', minute: 9 } as
 
 const sort = (by: NonNullable<Frame['sortedBy']>): Part => ({ type: 'sort', by });
 
-/** The log in the order that the picture shows. */
+/** The log, sorted as in the picture. */
 const shownLog = ({ end }: ShownFrames<Frame>) => sortLog(end, end.sortedBy ?? 'computer');
 /** Returns the index of an event's line in the log, or NaN. */
 function findLine(seen: ShownFrames<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
@@ -80,7 +80,7 @@ export const causality: PictureLesson<'clocks'> = {
           [
             'C gets the order',
             (seen) => findLine(seen, ORDER_AT_C) === 0,
-            'The order is early only for C, whose clock is even a little fast.',
+            'C gets the order after B sends it, and the clock of C runs a little fast.',
           ],
         ],
       },
@@ -138,12 +138,12 @@ export const causality: PictureLesson<'clocks'> = {
           [
             'No, the order caused the backup',
             ({ start }) => start.relation === 'before',
-            'Then the backup would count events of B and C, but it has 0 for both.',
+            'Then the backup’s clock would count events of B and C, but it has 0 for both.',
           ],
         ],
       },
       answerCues: [{ type: 'mark', events: [ORDER_AT_C], showsHistory: true }],
-      explanation: say`The order knows one event of ${A}, and the backup is the second. Only the events that are not faded could have led to the order: they are its causal history.`,
+      explanation: say`The order’s clock counts one event of ${A}, and the backup is the second. Only the events that are not faded could have led to the order: they are its causal history.`,
       claims: {
         'the backup is listed above the order': (seen) => findLine(seen, BACKUP) < findLine(seen, ORDER),
         'the backup has 2 0 0, and the order at C 1 2 1': ({ end }) =>
@@ -153,7 +153,7 @@ export const causality: PictureLesson<'clocks'> = {
     },
   ],
   takeaways: [
-    'An effect can arrive before its cause. A store with causal consistency holds it back until the cause is there.',
+    'An effect can arrive before its cause. A store with causal consistency delays the effect until its cause has arrived.',
     'A log that is sorted by time can lie, if clocks differ by more than a message’s delay. Sorted by Lamport clocks, each cause appears above its effects.',
     'The causal history of an event is everything that could have led to it. A vector clock summarizes that history.',
   ],

@@ -79,7 +79,7 @@ export const figure8: Lesson = {
           [
             'No, only B can lead now',
             ({ end }) => member(end, B).role === 'leader',
-            'A leader needs only a log as new as those of its voters, not the newest of all.',
+            'A leader’s log must be as new as the logs of its voters, but need not be the newest of all.',
           ],
           [
             'No, they wait for A',
@@ -98,7 +98,7 @@ export const figure8: Lesson = {
     {
       name: 'Copied',
       introCues: E_WRITES,
-      caption: say`${E} got x = 2, and stopped before it could copy it. So ${B}, ${C} and ${D} elect ${B}.`,
+      caption: say`${E} got x = 2, and stopped before it could pass that write on. So ${B}, ${C} and ${D} elect ${B}.`,
       question: {
         prompt: 'What does B do with x = 1?',
         options: [
@@ -106,7 +106,7 @@ export const figure8: Lesson = {
           [
             'It removes x = 1, as A is gone',
             ({ end }) => !replicasWith(end, 1).includes(B),
-            'B cannot know whether A has called x = 1 saved, so a leader never removes a write.',
+            'B cannot know whether A has reported x = 1 as saved, so a leader never removes a write.',
           ],
           [
             'It keeps x = 1 until A returns',
@@ -162,7 +162,7 @@ export const figure8: Lesson = {
           [
             'It stays',
             isOldWriteKept,
-            'Three copies do not protect it: C and D have voted for a leader that lacks it.',
+            'Three copies are no protection: C and D have voted for a leader that lacks x = 1.',
           ],
           ['E replaces it with x = 2', isOldWriteReplaced],
           [
@@ -173,7 +173,7 @@ export const figure8: Lesson = {
         ],
       },
       answerCues: E_OVERWRITES,
-      explanation: say`Followers copy the log of their leader. No harm is done, because ${B} had not called x = 1 saved.`,
+      explanation: say`Followers copy the log of their leader. No harm is done, because ${B} had not reported x = 1 as saved.`,
       claims: {
         'C and D have voted for E': ({ start: before }) => votesFor(before, E) === '3,4,5',
         'C and D have x = 1 from term 2': ({ start: before }) =>

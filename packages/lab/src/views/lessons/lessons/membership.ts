@@ -25,7 +25,7 @@ const BUGGY = { ...SETUP, bug: 'r14-new-voters-decide' } as const;
 const untilFollowing = until('A and B follow C', (scene) => [A, B].every((id) => member(scene, id).leader === C));
 const untilReplicaHas = (id: number, value: number): Cue =>
   until(`the new replica has x = ${value}`, (scene) => replicasWith(scene, value).includes(id));
-/** Waits until each of these members sees exactly this set as the voters. */
+/** Waits until every member in `ids` believes that the voters are exactly `ids`. */
 const untilVoters = (ids: readonly number[]): Cue =>
   until(`${ids.length} replicas vote`, (scene) => ids.every((id) => votersKnownTo(scene, id) === ids.join()));
 
@@ -86,7 +86,7 @@ export const membership: Lesson = {
           [
             'Nothing, until the next write',
             ({ end }) => !replicasWith(end, 1).includes(D),
-            'D also needs the old writes, and the leader sends them at once.',
+            'D also needs the old writes, and the leader sends them right away.',
           ],
         ],
       },
@@ -184,7 +184,7 @@ export const membership: Lesson = {
           [
             'D can only join as a fourth',
             ({ end }) => votersKnownTo(end, C) === '1,2,3,4',
-            'That would leave four voters, one of them dead, and a single change can both add and remove.',
+            'That would leave four voters, one of them dead; instead, a single change adds D and removes B.',
           ],
         ],
       },
@@ -199,6 +199,6 @@ export const membership: Lesson = {
     'A new member copies the data first. Only then does it get a vote.',
     'If members use different voter lists, two majorities may have no replica in common, and save different writes.',
     'Changing one member at a time prevents that, but only if each new leader first saves a write of its own term.',
-    'Polder can change several at once, because it requires a majority of both the old and the new voters.',
+    'Polder can change several members at once, because it requires a majority of both the old and the new voters.',
   ],
 };

@@ -7,7 +7,7 @@ export interface Script {
   readonly picture: PictureId;
   /** The cues of all earlier steps. */
   readonly pastCues: readonly unknown[];
-  /** The cues that lead up to the question. `answerCues` then reveal the answer. */
+  /** The cues played before the step's question is shown. `answerCues` are played afterwards, and reveal the answer. */
   readonly introCues: readonly unknown[];
   readonly answerCues: readonly unknown[];
 }

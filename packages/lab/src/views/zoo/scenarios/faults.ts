@@ -39,8 +39,8 @@ const PARTITIONS: FaultSource = {
 };
 
 /**
- * The leader and a neighbour are partitioned off. Once the others have elected a new leader, one of its voters restarts
- * on the other side of the partition.
+ * The leader and a neighbour are partitioned off. The others elect a new leader. A replica that voted for the new
+ * leader then restarts on the old leader's side of the partition.
  */
 const VOTER_CHANGES_SIDES: FaultSource = {
   name: 'a voter changes sides',
@@ -97,7 +97,7 @@ const FIGURE_8: FaultSource = {
     const reelectionSteps: PlannedStep[] = [
       ...crash([a, b, ...others], crashUs),
       { afterUs: crashUs, act: cut },
-      // (d) The leader of the intermediate term wins.
+      // (d) The leader of the intermediate term is re-elected.
       ...restart(others, crashUs + 30_000),
     ];
     // (b) Another leader appends an entry without replicating it, and crashes. The first leader is re-elected.

@@ -68,7 +68,7 @@ test('an HPACK bomb costs no memory, and later blocks are still decoded', () => 
 });
 
 test.each([
-  ['an index beyond the table', '80'],
+  ['an index that is not in the table', '80'],
   ['an overlong integer', 'ff ff ff ff ff ff ff ff ff 7f'],
   ['a string that is longer than the block', '00 05 61'],
   ['a block that ends in the middle of an integer', 'ff'],
@@ -77,7 +77,7 @@ test.each([
   expect(() => new HeaderDecoder().decode(hex(block))).toThrow('malformed');
 });
 
-test('rejects Huffman code with invalid padding, and the EOS symbol', () => {
+test('rejects a Huffman string that has invalid padding or contains the EOS symbol', () => {
   expect(decodeHuffman(hex('1f'))).toBe('a');
   for (const code of ['18', 'ff', 'ff ff ff ff']) expect(() => decodeHuffman(hex(code))).toThrow('Huffman');
 });

@@ -40,7 +40,9 @@ export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMac
   readonly damage: PolderError | null;
   /** Whether entries may be applied now. */
   readonly mayApply: boolean;
-  /** Called after `close` when a snapshot from the leader replaces this machine, before its directory is deleted. */
+  /**
+   * Called when a snapshot from the leader replaces this machine: after `close`, but before the directory is deleted.
+   */
   onReplaced(successor: this): void;
 }
 
@@ -84,9 +86,7 @@ export class DiskMachine<Command, Result, View>
   #openState: OpenState<Command, Result, View> | null = null;
   #staging: IncomingSnapshot<Command, Result, View> | null = null;
   #stagedState: OpenState<Command, Result, View> | null = null;
-  /**
-   * A discarded snapshot may still be restoring. This resolves once the restore has stopped writing to its directory.
-   */
+  /** Resolves once the restore of a discarded snapshot has stopped writing to the snapshot's directory. */
   #discardFinished: Promise<unknown> = Promise.resolve();
   /** Publishes the current operation's state change. It runs when the driver calls `settle('done')`. */
   #onDone: (() => void) | null = null;
@@ -95,7 +95,7 @@ export class DiskMachine<Command, Result, View>
   #lastTerm = 0;
   /** Size of the commands applied since the state machine's last `commit`. */
   overlayBytes = 0;
-  /** The asynchronous operation in progress, or else the last one. */
+  /** The most recently started asynchronous operation. */
   #operation: Promise<unknown> = Promise.resolve();
   /** A machine that is being loaded: open, but neither in use nor staged yet. */
   #loadingMachine: DiskStateMachine<Command, Result, View> | null = null;
@@ -295,7 +295,7 @@ export class DiskMachine<Command, Result, View>
   }
 
   get #activeStaging(): IncomingSnapshot<Command, Result, View> {
-    assert(this.#staging !== null, 'a copy must be in progress');
+    assert(this.#staging !== null, 'a snapshot transfer must be in progress');
     return this.#staging;
   }
 
@@ -322,7 +322,7 @@ export class DiskMachine<Command, Result, View>
     this.#runOperation(token, async () => {
       await restoreDone;
       const state = await this.#load(name, machine);
-      assert(name.startsWith(`store-${state.lastCommitted.index}-`), 'the index of a copy must match its name');
+      assert(name.startsWith(`store-${state.lastCommitted.index}-`), 'a snapshot’s index must match its name');
       return () => {
         this.#stagedState = state;
         this.#loadingMachine = null;
@@ -349,7 +349,7 @@ export class DiskMachine<Command, Result, View>
   /** Replaces the current state with the staged snapshot. */
   adopt(): void {
     const staged = this.#stagedState;
-    assert(staged !== null && staged.lastCommitted.index > this.appliedIndex(), 'a copy must advance the state');
+    assert(staged !== null && staged.lastCommitted.index > this.appliedIndex(), 'a snapshot must advance the state');
     this.#openState?.machine.close();
     const successor = this.#asSelfChecking(staged.machine);
     if (successor !== undefined) this.#asSelfChecking(this.#openState?.machine)?.onReplaced(successor);

@@ -18,7 +18,7 @@ function findViolatedRule(id: string): string {
 
 describe('the naive store and the naive Raft', () => {
   it.each([naiveStoreScenario(), naiveRaftScenario()])(
-    '$name keeps its guarantees without injected bugs',
+    '$name keeps its guarantees when no bug is injected',
     (scenario) => {
       const report = scenario.run({ seeds: SEEDS });
       expect(report.violations).toEqual([]);

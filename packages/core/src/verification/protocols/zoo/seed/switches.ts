@@ -5,11 +5,11 @@
 export interface BugSwitches {
   /** S1: a majority is counted over the reachable members only. */
   readonly countsOnlyReachable: boolean;
-  /** S2: an unreachable member misses writes, and is not sent them once it is reachable again. */
+  /** S2: writes that a member missed while unreachable are never resent. */
   readonly skipsSyncAfterPartition: boolean;
   /** S3: a write that reached too few members is reported as failed, and its key is deleted. */
   readonly rollsBackByDeleting: boolean;
-  /** S4: the later wall clock wins, and a write does not ask for the newest version first. */
+  /** S4: the write with the later wall-clock timestamp wins, and writers do not query the newest version first. */
   readonly ordersByWallClock: boolean;
   /** S5: a strong read counts only members that have the key, and does not write back what it returns. */
   readonly countsOnlyMembersWithKey: boolean;
@@ -25,7 +25,7 @@ export interface BugSwitches {
   readonly incrementsTermEveryTick: boolean;
   /** S9: a leader never becomes a follower. */
   readonly neverStepsDown: boolean;
-  /** S9: followers receive heartbeats without entries, and count as having the entries. */
+  /** S9: the leader sends only empty heartbeats, yet counts its entries as replicated. */
   readonly sendsNoEntries: boolean;
   /** S9: indexes and the commit index both begin at 0, so the first entry counts as committed and applied. */
   readonly skipsFirstEntry: boolean;

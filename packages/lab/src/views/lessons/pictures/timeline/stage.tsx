@@ -15,7 +15,7 @@ function Picture({ frame }: { readonly frame: Timeline }): JSX.Element {
   );
 }
 
-/** Stacks the worlds vertically, so that their time axes align. */
+/** Stacks the timelines of the simulated worlds vertically, so that their time axes align. */
 export function Timelines({ timeline }: { readonly timeline: Timeline }): JSX.Element {
   return (
     <>
