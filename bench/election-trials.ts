@@ -200,8 +200,8 @@ class ElectionTrial {
 
 /**
  * Returns a message filter that keeps each follower's log at or below its target index. Conflict responses are dropped
- * too. Otherwise the leader would attach the missing entries to every heartbeat, the filter would drop them, and the
- * follower would time out.
+ * too. If they arrived, the leader would attach the missing entries to every heartbeat, the filter would drop those
+ * heartbeats, and the follower would time out.
  */
 function createLagFilter(leader: number, maxIndexes: ReadonlyMap<number, number>): Filter {
   return (from, to, message) => {

@@ -221,7 +221,7 @@ export function formatEmbedded(report: EmbeddedReport): string {
   lines.push(
     etcd === null
       ? 'NO BASELINE: etcd is not on PATH. Install etcd and run again.'
-      : `etcd ${report.etcdVersion}: ${etcd.toFixed(0)} puts/s, its best of ${ETCD_CALLERS.join(' and ')} callers over 16 connections`,
+      : `etcd ${report.etcdVersion}: ${etcd.toFixed(0)} puts/s, the better result with ${ETCD_CALLERS.join(' or ')} callers over 16 connections`,
   );
   if (report.memoryFileSystem)
     lines.push('The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.');

@@ -6,11 +6,11 @@ export interface Line {
   readonly name: string;
   /** Durations in ascending order. */
   readonly ms: readonly number[];
-  /** Number of trials, including those that timed out and are not in `ms`. */
+  /** Number of trials, including those that timed out and so have no duration. */
   readonly trials: number;
 }
 
-/** A published figure to compare with. */
+/** A published result to compare with. */
 export interface ReferencePoint {
   readonly ms: number;
   /** Fraction of the trials, from 0 to 1. */

@@ -106,7 +106,7 @@ async function measurePoint(
   plan: Plan,
   elapsedMs: number,
 ): Promise<Pick<Point, 'measured' | 'missing'>> {
-  if (elapsedMs > BUDGET_MS) return { measured: [], missing: 'no time was left' };
+  if (elapsedMs > BUDGET_MS) return { measured: [], missing: 'the time budget was exhausted' };
   const { bavail, bsize } = statfsSync(tmpdir());
   const requiredBytes = MIN_FREE_BYTES + config.keys * config.valueBytes * config.members * DISK_AMPLIFICATION;
   if (bavail * bsize < requiredBytes)

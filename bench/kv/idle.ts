@@ -30,7 +30,7 @@ export interface IdleReport {
   readonly coreShares: readonly number[];
   /** Peak resident memory of each member. */
   readonly residentBytes: readonly number[];
-  /** Term or leader changes: the maximum over all members. */
+  /** The number of term or leader changes, as seen by the member that saw the most. */
   readonly elections: number;
 }
 

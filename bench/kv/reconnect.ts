@@ -66,7 +66,7 @@ function ip(...args: readonly string[]): void {
 }
 
 /**
- * Sets up the network. Members reach each other through a bridge, and clients reach each member through a separate veth
+ * Members reach each other through a bridge, and clients reach each member through a separate veth
  * pair that is never partitioned.
  */
 function connectMembers(): void {
@@ -200,7 +200,7 @@ export function formatReconnect(reports: readonly ReconnectReport[]): string {
     const figures = [median(outagesMs), Math.min(...outagesMs), Math.max(...outagesMs)];
     return [store.padEnd(6), `${cutS} s`.padStart(5), ...figures.map((ms) => ms.toFixed(0).padStart(8))].join('  ');
   });
-  const title = 'time from the end of a partition to the next write that the member acknowledges, ms, default settings';
+  const title = 'milliseconds from the end of a partition until the member acknowledges a write (default settings)';
   return [title, 'store   fault    median       min       max', ...lines].join('\n');
 }
 

@@ -21,13 +21,13 @@ const DELAYS: readonly (readonly [from: string, to: string, delayMs: number])[] 
 ];
 /**
  * Sample counts. Each round both calibrates and measures, so that changes in background load affect the two equally.
- * `sightings` is the number of visibility probes for each pair of members.
+ * `visibilityProbes` is per pair of members.
  */
 const FULL_PLAN = { rounds: 8, samples: 25, requests: 25, sightings: 8 };
 const QUICK_PLAN = { rounds: 3, samples: 15, requests: 15, sightings: 5 };
 /** Number of requests before the measurements, because a new process is slower. */
 const WARM_UP_REQUESTS = 40;
-/** Number of keys. Requests cycle through them, so that no strong read overlaps a write to the same key. */
+/** Requests cycle through this many keys, so that no strong read overlaps a write to the same key. */
 const KEYS = 20;
 
 type SampleCounts = typeof FULL_PLAN;

@@ -1,4 +1,4 @@
-/** An HTTP client for the members' register API. It sends one request at a time, and times each request. */
+/** An HTTP client for the members' register API. It sends requests sequentially and measures their latency. */
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { json } from 'node:stream/consumers';
 import type { ProcessMember } from '@polder/test-support/process-cluster';

@@ -28,7 +28,7 @@ describe.each(pages)('%s', (path) => {
   const page = readRepoFile(path);
   const code = extractCode(page);
 
-  test('names files that exist', () => {
+  test('mentions only files that exist', () => {
     const mentioned = code.flatMap(
       (line) => line.match(/(?<![\w./-])(?:packages|test|bench|examples|docs)\/[\w./-]*\w/g) ?? [],
     );

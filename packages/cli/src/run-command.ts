@@ -6,7 +6,7 @@ import { CommandError, EXIT_CODE_HELP, ExitCode, messageOf } from './exit-code.t
 import type { Terminal } from './terminal.ts';
 import { withEscaping } from './visible-text.ts';
 
-/** Runs the command that `args` names and returns its exit code. Prints errors instead of throwing them. */
+/** Runs the command specified by `args`, and returns its exit code. Prints errors instead of throwing them. */
 export async function runCommand(
   groups: readonly CommandGroup[],
   args: readonly string[],

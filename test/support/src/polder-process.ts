@@ -1,4 +1,4 @@
-/** Runs `polder serve` from the build as the members of a `ProcessCluster`. */
+/** Starts the members of a `ProcessCluster` as `polder serve` processes from a built checkout. */
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { setLinks } from './links.ts';

@@ -108,7 +108,7 @@ export function failureToOutcome(failure: ClientError): OperationOutcome {
   return { type: failure.outcome === 'notApplied' ? 'fail' : 'info', failure };
 }
 
-/** Writes `next` if the key's value is `expected`. */
+/** Builds a transaction that writes `next` if the key's value is `expected`. */
 function compareAndSet(key: Uint8Array, expected: Uint8Array, next: Uint8Array): rpc.TxnRequest {
   const { Compare_CompareResult: result, Compare_CompareTarget: target } = rpc;
   const comparison = createMessage(rpc.Compare, {
@@ -136,8 +136,8 @@ export class Recorder {
   }
 
   /**
-   * Returns the ID of a new logical client (a "process" in Jepsen's terms). It runs one operation at a time, and is
-   * retired after an unknown outcome.
+   * Returns the ID of a new logical client (a "process" in Jepsen's terms). Such a client runs one operation at a time,
+   * and is retired after an unknown outcome.
    */
   newProcess(): number {
     return this.#processCount++;

@@ -69,7 +69,7 @@ describe('lock with a command', () => {
     expect(await countKeys('codes')).toBe(0);
   });
 
-  test.each(['--version', '-h', '--json', '-c'])('rejects %s after a command without --', async (flag) => {
+  test.each(['--version', '-h', '--json', '-c'])('rejects %s after the command if the -- separator is missing', async (flag) => {
     const run = polder('lock', 'flags', 'echo', flag);
     expect([await run.closed, run.stdout]).toEqual([2, '']);
     expect(run.stderr).toContain('Put -- before');
@@ -126,7 +126,7 @@ describe('lock with a command', () => {
     expect(await run.stop('SIGKILL')).toBeNull();
   });
 
-  test('Ctrl-Z suspends the command, which does not resume once the lock has expired', async () => {
+  test('Ctrl-Z suspends the command, and it is never resumed if the lock expires meanwhile', async () => {
     const run = polder('lock', 'suspend', '--ttl', '2', '--', 'sh', '-c', 'echo $$; read line; echo resumed');
     await run.waitForOutput('\n');
     run.child.kill('SIGTSTP');
@@ -163,7 +163,7 @@ describe.each([
 ])('%s', (command, extraArgs) => {
   const value = extraArgs.join('');
 
-  test('waits for the current holder, prints its key, and releases the key on a signal', async () => {
+  test('waits for the current holder, then prints its own key and releases it on a signal', async () => {
     const name = `${command}-hold`;
     const lock = await store.lock(name);
     const run = polder(command, name, ...extraArgs, ...LONG_TTL, '--json');
@@ -218,7 +218,7 @@ describe.each([
     expect(await run.closed).toBe(3);
   });
 
-  test.skipIf(!hasEtcdctl)('hands over to and from etcdctl, and prints the same output', async () => {
+  test.skipIf(!hasEtcdctl)('shares one queue of waiters with etcdctl, and prints the same output', async () => {
     const name = `${command}-etcdctl`;
     const output = new RegExp(`^${name}/[0-9a-f]+\\n${value}\\n$`);
     const first = etcdctl(command, name, ...extraArgs);

@@ -112,13 +112,13 @@ function parseRegions(fields: FieldReader): PlanRegion[] {
   const memberCount = regions.reduce((sum, region) => sum + region.members, 0);
   if (memberCount < 1 || memberCount > MAX_MEMBERS)
     throw planError('regions', `must have from 1 to ${MAX_MEMBERS} members in total, not ${memberCount}`);
-  if (regions.every(({ load }) => load === 0)) throw planError('regions', 'must include one with a load above 0');
+  if (regions.every(({ load }) => load === 0)) throw planError('regions', 'must include a region with a load above 0');
   return regions;
 }
 
 /**
- * Builds the latency matrix: round trips come from the plan, or else from built-in data for these regions. The plan's
- * `links` override single entries.
+ * Builds the latency matrix. Round-trip times come from the plan, or else from built-in data for these regions. The
+ * plan's `links` override individual entries.
  */
 function parseLatencies(fields: FieldReader, regions: readonly PlanRegion[]): Latency[][] {
   const jitter = fields.number('jitter', FRACTION_BOUNDS, 0.1);
@@ -159,7 +159,7 @@ function lookUpRoundTrips(regions: readonly PlanRegion[]): number[][] {
     if (knownRegion !== undefined) return knownRegion;
     throw planError(
       'roundTripMs',
-      `is missing, and Polder does not know the latency of ${name}, only of ${REGIONS.join(', ')}`,
+      `is missing, and there is no built-in latency data for ${name}; known regions are ${REGIONS.join(', ')}`,
     );
   });
   return names.map((from: Region) => names.map((to) => knownRoundTripMs(from, to)));

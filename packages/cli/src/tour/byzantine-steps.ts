@@ -20,7 +20,7 @@ const MEMBER_COUNT = 4;
 const WRITES_PER_MEMBER = 4;
 const TIMEOUT_MS = 5_000;
 
-/** The first step starts the members. Call `close` after the last one. */
+/** The first step starts the members. Call `close` after the last step. */
 export class ByzantineSteps {
   readonly cluster = new Cluster<ClusterMember>([]);
   readonly steps: readonly Step<ClusterFault>[] = [
@@ -81,7 +81,7 @@ export class ByzantineSteps {
     const duration = formatMs(performance.now() - corruptedAtMs);
     const { history } = this.#clients;
     const { result, violation } = checkLinearizable(history);
-    if (result !== 'valid') throw new Error(violation?.sentence ?? 'the checker gave up');
+    if (result !== 'valid') throw new Error(violation?.sentence ?? 'the linearizability check was inconclusive');
     const { length } = history.filter(({ type }) => type === 'ok');
     return `${formatNames(this.#byzantineMembers)}, the primary, sends conflicting messages; then ${newPrimary.name} leads, and after ${duration} ${formatNames(honest)} have done ${length} writes and reads, which are linearizable`;
   }
@@ -117,7 +117,7 @@ export class ByzantineSteps {
     return expectEventually(attempt, () => 'the Byzantine members have not caused a violation');
   }
 
-  /** Returns the fault that makes these members Byzantine (type `lie`), or [] if exactly these members already are. */
+  /** Returns the fault (of type `lie`) that makes these members Byzantine, or [] if that set is unchanged. */
   #makeByzantine(...byzantine: readonly ClusterMember[]): ClusterFault[] {
     const isNew =
       byzantine.length !== this.#byzantineMembers.length ||

@@ -53,8 +53,8 @@ export interface ClientCredentials {
 
 /**
  * Makes gRPC calls over one HTTP/2 connection. Reconnecting is up to the owner. While calls are in flight, the client
- * pings the server every 6 s, or less often if the server has complained of too many pings. If nothing arrives within 3
- * s of a ping, the connection is closed and the calls fail.
+ * pings the server every 6 s, or less often if the server has complained of too many pings. If a ping is followed by 3
+ * s of silence, the connection is closed and the calls fail.
  */
 export class GrpcClient {
   readonly #session: ClientHttp2Session;
@@ -119,7 +119,7 @@ export class GrpcClient {
     return this.#keepAlive.holders;
   }
 
-  /** Whether the server accepts no more calls on this connection until one ends. */
+  /** Whether the connection has reached the server's limit on concurrent calls. */
   get isFull(): boolean {
     return this.#keepAlive.holders >= this.#maxConcurrentCalls;
   }

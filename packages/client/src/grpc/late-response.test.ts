@@ -7,7 +7,7 @@ import { frameMessage } from './frame.ts';
 
 const TIMEOUT_MS = 5_000;
 
-test('a response that arrived in time does not time out, even if the event loop was blocked', async () => {
+test('a call does not time out if its response arrived while the event loop was blocked', async () => {
   const server = createServer();
   server.on('stream', (stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true });

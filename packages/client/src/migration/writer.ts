@@ -30,7 +30,7 @@ export class Writer {
     this.#batchBytes += bytes;
   }
 
-  /** Resolves when all changes are confirmed. */
+  /** Resolves when the store has acknowledged all changes. */
   async flush(): Promise<void> {
     await this.#send();
     await Promise.all(this.#inFlight);

@@ -19,8 +19,8 @@ function parseQueueNames(metrics: string): string[] {
 
 test.each([
   ['numbered', (index: number) => `tenant/${index}`],
-  ['scattered', (index: number) => (Math.imul(index + 1, 0x9e3779b1) >>> 0).toString(16)],
-])('reports thousands of %s queues at a bounded cost per queue (requests and keys counted)', async (_, makeName) => {
+  ['randomly named', (index: number) => (Math.imul(index + 1, 0x9e3779b1) >>> 0).toString(16)],
+])('reports thousands of %s queues, with bounded requests and counted keys per queue', async (_, makeName) => {
   const names = Array.from({ length: 2_500 }, (_, index) => makeName(index));
   const store = await createStore(names);
   let cost = { requests: 0, countedKeys: 0 };

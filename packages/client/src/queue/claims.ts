@@ -2,7 +2,7 @@
  * A claim list is an immutable record of the jobs that a worker tried to claim in one transaction. Later changes go in
  * subkeys, where POSITION is a job's index in the list:
  *
- * - `POSITION`: a marker that the worker does not hold the job. It lost the race, or the job has left the list.
+ * - `POSITION`: a marker that the worker does not hold the job. The claim lost a race, or the job has left the list.
  * - `started/POSITION`: the job has started. Written only if the claim itself did not record the start.
  * - `progress/POSITION`: the job's last progress report.
  *
@@ -41,7 +41,7 @@ interface StoredList {
 }
 
 /**
- * A job in a claim list with no `POSITION` marker. The worker still holds the job, unless the job's payload has been
+ * A listed job that has no `POSITION` marker. The worker still holds the job, unless the job's payload has been
  * deleted.
  */
 export interface OpenClaim {
@@ -70,7 +70,7 @@ export function cancellationKey(keys: QueueKeys, listKey: string, position: numb
   return `${keys.workers}${listKey.slice(keys.claims.length)}${position}`;
 }
 
-/** Extracts the worker's name from a key below `folder`, a prefix of claim lists. */
+/** Extracts the worker's name from a key under `prefix`, the key prefix of the claim lists. */
 export function parseWorkerName(folder: string, key: string): string {
   return key.slice(folder.length, key.indexOf('/', folder.length));
 }

@@ -55,10 +55,7 @@ export interface CallTrace {
   onAttempt(member: { readonly host: string; readonly port: number } | undefined): void;
 }
 
-/**
- * The span attribute for the gRPC status. Its name comes from the same version of the semantic conventions as
- * `rpc.system`.
- */
+/** This attribute name comes from the same version of the semantic conventions as `rpc.system`. */
 const STATUS_CODE = 'rpc.grpc.status_code';
 
 /**

@@ -74,7 +74,7 @@ export class VirtualServer {
     const index = ++this.#logIndex;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
     const result = this.#machine.apply({ term: this.#term, index, origin, command });
-    if (result === null) throw new Error('the session table refused a fresh proposal');
+    if (result === null) throw new Error('the session table rejected a new proposal');
     this.#lessor.onApplied(this.#nowUs(), result);
     this.#watches.observe();
     this.#scheduleLeaseCheck();
@@ -152,7 +152,7 @@ export class VirtualProcess implements EmbeddedMember {
     };
   }
 
-  /** Pauses the process: no timer fires and no response arrives for this time. */
+  /** Pauses the process for `ms`. Meanwhile no timer fires and no response arrives. */
   pause(ms: number): void {
     const pause = (this.#pause ?? Promise.resolve()).then(async () => {
       await this.#clock.sleep(ms);

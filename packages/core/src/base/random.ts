@@ -1,7 +1,6 @@
 /**
- * A counter-based PRNG: the result depends only on (seed, concern, key, n), where `concern` is a stream ID. Taking an
- * extra value from one stream therefore does not shift any other stream (zoo rule D1). The mixing function is the
- * finalizer of MurmurHash3.
+ * A counter-based PRNG: the result depends only on (seed, streamId, key, n). Taking an extra value from one stream
+ * therefore does not shift any other stream (zoo rule D1). The mixing function is the finalizer of MurmurHash3.
  */
 export function randomAt(seed: number, concern: number, key: number, n: number): number {
   let hash = mix(seed >>> 0, 0x9e3779b9);
@@ -26,6 +25,6 @@ export function scaleRandom(value: number, bound: number): number {
 
 /** A source of random numbers. The server seeds it from the system. */
 export interface Random {
-  /** Returns an integer in [0, bound). `concern` is the ID of the random stream to use. */
+  /** Returns an integer in [0, bound) from the given random stream. */
   below(concern: number, bound: number): number;
 }

@@ -80,7 +80,7 @@ describe('compare', () => {
     );
   });
 
-  test('equal clocks are equal and never concurrent, however they were created (C1)', () => {
+  test('clocks with the same counts compare as equal, regardless of tick order (C1)', () => {
     const a = VectorClock.empty.tick('a').tick('b');
     const b = VectorClock.empty.tick('b').tick('a');
     expect(a.compare(b)).toBe('equal');

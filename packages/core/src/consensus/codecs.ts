@@ -8,7 +8,7 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import type { Codec } from './replica.ts';
 
-/** The codec of each field, in the order in which they are written. */
+/** The codec of each field, in encoding order. */
 export type Fields<T> = { readonly [Name in keyof T]-?: Codec<T[Name]> };
 
 export const varint: Codec<number> = {

@@ -53,7 +53,7 @@ export interface ReadLeader {
 
 /**
  * Serves linearizable reads with the ReadIndex protocol (Raft dissertation §6.4). Reads are batched: one heartbeat
- * round confirms all reads that arrived before it.
+ * round confirms all reads that arrived before the round began.
  */
 export class Reads extends Archivable {
   readonly #context: ReplicaContext<SharedMessage>;
@@ -119,7 +119,7 @@ export class Reads extends Archivable {
     this.#unconfirmedReads.push({ from, boot, id: batch, readIndex: 0, round: 0 });
   }
 
-  /** Answers the reads that a majority has confirmed, and begins a round for new ones. */
+  /** Responds to the reads that a majority has confirmed, and starts a heartbeat round for new reads. */
   confirm(leader: ReadLeader): void {
     this.#enqueueLocalReads();
     if (this.#unconfirmedReads.length === 0) return;

@@ -138,7 +138,7 @@ describe('a replacement notice (RI42)', () => {
     expect(interpretNotice(staleNotice, { ...receiver, member: 3, directory: 5, isFounding: true })).toBeNull();
   });
 
-  it('supersedes another data directory only if that directory is not from a different cluster', () => {
+  it('supersedes another data directory, unless that directory belongs to a different cluster', () => {
     expect(interpretNotice(currentNotice, { ...receiver, member: 3, directory: 5 })).toBe('superseded');
     expect(interpretNotice(currentNotice, { ...receiver, directory: 5, cluster: 0 })).toBe('superseded');
     expect(interpretNotice(currentNotice, { ...receiver, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();

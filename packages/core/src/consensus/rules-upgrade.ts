@@ -33,7 +33,7 @@ export interface RulesUpgradeOptions<Result, Query, Answer> {
 
 /**
  * Lets the leader raise the rules version (rules-version.ts) once all voters and learners are connected and support a
- * newer one. A single-member cluster raises it immediately.
+ * newer version. A single-member cluster upgrades immediately.
  */
 export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Query, Answer> {
   readonly #options: RulesUpgradeOptions<Result, Query, Answer>;

@@ -143,9 +143,9 @@ export class SnapshotSender<Message> extends Archivable {
   }
 
   /**
-   * Computes which entries a compaction up to `through` should spare for lagging peers: at most `maxBytes` of the
-   * entries after `index`. A peer lags from the start of its transfer until `getMatchIndex(peer)` reaches `through`.
-   * Retaining entries pays off as long as their total size is below that of a snapshot.
+   * Computes which entries to retain for lagging peers when the log is compacted up to `compactIndex`. The result
+   * means: keep at most `maxBytes` of the entries after `index`. A peer lags from the start of its transfer until its
+   * match index reaches `compactIndex`. Retaining entries pays off as long as they total less than a snapshot.
    */
   computeRetention(
     through: number,

@@ -20,8 +20,8 @@ export interface ClientPort<Result, Answer> {
   /** Reports something that operators must know about `member`. This member keeps running. */
   onWarning?(code: string, member: number, message: string): void;
   /**
-   * Called when this member starts waiting to be added to a cluster. `informedBy` is the peer that reported that the
-   * cluster exists, and `memberId` is the lowest member ID that can be added. 0 means unknown.
+   * Called when this member starts waiting to be added to a cluster. `reporter` is the peer that reported the existing
+   * cluster. `nextMemberId` is the lowest member ID that can be added. 0 means unknown.
    */
   onWaits?(informedBy: number, memberId: number): void;
   /** Reports an event for the log and for metrics. */
@@ -138,7 +138,7 @@ export interface DriverObserver<Message> {
   onDurable(): void;
   /** This member knows that the entry is committed. */
   onCommitted(index: number): void;
-  /** The driver is about to apply entries. If it could apply any, `onApplied` follows. */
+  /** The driver is about to apply entries. If at least one entry is applied, `onApplied` follows. */
   onApplying(): void;
   /** All entries up to `index` are applied, and this member's clients have received their responses. */
   onApplied(index: number): void;

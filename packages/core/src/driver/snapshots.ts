@@ -1,11 +1,11 @@
 /**
  * The snapshot files of one member. Peers receive the newest snapshot.
  *
- *   own     source ──► writer ──► renamed durably ──► recorded in the log ──► adopt
+ *   local   source ──► writer ──► renamed durably ──► recorded in the log ──► adopt
  *   peer's  chunks ──► file ──► complete ──► install: sync ──► loader, into a stage ──► renamed ──► recorded ──► adopt
- *   start   loader, into a stage ──► started
+ *   startup loader, into a stage ──► started
  *
- * Only a few pieces are in memory: one being written, one being loaded, the chunks that a leader has in flight,
+ * Memory holds only one piece being written, one being loaded, the chunks that a leader has in flight,
  * and the chunks being read for peers.
  */
 import { assert, defined } from '../base/assert.ts';
@@ -77,7 +77,7 @@ const LEFTOVER_PATTERN = /^snapshot[-.]/;
 /**
  * Manages a member's snapshot files. The driver passes each disk result to `onDisk` and acts on the returned progress.
  * After `written` or `arrived`, it records the snapshot in the log. Once that record is durable it calls `adopt`, and
- * then `finish` if the snapshot replaces the state.
+ * then `finishInstall` if the snapshot replaces the state.
  */
 export class Snapshots extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
@@ -124,7 +124,7 @@ export class Snapshots extends Archivable {
     return this.#writer.isBusy;
   }
 
-  // ── at the start ──────────────────────────────────────────────────────────────────────────────────────────
+  // ── startup ──────────────────────────────────────────────────────────────────────────────────────────
 
   /** Loads the snapshot that the log refers to. Throws `WrongStorage`. */
   loadAtStartup({ snapshotIndex: index, snapshotTerm: term, snapshotFile: recordedFile }: RecoveredState): void {
@@ -136,7 +136,7 @@ export class Snapshots extends Archivable {
   }
 
   /**
-   * Cancels all work on the damaged state. `file` is the snapshot that failed to load, if any. It is renamed, not
+   * Cancels all work on the damaged state. If a snapshot failed to load, `file` is its name. That file is renamed, not
    * deleted.
    */
   onDamage(file: string | null): void {
@@ -162,7 +162,7 @@ export class Snapshots extends Archivable {
     }
   }
 
-  // ── own snapshots ────────────────────────────────────────────────────────────────────────────────────────────
+  // ── local snapshots ────────────────────────────────────────────────────────────────────────────────────────────
 
   write({ name, source }: OpenSnapshot): void {
     this.#writer.begin(name, source);
@@ -189,7 +189,7 @@ export class Snapshots extends Archivable {
     for (const { index } of snapshots) this.#submit({ type: 'remove', file: snapshotFile(index) });
   }
 
-  // ── for peers ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── serving peers ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
    * Reads a chunk for a peer. A member with a durable store normally has no snapshot file, so it writes one first. An

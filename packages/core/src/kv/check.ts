@@ -17,7 +17,7 @@ const OP_OVERHEAD_BYTES = 72;
 /** etcd's limit, about 285 years. */
 export const MAX_LEASE_TTL_SECONDS = 9_000_000_000;
 
-/** Maximum depth of nested transactions, which the codec relies on. */
+/** Maximum depth of nested transactions. The codec relies on this limit. */
 const MAX_TXN_DEPTH = MAX_TXN_OPS;
 
 /** Limits on the number of operations in a transaction and on the size of a request. */
@@ -148,7 +148,7 @@ function collectWriteSet(ops: readonly RequestOp[]): WriteSet | null {
 
 /**
  * Returns the end of a delete range for the duplicate check. etcd treats an open-ended range as empty in that check, so
- * a put may follow it in the same transaction (observed with 3.4.23).
+ * one transaction may delete such a range and then put a key into it (observed with 3.4.23).
  */
 function rangeEndForDuplicateCheck(op: DeleteRangeRequest): Uint8Array {
   return upperBound(op.key, op.rangeEnd) ?? op.key;

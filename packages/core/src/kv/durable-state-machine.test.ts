@@ -16,7 +16,7 @@ const FIRST_STORE = 'store-0-0';
 const LEASE = 2n ** 62n;
 
 /**
- * Builds a log entry. The request `'raise'` raises the rules version to 3, which stores large values in a separate
+ * Builds a log entry. The pseudo-request `'raise'` upgrades to rules version 3, which stores large values in a separate
  * tree.
  */
 function entry(index: number, request: KvRequest | 'raise'): Entry {
@@ -242,7 +242,7 @@ describe('large values', () => {
   const valueAt = ({ machine }: Store, revision: number) =>
     machine.versions.range(key, null, revision, 1).versions[0]?.value;
 
-  it('are written only once, even when they are replaced or deleted (T9)', () => {
+  it('are written only once, even if their key is later overwritten or deleted (T9)', () => {
     const store = new Store();
     store.apply('raise', putLarge('first'));
     expect(store.checkpoint()).toBe(1);

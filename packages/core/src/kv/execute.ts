@@ -1,5 +1,5 @@
 /**
- * Executes checked requests (etcd: server/etcdserver/apply.go). Everything that can fail is checked before the first
+ * Executes validated requests (etcd: server/etcdserver/apply.go). Everything that can fail is checked before the first
  * change, so a transaction is executed completely or not at all.
  */
 import { defined } from '../base/assert.ts';
@@ -52,7 +52,10 @@ const MAX_SCANNED_BYTES = 256 * 1024 * 1024;
  * one.
  */
 const RANGE_OVERHEAD_BYTES = 512 * 1024;
-/** Maximum number of keys that one request deletes. Each takes about 1.3 KB of memory until the change is on disk. */
+/**
+ * Maximum number of keys that one request may delete. Each deleted key takes about 1.3 KB of memory until the change is
+ * on disk.
+ */
 export const MAX_DELETED_KEYS = 500_000;
 
 /** `position` is the log entry that contains the request. Queries pass a placeholder. */

@@ -62,7 +62,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
     this.#versions.add(key, isStoredSeparately ? withValue(version, LARGE_VALUE_PLACEHOLDER) : version);
   }
 
-  /** Stores a new version. The previous value is not read: `change` may get the placeholder instead. */
+  /** Stores a new version. The previous value is not loaded, so the `change` callback may see a placeholder. */
   update(key: Uint8Array, change: (previous: Version | undefined) => Version): void {
     this.#versions.update(key, (previous) => {
       const version = change(previous);

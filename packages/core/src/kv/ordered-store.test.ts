@@ -16,7 +16,8 @@ const bytesCodec: ValueCodec<Uint8Array> = {
 interface Subject {
   readonly store: OrderedStore<Uint8Array>;
   /**
-   * Starts a commit, or finishes the commit in progress. That commit fails if `outcome` is 0, and otherwise succeeds.
+   * Starts a commit, or finishes the one in progress. When finishing, `outcome` 0 means failure, and any other value
+   * means success.
    */
   readonly stepCommit: (outcome: number) => void;
 }

@@ -12,7 +12,7 @@ export interface RecorderSlot {
   recorder: Recorder | null;
 }
 
-/** A user's change to the run. `event` is the number of events that preceded it. */
+/** A user's change to the run. `eventIndex` is the number of events that preceded the change. */
 export interface AppliedChange extends TimedChange {
   readonly event: number;
 }
@@ -68,7 +68,7 @@ export class Lane {
     return this.#recorder.takePart();
   }
 
-  /** Changes the run at this time, and discards everything after it. */
+  /** Applies a change at `atUs`, and discards the run after that time. */
   applyChange(atUs: number, change: Change): RecordingPart {
     this.#withRecorder(() => {
       const event = this.#rewind(atUs);
@@ -82,8 +82,8 @@ export class Lane {
   }
 
   /**
-   * Rewinds to the last event at or before `atUs`, and returns that event. Only the changes made up to `atUs` stay
-   * applied.
+   * Rewinds to the last event at or before `atUs`, and returns that event's index. Only the changes made up to `atUs`
+   * stay applied.
    */
   #rewind(atUs: number): number {
     const timeline = this.#timeline;

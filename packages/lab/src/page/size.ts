@@ -8,7 +8,7 @@ export interface Size {
 }
 
 /**
- * Tracks an element's size, so that pictures can be drawn at their real size. Pass the returned `box` as the element's
+ * Tracks an element's size, so that pictures can be drawn at their real size. Pass `elementRef` as that element's
  * `ref`.
  */
 export function useSize(): { readonly box: RefObject<HTMLDivElement | null>; readonly size: Signal<Size> } {

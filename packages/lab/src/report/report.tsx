@@ -67,7 +67,7 @@ function TextColumn({ viewer, run, story, content: { hints, link } }: TextColumn
   const currentIndex = story.findLastIndex((moment) => moment.atUs <= atUs);
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
-    // Scroll only if the list has its own scrollbar. Otherwise, as on a phone, the whole page would jump.
+    // Scroll only if the list has its own scrollbar. On a phone it has none, and the whole page would jump.
     const isScrollable = list.current !== null && getComputedStyle(list.current).overflowY !== 'visible';
     if (isScrollable) list.current?.children[currentIndex]?.scrollIntoView({ block: 'nearest' });
   }, [currentIndex]);

@@ -1,7 +1,7 @@
-/** Finds the next moment at which something visible happens. */
+/** Finds the time of the next visible event, for stepping through a recording. */
 import { countUntil, type Recording } from '../run/recording.ts';
 
-/** Returns the time of the next or previous visible event. With `importantOnly`, only notable events count. */
+/** Returns the time of the next or previous visible event, or with `notableOnly` that of a notable event. */
 export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, importantOnly: boolean): number {
   const candidates = importantOnly ? importantTimes(recording) : visibleTimes(recording, atUs, direction);
   const times = [...new Set(candidates)].sort((a, b) => a - b);

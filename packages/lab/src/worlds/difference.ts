@@ -31,7 +31,7 @@ interface VisibleEvent {
   /** The grammatical subject of the sentence that describes the event. */
   readonly actor: SentenceParts;
   readonly verbPhrase: SentenceParts;
-  /** Details that may differ between the worlds without counting as a difference. */
+  /** Details that may differ between the runs without counting as a difference. */
   readonly detail?: string;
   /** The verb phrase to use for the run in which this event does not occur. */
   readonly absentVerbPhrase: string;

@@ -63,7 +63,7 @@ describe('a bulkhead', () => {
     expect(urgent.state).toBe('pending');
   });
 
-  test('P21: a queued task that is aborted rejects and leaves the queue immediately', async () => {
+  test('P21: aborting a queued call rejects it and removes it from the queue immediately', async () => {
     const { clock, limit, start, started, finish } = setUp({ limit: 1, queue: 1 });
     start('running');
     const controller = new AbortController();

@@ -20,7 +20,7 @@ export interface StaleCacheOptions extends PolicyOptions {
 }
 
 interface Entry {
-  /** Returns the cached result. A response is copied each time. */
+  /** Returns the cached result. For an HTTP response, each call returns a new copy. */
   readonly read: () => unknown;
   readonly storedMs: number;
 }

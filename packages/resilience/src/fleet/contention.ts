@@ -2,7 +2,9 @@ import { areNonNegative, checkUsage } from '../base/options.ts';
 import { backoffMs, JITTER_MODES, type Jitter } from '../retry/retry-core.ts';
 import { VirtualPlatform } from '../testing/virtual-platform.ts';
 
-/** A jitter mode. The extra mode `tenth` adds up to 10% to the exponential delay, as many tutorials do. */
+/**
+ * A jitter mode. In the extra mode `tenth`, a random 0 to 10% is added to the exponential delay, as in many tutorials.
+ */
 export type ContentionJitter = Jitter | 'tenth';
 
 export interface ContentionResult {

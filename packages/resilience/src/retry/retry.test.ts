@@ -62,7 +62,7 @@ describe('a retry policy', () => {
     expect([...errorMessages].every((text) => /Operation failed|retry budget/.test(text))).toBe(true);
   });
 
-  test('retries a returned value that `on` selects', async () => {
+  test('retries when the `on` predicate matches the returned value', async () => {
     const clock = new VirtualPlatform();
     const responses = [{ status: 503 }, { status: 429 }, { status: 200 }];
     const call = track(retry({ runtime: clock.runtime, on: isTransient }).run(() => responses.shift()));
@@ -484,13 +484,13 @@ describe('P18: Retry-After', () => {
   });
 
   const HTTP_DATES = [
-    ['of RFC 9110', 'Sun, 06 Nov 1994 08:49:37 GMT'],
-    ['of RFC 850', 'Sunday, 06-Nov-94 08:49:37 GMT'],
-    ['of asctime', 'Sun Nov  6 08:49:37 1994'],
+    ['RFC 9110', 'Sun, 06 Nov 1994 08:49:37 GMT'],
+    ['RFC 850', 'Sunday, 06-Nov-94 08:49:37 GMT'],
+    ['asctime', 'Sun Nov  6 08:49:37 1994'],
   ] as const;
   const unixMs = () => 784_111_767_000;
 
-  test.each(HTTP_DATES)('P18: may be a date in the form %s, with or without a Date header', (_, date) => {
+  test.each(HTTP_DATES)('P18: may be a date in %s format, with or without a Date header', (_, date) => {
     const toOutcome = (headers: object) => ({ ok: true, value: { status: 503, headers } }) as const;
     expect(retryAfterOf(toOutcome({ 'retry-after': date }), { unixMs })).toBe(10_000);
     const withDateHeader = toOutcome({ 'retry-after': date, date: 'Sun, 06 Nov 1994 08:49:30 GMT' });

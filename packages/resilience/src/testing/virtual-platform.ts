@@ -1,7 +1,7 @@
 import { areNonNegative, checkUsage } from '../base/options.ts';
 import { type Platform, Runtime, type TimerHandle } from '../runtime/runtime.ts';
 
-/** The number of microtask rounds that `settle` waits for. No promise chain in this package is longer. */
+/** The number of microtask rounds that `settle` waits for. It covers the longest promise chain in this package. */
 const MICROTASK_ROUNDS = 64;
 
 class VirtualTimer implements TimerHandle {

@@ -6,7 +6,7 @@ import type { ClusterMembers } from './membership/cluster-members.ts';
 
 const NAMES = ['a', 'b', 'c'];
 
-/** Creates the fault injector of member a. `effects` records what reached the transport and the driver. */
+/** Creates the fault injector of member `a`. `effects` records what reached the transport and the driver. */
 function createFaultInjector() {
   const effects: unknown[] = [];
   const members = { members: NAMES.map((name, index) => ({ name, id: index + 1 })) } as unknown as ClusterMembers;

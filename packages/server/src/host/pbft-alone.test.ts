@@ -9,7 +9,7 @@ afterEach(async () => {
   await Promise.all(members.map((member) => member.close()));
 });
 
-/** Waits until the member has a leader. If `hasLeader` is false, waits until it has none. */
+/** Waits until the member has a leader (`hasLeader` is true) or has none (false). */
 async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> {
   while ((member.leader() !== null) !== hasLeader) await once(member.events, 'leader');
 }

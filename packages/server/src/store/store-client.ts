@@ -232,8 +232,8 @@ export class StoreClient extends HostedMember {
   }
 
   /**
-   * Proposes a request once the member has caught up. New watches are deferred until then, so writes must wait too.
-   * Otherwise a watch could miss a write made after it was opened.
+   * Proposes a request once the member has caught up. New watches are deferred until then, so writes must wait too. If
+   * they did not, a watch could miss a write issued after the `watch` call.
    */
   async #proposeOnceCaughtUp(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);
@@ -246,8 +246,8 @@ export class StoreClient extends HostedMember {
   }
 
   async #read(request: RequestOp, { local = false, ...callOptions }: ReadOptions): Promise<KvResult> {
-    // Encoding and decoding copies the request, whose bytes the caller may reuse. It also rejects wrong types, which
-    // would stop the member.
+    // The encode/decode round trip copies the request, whose bytes the caller may reuse. It also rejects fields of the
+    // wrong type before they can crash the member.
     const copy = decodeKvRequest(encodeKvRequest(request));
     if (local && !this.#catchUp.isDone) await this.#catchUp.wait(callOptions);
     const { result } = await this.#store.begin(copy, { ...callOptions, serializable: local });

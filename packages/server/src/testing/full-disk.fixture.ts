@@ -34,7 +34,7 @@ function report(label: string, observation: unknown): void {
   process.stdout.write(`${JSON.stringify([label, observation])}\n`);
 }
 
-/** Creates a second store, as a member does when it receives a peer's snapshot. */
+/** A member creates a second store like this when it receives a peer's snapshot. */
 function makeStore(): Promise<unknown> {
   return new Promise((resolve) => {
     const deliver = (_: number, result: DiskResult): void => resolve('code' in result ? result.code : result.type);
@@ -70,7 +70,7 @@ do {
   ) {
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
-  // Until the disk is checked again, a put may be rejected although there is space.
+  // Until the member next checks the free space, it may reject a put that would fit.
 } while ((await put(member, `key ${nextKeyIndex++}`)) === 'done');
 report('filling the disk', [...outcomes].sort());
 report('room for the log', maxFreeBytes > LOG_HEADROOM_BYTES);

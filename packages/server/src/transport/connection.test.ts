@@ -72,6 +72,6 @@ test('the dialling side closes the connection if the peer belongs to another clu
 
 test('a rejection with an unknown code closes the connection without throwing', () => {
   const { socket, counters, receive } = createConnection('dialled');
-  receive(encodeRejection({ code: 'Later' as RejectionCode, message: '' }));
+  receive(encodeRejection({ code: 'FutureCode' as RejectionCode, message: '' }));
   expect([socket.destroyed, counters.garbage]).toEqual([true, 1]);
 });

@@ -152,7 +152,7 @@ test('a member whose certificate lacks the allowed name can neither connect nor 
   }
 });
 
-test('the log explains a TLS mismatch between members, and an untrusted certificate', async () => {
+test('warnings explain both a TLS mismatch between members and an untrusted certificate', async () => {
   const one = await startTransport(1, await authority.issue('m1'));
   const plainTcpPeer = await startTransport(2, null);
   one.setPeers([peerAddress(2, plainTcpPeer)]);

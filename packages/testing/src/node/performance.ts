@@ -1,5 +1,5 @@
 /**
- * `node:perf_hooks`, driven by the member's virtual clock. Running code takes no virtual time, so the event loop always
+ * `node:perf_hooks`, driven by the member's virtual clock. Code executes in zero virtual time, so the event loop always
  * appears idle and has no lag.
  */
 import real from 'node:perf_hooks';

@@ -13,7 +13,7 @@ import { MessageKinds } from './message-kinds.ts';
 
 const { checkArgument, FUNCTION, looseFields, POSITIVE } = argumentChecks;
 
-/** Throws `InvalidArgument` unless the options have a positive `members` and a function under the key `codeOption`. */
+/** Throws `InvalidArgument` unless the options have a positive `members` and a function under the key `functionKey`. */
 export function checkProtocolOptions(options: unknown, codeOption: string, usage: string): void {
   checkArgument(
     looseFields({ members: POSITIVE, [codeOption]: FUNCTION }, 'members', codeOption),
@@ -33,8 +33,8 @@ export interface ProgramTypes<Request = ClientOperation> {
 /** A protocol whose members run asynchronous code. The synchronous functions of @polder/core reject it. */
 export interface AsyncProtocol<Types extends ProtocolTypes> extends Protocol<Types> {
   /**
-   * Returns the protocol for one run, which must be played with `drive`. `kinds` lists the frame kinds already recorded
-   * in a trace.
+   * Returns the protocol for one run. Execute that run with `drive`. `kinds` lists the frame kinds already recorded in
+   * a trace.
    */
   readonly asynchronous: (kinds: readonly string[]) => Protocol<Types>;
 }

@@ -56,7 +56,7 @@ interface PromiseInfo {
   readonly lines: readonly SourceLine[];
   /** The callers of the function that chained this promise. They are no longer on the stack when its reaction runs. */
   readonly callers: readonly SourceLine[];
-  /** The promise that this one is chained to, unless the program itself chained it. */
+  /** The promise that this one is chained to. Undefined if the program's own code did the chaining. */
   readonly parent: PromiseInfo | undefined;
   settlingLines?: readonly SourceLine[];
 }
@@ -87,7 +87,7 @@ export class Tracer {
   #fallbackTask = this.newTask();
   #actionCount = 0;
   /**
-   * A deferred report of the timer that started the current event. It is used for timers that packages set, and is
+   * A deferred report of the timer that started the current event, if a dependency set that timer. The report is
    * emitted only if the program goes on to perform an action.
    */
   #deferredTimerReport: (() => void) | null = null;
@@ -96,8 +96,9 @@ export class Tracer {
   /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
   readonly #postgresRoutes = new Map<string, 'to server' | 'from server'>();
   /**
-   * Some input, such as a PostgreSQL response, is not reported as an action. This maps each incarnation to the action
-   * that sent its latest such input. That action is recorded as the cause of the incarnation's next action.
+   * Some input, such as a PostgreSQL response, is not reported as an action. For each incarnation, this map holds the
+   * action that sent the latest unreported input. That action is recorded as the cause of the incarnation's next
+   * action.
    */
   readonly #pendingCauses = new Map<TracedIncarnation, number>();
   /** The last action of each incarnation. */

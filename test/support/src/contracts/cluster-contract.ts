@@ -79,7 +79,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await store.put('alone', '4', LONG_TIMEOUT);
     });
 
-    it('a client keeps working when all of its configured endpoints are down', async () => {
+    it('a client fails over to discovered members when all of its configured endpoints are down', async () => {
       const [first] = cluster.members;
       if (first === undefined) throw new Error('The cluster has no members.');
       await cluster.leader();
@@ -96,7 +96,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       for (const [, injectFault] of FAULTS) {
         const leader = await cluster.leader();
         await injectFault(cluster, leader);
-        // Longer than the TTL, so the lease survives only if the other members renew it.
+        // Poll for longer than the TTL, so that the lease survives only if the client renews it through another member.
         const startedMs = performance.now();
         while (performance.now() - startedMs < LEASE_TTL_MS + 1_000) {
           expect((await store.get('leased', LONG_TIMEOUT)).entry?.lease).toBe(lease.id);

@@ -58,14 +58,14 @@ function readPart(path: string): PartFile {
   const saved = readResumeFile(path, mergeError);
   if (saved === null) throw mergeError(path, 'it does not exist');
   const { part } = saved;
-  if (part === undefined) throw mergeError(path, 'it is the progress of a whole campaign');
+  if (part === undefined) throw mergeError(path, 'it is the resume file of a whole campaign, not of a part');
   return { ...saved, part, path };
 }
 
 function mergeError(path: string, reason: string): CommandError {
   return new CommandError(
     ExitCode.unknown,
-    `Cannot merge ${path}: ${reason}. Give the files that "polder hunt --part" wrote.`,
+    `Cannot merge ${path}: ${reason}. Pass the files that "polder hunt --part" wrote.`,
   );
 }
 
@@ -113,7 +113,7 @@ function describeDifference(file: PartFile, first: PartFile): string {
   const describeSeeds = ({ part: { count, whole } }: PartFile): string =>
     `one of ${pluralize(count, 'part')} of --from ${whole.from} --seeds ${whole.seeds}`;
   if (describeSeeds(file) !== describeSeeds(first)) return `it is ${describeSeeds(file)}, not ${describeSeeds(first)}`;
-  return `it ran different code, in which seed ${file.hashOfSeed} runs differently`;
+  return `it comes from different code, since seed ${file.hashOfSeed} runs differently`;
 }
 
 function formatProblems(

@@ -22,7 +22,7 @@ export interface TriedRoute extends Route {
 
 export interface Exploration {
   readonly port: number;
-  /** Virtual time until the service listened. */
+  /** Virtual time until the service started listening. */
   readonly startupMs: number;
   readonly login: LoginFlow | null;
   readonly routes: readonly TriedRoute[];
@@ -53,8 +53,8 @@ const REQUEST_TIMEOUT_MS = 2_000;
 const PAUSE_MS = 100;
 const MAX_ROUTES = 100;
 /**
- * The numeric suffix of the explorer's account name. Generated scenarios derive their suffixes from the clock, and this
- * one has the same length.
+ * The numeric suffix of the explorer's account name. It has as many digits as the clock-derived suffixes that generated
+ * scenarios use.
  */
 const ACCOUNT_NUMBER = '67200000';
 /**
@@ -77,7 +77,7 @@ const DOCUMENT_ENDINGS = ['-json', '.json', '/json', '/openapi.json', '/swagger.
 const DOCUMENTATION_PATTERN =
   /swagger|openapi|graphi?ql|\/(?:api-)?doc(?:s|umentation)?(?:-json|-yaml)?(?:\/(?:json|yaml|static.*))?$|\/reference$/i;
 const VIEWER_SUFFIX = /^(?:|[-/](?:json|yaml)|\/index\.html|\/LICENSE)$/;
-/** The message of an error, up to its stack, in plain or JSON logs. */
+/** Matches an error message, without its stack trace, in plain or JSON logs. */
 const PRINTED_ERROR = /\b(?:\w*Error|error): .*?(?=(?:\n|\\n) +at |$)/s;
 const SIGN_UP_PATH = /\/(?:register|sign-?up|users?|accounts?)$/i;
 const LOGIN_PATH = /\/(?:log-?in|sign-?in|auth|authenticat(?:e|ion)|sessions?|tokens?)$/i;
@@ -169,8 +169,8 @@ export class Explorer {
   }
 
   /**
-   * Fetches the OpenAPI document that the service serves, if any. `isViewerPath` recognizes the routes that Swagger UI
-   * adds next to it.
+   * Fetches the service's OpenAPI document, if any. `isViewerPath` recognizes the routes that Swagger UI adds next to
+   * the document.
    */
   async #fetchOpenApi(): Promise<{ routes: Route[]; isViewerPath: (path: string) => boolean } | null> {
     const declared = [...this.#declaredRoutes.values()].filter(

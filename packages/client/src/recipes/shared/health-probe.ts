@@ -12,12 +12,12 @@ const OUTAGE_THRESHOLD_MS = 4_000;
 const RECOVERY_MS = 10_000;
 
 /**
- * Tracks whether the store is reachable, meaning that some member responds and has a leader. The probe polls only one
- * key, however many the program watches.
+ * Tracks whether the store is reachable, meaning that some member responds and has a leader. The probe polls a single
+ * key, even if the program watches many.
  */
 export class HealthProbe {
   readonly #context: RecipeContext;
-  /** The reference count of each key, because several values may watch the same one. */
+  /** Reference counts by key, because several live values may watch the same key. */
   readonly #keys = new Map<string, number>();
   #lastResponse: Moment;
   /** When the last outage ended. */

@@ -8,7 +8,7 @@ import { Backoff } from '../../support/backoff.ts';
 import { ClientError } from '../../support/error.ts';
 import { isRetryable, type RecipeContext, retryUntilAnswered } from './context.ts';
 
-/** Entries per read. */
+/** Maximum number of entries per range request. */
 const PAGE_SIZE = 1_000;
 
 export type RangeState = ReadonlyMap<string, Entry>;

@@ -13,8 +13,7 @@ import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
 
 /**
- * The timeout of one keep-alive. It is deliberately long: if there is no response, a new keep-alive is sent long before
- * this one times out.
+ * The timeout of one keep-alive. It can be long, because an unanswered keep-alive is retried well before it times out.
  */
 const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
@@ -50,7 +49,7 @@ export async function grantLease({ calls, streams }: LeaseContext, ttlSeconds: n
 class KeepAliveCalls {
   readonly #request: Uint8Array;
   readonly #streams: Failover;
-  /** The member that has not answered the last keep-alive. */
+  /** The connection on which the last keep-alive is still unanswered, or null. */
   #awaitedConnection: MemberConnection | null = null;
 
   constructor(id: bigint, streams: Failover) {

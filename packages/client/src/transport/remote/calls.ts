@@ -20,7 +20,7 @@ const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
  */
 export const MAX_LOGINS = 2;
 
-/** A `read` is idempotent: it may be retried even if an earlier attempt was applied. */
+/** `read` stands for any idempotent call, which may be retried even if an earlier attempt was applied. */
 export type CallType = 'read' | 'write';
 
 export class RequestSender {

@@ -72,7 +72,7 @@ export function isAuthDisabled({ message }: GrpcError): boolean {
 /** Converts a server's reason for cancelling a watch to an error. The reason comes without a status code. */
 export function watchCancelError(reason: string): ClientError | GrpcError {
   if (/range is empty/.test(reason))
-    return misuseError('The span of the watch is empty: its end is not after its start.');
+    return misuseError('The span of the watch is empty: its end must be after its start.');
   const code = /permission denied|auth/.test(reason) ? GrpcCode.permissionDenied : GrpcCode.unavailable;
   return new GrpcError(code, reason || 'the server ended the watch');
 }

@@ -47,7 +47,7 @@ export class Checkpoints extends Archivable {
     return this.#countVote(vote);
   }
 
-  /** Counts another member's checkpoint message. Returns whether it made a checkpoint stable. */
+  /** Counts another member's checkpoint message. Returns whether a checkpoint became stable as a result. */
   onVote(vote: Checkpoint): boolean {
     const { rules, windowSize, proofs } = this.#context;
     if (!this.isDue(vote.sequence) || !rules.isWithin(vote.sequence, this.stableSequence, windowSize)) return false;

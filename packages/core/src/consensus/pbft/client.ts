@@ -1,6 +1,6 @@
 /**
- * A PBFT client (§4.1). It sends a request to the primary, retransmits it to all members, and accepts a result once f +
- * 1 members return it. It has at most one request in flight.
+ * A PBFT client (§4.1), with at most one request in flight. A request goes to the primary first, and is retransmitted
+ * to all members. A result is accepted once f + 1 members have returned it.
  */
 
 import { assert } from '../../base/assert.ts';

@@ -115,7 +115,7 @@ export class Ordering extends Archivable {
     this.#countVote(this.#getOrCreateSlot(vote.sequence), vote);
   }
 
-  /** Counts this member's own commit votes once their certificates are durable. `mark` is the last durable write. */
+  /** Counts this member's own commit votes once their certificates are durable. */
   onPersisted(mark: WriteSequenceNumber): void {
     const durable = this.#unsyncedCommits.filter((own) => own.writeSeq <= mark);
     this.#unsyncedCommits = this.#unsyncedCommits.filter((own) => own.writeSeq > mark);
@@ -353,8 +353,8 @@ export class Ordering extends Archivable {
 
   #advance(slot: Slot): void {
     const { proofs, persist } = this.#context;
-    // In §4.2 a member also waits for its own prepared certificate. A quorum of commits is enough, because at least f +
-    // 1 of the senders are correct and hold a certificate.
+    // In §4.2 a member also waits for its own prepared certificate. A quorum of commits is enough, because
+    // at least f + 1 of the senders are correct and hold a certificate.
     if (slot.commits.size >= proofs.quorum) slot.committed ??= proofs.findCommitQuorum([...slot.commits.values()]);
     const { proposed, accepted, prepared } = slot;
     if (proposed === null || !accepted || proposed.view !== this.#view || prepared?.prePrepare.view === this.#view)

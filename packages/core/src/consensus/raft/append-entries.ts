@@ -34,7 +34,6 @@ export class AppendEntries {
     this.#options = options;
   }
 
-  /** `cluster` is the leader's cluster id. */
   onAppend(from: number, message: MessageOf<'append'>, cluster: number | undefined): void {
     const { context, clusterIdentity, election, log, membership, rules, isInstalling, commit } = this.#options;
     const { previousIndex, previousTerm, entries, round } = message;
@@ -78,8 +77,8 @@ export class AppendEntries {
 
   /**
    * Step 1 of both AppendEntries and InstallSnapshot (Figure 13). Rejects a message from an older term, and returns
-   * whether it did. The reply makes the stale leader step down; with pre-vote and check-quorum, it might otherwise
-   * never learn of the newer term (zoo rule R11).
+   * true in that case. The reply makes the stale leader step down. Without a reply, pre-vote and check-quorum could
+   * keep that leader from ever learning of the newer term (zoo rule R11).
    */
   rejectIfStaleTerm(from: number, term: number): boolean {
     const { context, election } = this.#options;

@@ -60,7 +60,7 @@ describe('a new commit index', () => {
   const sentCommitIndexes = (effects: readonly RaftEffect[], to: number): number[] =>
     sendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
-  it('is sent immediately to a peer with a waiting client, and piggybacked or delayed otherwise', () => {
+  it('is sent immediately to a peer with a waiting client, and piggybacked or delayed for other peers', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
@@ -291,7 +291,7 @@ describe('the log in memory', () => {
 });
 
 describe('a restarted member', () => {
-  it('immediately applies up to the commit index recorded with the last write', () => {
+  it('immediately applies entries up to the commit index recorded with its last write', () => {
     const follower = new RaftBench({ log: [1, 1] });
     const append = (index: number, commitIndex: number) =>
       follower.append(2, { previousIndex: index - 1, previousTerm: 1, entries: [entry(index, 1)], commitIndex });

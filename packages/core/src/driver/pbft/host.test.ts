@@ -12,7 +12,7 @@ function preparedRecord(...voters: readonly number[]): PbftRecord {
   return { type: 'prepared', certificate: { prePrepare: { type: 'prePrepare', ...vote(first) }, prepares } };
 }
 
-it('infers a legacy log’s members from its certificates: either the listed members or just one', () => {
+it('infers from a legacy log’s certificates whether its cluster had one member or all listed ones', () => {
   const options = { member: 2, members: [1, 2, 3, 4] };
   expect(inferMembers([], options)).toEqual([1, 2, 3, 4]);
   expect(inferMembers([preparedRecord(1, 2, 3)], options)).toEqual([1, 2, 3, 4]);

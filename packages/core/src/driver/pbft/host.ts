@@ -50,7 +50,8 @@ export type PbftHostStatus = PbftStatus & {
 };
 
 /**
- * PBFT stores its member list in the log's `directory` records. Their data directory id is unused, and has this value.
+ * PBFT stores its member list as `directory` records in the log. It needs no data directory id, so each record holds
+ * this placeholder.
  */
 const PLACEHOLDER_DIRECTORY = 1;
 
@@ -184,7 +185,8 @@ function isSameSet(one: readonly number[], other: readonly number[]): boolean {
 }
 
 /**
- * Whether the record proves that a quorum has agreed on something. Records that an isolated member can write do not.
+ * Whether the record proves that a quorum has agreed on something. False for any record that an isolated member could
+ * write.
  */
 function provesAgreement(record: PbftRecord): boolean {
   if (record.type === 'image') return record.proof.length > 0;
@@ -204,8 +206,8 @@ export function inferMembers(
   const minSigners = Math.min(...signerCounts);
   if (minSigners >= rules.quorum(members.length, rules.faults(members.length))) return members;
   if (minSigners === 1) return [member];
-  const problem = `The log was written by a cluster in which ${minSigners} members formed a quorum, but the list has ${members.length}`;
-  const advice = 'PBFT cannot change its members. Start this member with the list that it had before.';
+  const problem = `The log was written by a cluster in which ${minSigners} members formed a quorum, but the member list has ${members.length}`;
+  const advice = 'PBFT cannot change its members. Restart with the original member list.';
   throw new PolderError('WrongMembers', `${problem}. ${advice}`);
 }
 

@@ -19,7 +19,7 @@ import { REGISTER_SEARCHES } from './registers/searches.ts';
 import type { Bug } from './zoo/bug.ts';
 import { SEED_BUGS } from './zoo/seed/bugs.ts';
 
-/** The fault scenarios that `polder hunt` searches for bugs, by name. */
+/** The fault scenarios of `polder hunt`, by name. */
 export const SEARCHES = { ...PAXOS_SEARCHES, ...PBFT_SEARCHES, ...RAFT_SEARCHES, ...REGISTER_SEARCHES };
 
 export type SearchName = keyof typeof SEARCHES;

@@ -56,7 +56,7 @@ export function isPromise(value: unknown): boolean {
 
 /**
  * Throws if a value would not survive a JSON round trip. The error message gives the path to the offending field,
- * starting with `name`. `usedBy` is a subject and verb for that message, such as "Member 1 sends".
+ * starting with `name`. `usageClause` says who uses the value, such as "Member 1 sends".
  */
 export function requirePlainJson(value: unknown, name: string, usedBy: string): void {
   const invalidPart = findNonJson(value);
@@ -148,7 +148,7 @@ function prependPath(segment: string, invalidPart: NonJsonPart): NonJsonPart {
   return invalidPart;
 }
 
-/** Reports truncate callback arguments to this length. */
+/** Maximum length of a callback argument in a failure report. */
 const MAX_ARGUMENT_LENGTH = 200;
 
 /**
@@ -171,9 +171,9 @@ export function describeCallback({ name, args }: Extract<Activity, { type: 'call
 }
 
 /**
- * Returns the first stack frame outside this package, because an error thrown inside it is usually caused by the user's
- * call. Falls back to the top frame if there is none, as with bugs in Polder's own protocols. Only the file's base name
- * is used, because traces store the message and must not depend on the machine.
+ * Returns the first stack frame outside this package, because the user's call usually caused the error. If all frames
+ * are inside the package, as with bugs in Polder's own protocols, returns the top frame. Only the file's base name is
+ * used, because traces store the message and must not depend on the machine.
  */
 function findUserLocation(stack: string, ownStack: string): string | null {
   const locations = parseStack(stack);

@@ -16,7 +16,7 @@ export interface Plan {
   readonly actions: readonly Action[];
 }
 
-/** The cluster size is odd, so that one side of each partition has a majority. */
+/** The cluster size is odd, so that one side of a network partition always has a majority. */
 export const CLUSTER_SIZE_RANGE = { min: 3, max: 7, step: 2 } as const;
 const MAX_ACTIONS = 200;
 const MAX_DELAY_US = 10_000_000;

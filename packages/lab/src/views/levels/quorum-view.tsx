@@ -86,7 +86,7 @@ function QuorumMap({ cells, plan, onPick }: MapProps): JSX.Element {
       aria-hidden="true"
     >
       <text x={AXIS_SIZE} y="12">
-        missed, of 100 reads
+        % stale reads
       </text>
       {cells.flat().map(({ reads, writes, alwaysOverlaps, missPercent }) => {
         const isChosen = reads === plan.reads && writes === plan.writes;

@@ -20,7 +20,6 @@ export interface TableProps {
   readonly isNarrow: boolean;
   /** The levels whose read results are shown. Default: all. */
   readonly levels?: readonly Level[];
-  /** The read result to highlight. */
   readonly read?: { readonly member: number; readonly level: Level } | null;
   /** If set, the user cannot choose where to write. */
   readonly isReadOnly?: boolean;
@@ -32,7 +31,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
   const half = versions.length / 2;
   return (
     <table>
-      <caption class="unseen">Versions of x, and what a read of each level would get at each replica</caption>
+      <caption class="unseen">Versions of x, and what a read would return for each level and replica</caption>
       <thead>
         <tr>
           {!isNarrow && <td class="corner">has {!isReadOnly && <small>its tag: time and writer</small>}</td>}

@@ -14,7 +14,7 @@ export interface WaterProps {
   readonly startX: number;
   readonly width: number;
   readonly height: number;
-  /** Whether there is no space for buttons between the replicas. */
+  /** Whether the replicas are too close together for buttons to fit between them. */
   readonly isTight: boolean;
   /** If absent, the user cannot partition the network. */
   readonly onCut?: (leftCount: number) => void;

@@ -22,8 +22,8 @@ const SERVE_ALONE_AFTER_MS = 1_000;
 /** How long a request is held before its client is told to try another member. */
 const MAX_WAIT_MS = 2_000;
 /**
- * Right after startup, requests may be held until this long after the member started. This exceeds `MAX_WAIT_MS`
- * because the whole cluster may have restarted and must first elect a leader.
+ * A request that arrives during startup may be held until the member's uptime reaches this value. It exceeds
+ * `MAX_WAIT_MS` because the whole cluster may have restarted and must first elect a leader.
  */
 const STARTUP_WAIT_MS = 6_000;
 /** Maximum wait for status requests. It is short because operators need the status most when the member is stuck. */
@@ -45,7 +45,7 @@ const ALWAYS_OPEN_PATHS =
 const STATUS_PATHS = /^\/(etcdserverpb\.Maintenance\/Status|polder\/status)$/;
 /** This message tells clients that nothing was executed, so they fail over to the next member. */
 const NO_LEADER_MESSAGE = 'etcdserver: no leader';
-/** Register paths. A partitioned member serves them to the users in its auth cache. */
+/** Paths of the register API. A partitioned member serves them to the users in its auth cache. */
 const REGISTER_PATHS = /^\/polder(\/registers\/|\.registers\.)/;
 /**
  * The route that removes injected link faults. It must stay reachable, because those faults may be what isolates the
@@ -53,7 +53,7 @@ const REGISTER_PATHS = /^\/polder(\/registers\/|\.registers\.)/;
  */
 const LINK_FAULTS_PATH = '/polder/links';
 
-/** Watch paths. They stay blocked, because a watch on a stale state would report old changes as new. */
+/** Paths of the watch API. They stay blocked, because a watch on a stale state would report old changes as new. */
 const WATCH_PATHS = /^\/(etcdserverpb\.Watch\/Watch|v3(alpha|beta)?\/watch)$/;
 
 /** Returns whether `path` is served to everybody at any time. */
@@ -118,8 +118,8 @@ export class StartGuard {
   }
 
   /**
-   * Returns null if `path` can be served now. Otherwise resolves when it can. Throws a GrpcError `unavailable` after a
-   * few seconds.
+   * Returns null if `path` can be served now, or else a promise that resolves once it can be served. After a few
+   * seconds, the promise rejects with the GrpcError `unavailable`.
    */
   waitUntilReady(path: string): Promise<void> | null {
     if (this.isCaughtUp || this.#canServe(path)) return null;

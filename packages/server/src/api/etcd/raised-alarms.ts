@@ -1,7 +1,7 @@
 /** A versioned set of cluster-wide alarms of one type. Members exchange their sets, and keep the newest. */
 const MAX_ALARMS = 64;
 
-/** The higher version wins. Sets with equal versions are merged, so that no alarm is lost. */
+/** The higher version wins. If two sets have the same version, they are merged, so that no alarm is lost. */
 export interface AlarmSet {
   readonly version: number;
   /** etcd IDs of the members with an alarm. A client may raise an alarm for any ID, even an unknown one. */

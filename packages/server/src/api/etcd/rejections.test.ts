@@ -68,7 +68,7 @@ remove the learner again: 5 etcdserver: member not found
 promote a removed member: 5 etcdserver: member not found
 `;
 
-/** Responses in which Polder differs. */
+/** The responses that differ between etcd and Polder. */
 const DIFFERENCES: readonly (readonly [etcd: string, polder: string])[] = [
   // Matches etcd 3.5 and later.
   ['hash at 4: 11 etcdserver: mvcc: required revision has been compacted', 'hash at 4: at 6, compacted 4'],

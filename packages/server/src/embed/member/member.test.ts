@@ -181,7 +181,7 @@ describe('a member', () => {
     expect(setIntervalSpy).toHaveBeenCalled();
     expect(leakedTimers()).toEqual([]);
     const failedStart = startMember(
-      { dataDirectory: join(directory, 'unmade') },
+      { dataDirectory: join(directory, 'failed-start') },
       {
         createStorage: () => {
           throw new Error('injected failure');
@@ -191,7 +191,7 @@ describe('a member', () => {
     await expect(failedStart).rejects.toThrow('injected failure');
     expect(leakedTimers()).toEqual([]);
     vi.restoreAllMocks();
-    await (await startMember({ dataDirectory: join(directory, 'unmade') })).close();
+    await (await startMember({ dataDirectory: join(directory, 'failed-start') })).close();
   });
 
   it('starts even if the peer probe timer fires while its disk is still being opened', async () => {

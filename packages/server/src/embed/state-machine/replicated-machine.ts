@@ -1,6 +1,6 @@
 /**
- * Adapts a user's state machine to core's interface. Its snapshots also contain the applied index, the sessions and the
- * configuration.
+ * Adapts a user's state machine to the `StateMachine` interface of @polder/core. Besides the user's state, a snapshot
+ * contains the applied index, the sessions and the configuration.
  */
 import {
   type ByteReader,

@@ -28,7 +28,7 @@ export class StateSnapshot implements SnapshotSource {
     this.#encoding = encoding;
   }
 
-  /** Whether the state machine may change its state again. */
+  /** Whether the state has been fully copied, so that the state machine may mutate it again. */
   get isStateCopied(): boolean {
     return this.#encoding?.isStateCopied !== false;
   }

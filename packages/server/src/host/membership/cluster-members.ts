@@ -53,7 +53,7 @@ export interface ClusterMembersOptions {
   readonly directory?: number;
   /** Whether this member was started with `join`, to be added to a running cluster. Default: false. */
   readonly joins?: boolean;
-  /** URL schemes of this member, which all members share: they all use TLS, or none does. */
+  /** This member's URL schemes. They are the same for every member, because either all members use TLS or none does. */
   readonly schemes: { readonly clients: Scheme; readonly peers: Scheme };
   /** The members from this process's options, used until a configuration is known. */
   readonly listedMembers: readonly MemberWithId[];
@@ -170,12 +170,12 @@ export class ClusterMembers {
   #formatAdvice(reporter: number, nextId: number): string {
     const { listedMembers, member } = this.#options;
     const reportingMember = listedMembers.find(({ id }) => id === reporter);
-    const [name, reporterName] = [this.nameOf(member), reportingMember?.name ?? 'another member of its list'];
+    const [name, reporterName] = [this.nameOf(member), reportingMember?.name ?? 'another listed member'];
     const problem = `${name} will not bootstrap a cluster, because ${reporterName} already belongs to one. It waits to be added.`;
     const alternative =
       'To bootstrap a new cluster instead, start all its members with a different cluster name and empty data directories.';
     if (nextId > member) {
-      const remedy = `Its number ${member} was used before: start it on an empty directory with join and the number ${nextId}.`;
+      const remedy = `Member id ${member} was used before: restart with an empty directory, the join option and id ${nextId}.`;
       return `${problem} ${remedy} ${alternative}`;
     }
     // Member ids are assigned in ascending order.
@@ -217,8 +217,8 @@ export class ClusterMembers {
     const actualId = this.#members.find(isSelf)?.id ?? member;
     onIdAssigned?.(actualId);
     if (actualId === member) return;
-    const problem = `${self?.name} is member ${actualId} of its cluster, but the list gives it the number ${member}`;
-    throw new PolderError('OtherNumber', `${problem}. Nothing is lost. Start it again: it then keeps its number.`);
+    const problem = `${self?.name} is member ${actualId} of its cluster, but the member list assigns it id ${member}`;
+    throw new PolderError('OtherNumber', `${problem}. Nothing is lost. Restart it, and it will use the right id.`);
   }
 
   #hasOwnAddress({ peerHost, peerPort }: MemberWithId): boolean {
@@ -337,8 +337,8 @@ export function withRecordedId<Options extends Pick<ResolvedOptions, 'self' | 'm
   // After a replacement the list still has the original ids, and need not be edited.
   if (replaces) return { ...options, self: selfWithId, members: [selfWithId] };
   if (number === self.id) return options;
-  const problem = `${self.name} is member ${number} of its cluster, but the list gives it the number ${self.id}`;
-  logger.warn({ code: 'OtherNumber' }, `${problem}. It keeps its number and ignores the list. Correct the list.`);
+  const problem = `${self.name} is member ${number} of its cluster, but the member list assigns it id ${self.id}`;
+  logger.warn({ code: 'OtherNumber' }, `${problem}. The list is ignored and the stored id is used. Fix the list.`);
   return { ...options, self: selfWithId, members: [selfWithId] };
 }
 

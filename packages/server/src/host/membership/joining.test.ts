@@ -47,10 +47,7 @@ function helloFrom(member: number, name: string, overrides: Partial<Hello> = {})
   };
 }
 
-/**
- * Creates member 1 as the leader. Every probe returns `responder`, whatever the address. If `responder` is null, every
- * probe fails.
- */
+/** Creates member 1 as the leader. Every probe returns `probeResult`, whatever the address, or fails if it is null. */
 function createLeader(responder: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
   const changes: MembershipChange[] = [];
   const schemes = { clients: 'http', peers: 'http' } as const;

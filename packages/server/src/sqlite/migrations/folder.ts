@@ -79,7 +79,7 @@ export async function readJournal(path: string | URL): Promise<JournalEntry[] | 
     throw invalidFolderError(`The journal ${file} is not JSON: ${(cause as Error).message}. ${remedy}`, cause);
   }
   if (Array.isArray(entries) && entries.every(isJournalEntry)) return entries;
-  throw invalidFolderError(`The journal ${file} needs a list "entries", each with a "tag". ${remedy}`);
+  throw invalidFolderError(`The journal ${file} needs an "entries" array whose items each have a "tag". ${remedy}`);
 }
 
 function isJournalEntry(entry: unknown): entry is JournalEntry {

@@ -1,6 +1,7 @@
 /**
  * Reads and extends the WAL index, the `-shm` file through which SQLite's connections find frames
- * (https://www.sqlite.org/walformat.html, section 2). It uses this machine's byte order. The caller must hold the write lock.
+ * (https://www.sqlite.org/walformat.html, section 2). The file uses native byte order. The caller must hold the write
+ * lock.
  */
 import { readAt, writeAt } from './file-io.ts';
 import { IS_BIG_ENDIAN, SALTS_BYTES, WAL_VERSION, type WalTail, walChecksum } from './format.ts';
@@ -79,7 +80,7 @@ export class WalIndex {
     };
   }
 
-  /** Adds the frames of one commit. Readers see them once the header is written, which comes last. */
+  /** Adds the frames of one commit. The header is written last, and makes the frames visible to readers. */
   append(pageNumbers: readonly number[], header: IndexHeader, pageSize: number): void {
     for (const pageNumber of pageNumbers) {
       this.#insert(pageNumber);

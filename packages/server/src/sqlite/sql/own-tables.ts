@@ -33,7 +33,7 @@ export function createInternalTables(database: DatabaseSync): void {
 
 /**
  * Makes this connection reject changes to Polder's tables. Updates of `polder_state` stay allowed, because
- * `STORE_SEQUENCE` needs them. A user's update is harmless: `STORE_SEQUENCE` overwrites it.
+ * `UPDATE_SEQUENCE_SQL` needs them. A user's update is harmless, because that statement overwrites the row.
  */
 export function guardInternalTables(database: DatabaseSync): void {
   for (const [table, change] of GUARDED_CHANGES) {
@@ -46,7 +46,7 @@ export function unguardInternalTables(database: DatabaseSync): void {
   for (const [table, change] of GUARDED_CHANGES) database.exec(`drop trigger temp.${GUARD_PREFIX}${table}_${change}`);
 }
 
-/** Records the sequence number of the batch that is being built. Its parameter is `:sequence`. */
+/** Records the sequence number of the batch being built, given as the parameter `:sequence`. */
 export const STORE_SEQUENCE = 'update main.polder_state set id = 1, sequence = :sequence, negated = -:sequence';
 
 /** Returns the sequence number of the last batch that changed the file, or null if the row is damaged. */

@@ -1,4 +1,4 @@
-/** Runs the statement lists in `PLAN` concurrently, one connection per list, and prints each statement's result. */
+/** `PLAN` holds one list of statements per connection. Runs the lists concurrently, and prints each result. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 

@@ -37,8 +37,9 @@ export class Session {
   readonly peer: Peer;
   readonly channels = new Set<string>();
   readonly patterns = new Set<string>();
-  /** Unprocessed input bytes. `output` holds the unsent replies. */
+  /** Unprocessed input bytes. */
   input = '';
+  /** Encoded replies that have not been sent yet. */
   output = '';
   respVersion: RespVersion = 2;
   databaseIndex = 0;

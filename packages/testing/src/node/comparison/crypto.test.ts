@@ -26,8 +26,8 @@ const SIGNATURES = `
 
 compareWithNode(
   {
-    'subtle generates keys, signs and verifies': SIGNATURES,
-    'subtle encrypts and decrypts with AES': `
+    'crypto.subtle generates keys, signs and verifies': SIGNATURES,
+    'crypto.subtle encrypts and decrypts with AES': `
       for (const algorithm of [
         { name: 'AES-GCM', iv: bytes(12) }, { name: 'aes-gcm', iv: bytes(16), additionalData: data, tagLength: 96 }, { name: 'AES-CBC', iv: bytes(16) },
         { name: 'AES-CBC', iv: bytes(3) }, ...[1, 2, 64, 128].map((length) => ({ name: 'AES-CTR', counter: bytes(16, 255), length })),
@@ -36,7 +36,7 @@ compareWithNode(
         const hex = await show(subtle.encrypt(algorithm, key, data));
         console.log(hex, await show(subtle.decrypt(algorithm, key, Buffer.from(hex, 'hex'))), await show(subtle.decrypt(algorithm, key, bytes(32))));
       }`,
-    'subtle derives bits and keys': `
+    'crypto.subtle derives bits and keys': `
       for (const algorithm of [{ name: 'PBKDF2', hash: 'SHA-1', salt: data, iterations: 3 }, { name: 'HKDF', hash: { name: 'SHA-256' }, salt: data, info: bytes(2) }]) {
         const key = await subtle.importKey('raw', bytes(9), algorithm.name, false, ['deriveBits', 'deriveKey']);
         for (const length of [0, 7, 64, null]) console.log(await show(subtle.deriveBits(algorithm, key, length)));
@@ -47,7 +47,7 @@ compareWithNode(
         const agree = (own, other, length) => show(subtle.deriveBits({ ...algorithm, public: other.publicKey }, own.privateKey, length));
         console.log(await agree(a, b) === await agree(b, a), (await agree(a, b, 12)).length, await agree(a, b, 4096));
       }`,
-    'subtle wraps keys': `
+    'crypto.subtle wraps keys': `
       const secret = await subtle.importKey('raw', bytes(16), 'AES-GCM', true, ['encrypt']);
       for (const [algorithm, format] of [[{ name: 'AES-KW', length: 192 }, 'jwk'], [{ name: 'RSA-OAEP', label: data, ...rsa }, 'raw']]) {
         const key = await subtle.generateKey(algorithm, false, ['wrapKey', 'unwrapKey']);
@@ -55,7 +55,7 @@ compareWithNode(
         const unwrapped = await subtle.unwrapKey(format, wrapped, key.privateKey ?? key, algorithm, 'AES-GCM', true, ['encrypt']);
         console.log(wrapped.byteLength, await show(subtle.exportKey('raw', unwrapped)));
       }`,
-    'subtle rejects invalid keys and arguments': `
+    'crypto.subtle rejects invalid keys and arguments': `
       const key = await subtle.importKey('raw', bytes(9), { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']);
       for (const call of [
         subtle.sign('HMAC', key, new DataView(new ArrayBuffer(4), 1)), subtle.verify('HMAC', key, data, data), subtle.sign('Ed25519', key, data), subtle.sign('HMAC', {}, data),

@@ -13,12 +13,12 @@ const prelude = `
 `;
 
 /**
- * Returns the source files of a parent program and a child program. In the parent's code, the variable `other` is the
- * path of the child's file. Only the parent prints output.
+ * Returns the source files of a parent program and a child program. The parent's code can use the variable `childPath`.
+ * Only the parent prints output.
  */
 function parentAndChild(parent: string, child: string): Record<string, string> {
   return {
-    'main.mjs': `${prelude} const other = fileURLToPath(new URL('./child.mjs', import.meta.url)); ${parent}`,
+    'main.mjs': `${prelude} const childPath = fileURLToPath(new URL('./child.mjs', import.meta.url)); ${parent}`,
     'child.mjs': `${prelude} ${child}`,
   };
 }
@@ -26,7 +26,7 @@ function parentAndChild(parent: string, child: string): Record<string, string> {
 compareWithNode(
   {
     'a child exchanges messages as JSON, and ends when its channel is closed': parentAndChild(
-      `const child = fork(other, ['a', 1], { env: { NAME: 'mine' } });
+      `const child = fork(childPath, ['a', 1], { env: { NAME: 'mine' } });
        for (const name of ['spawn', 'disconnect']) child.on(name, () => log(name));
        child.send({ date: new Date(0), gone: undefined });
        log((await once(child, 'message'))[0], child.connected);
@@ -36,7 +36,7 @@ compareWithNode(
       `process.on('message', (message) => process.send([message, process.argv.slice(2), process.env.NAME, process.connected]));`,
     ),
     'a child ends when it has nothing left to do': parentAndChild(
-      `log(await once(fork(other).on('message', (message) => log(message)), 'close'));`,
+      `log(await once(fork(childPath).on('message', (message) => log(message)), 'close'));`,
       `setInterval(() => {}, 1_000).unref();
        net.createServer().listen(0, '127.0.0.1').unref();
        setTimeout(() => (process.exitCode = 3), 5);
@@ -44,7 +44,7 @@ compareWithNode(
     ),
     'a child shares files and ports with its parent, and its port closes when it exits': parentAndChild(
       `writeFileSync('shared', 'from the parent');
-       const child = fork(other);
+       const child = fork(childPath);
        const [port] = await once(child, 'message');
        log(await text(net.connect(port, '127.0.0.1')));
        log(child.kill(), await once(child, 'exit'), child.signalCode);
@@ -53,7 +53,7 @@ compareWithNode(
        server.listen(0, '127.0.0.1', () => process.send(server.address().port));`,
     ),
     'a child can catch SIGINT, but not SIGKILL': parentAndChild(
-      `const child = fork(other);
+      `const child = fork(childPath);
        log((await once(child, 'message'))[0] === process.pid, process.kill(child.pid, 0));
        process.kill(child.pid, 'SIGINT');
        log((await once(child, 'message'))[0]);
@@ -63,19 +63,19 @@ compareWithNode(
       `process.on('SIGINT', (...args) => process.send(args)).on('message', () => {}).send(process.ppid);`,
     ),
     'a thread receives workerData, posts cloned messages, and exits': parentAndChild(
-      `const worker = new Worker(other, { workerData: new Map([['a', 1n]]), argv: [1] });
+      `const worker = new Worker(childPath, { workerData: new Map([['a', 1n]]), argv: [1] });
        worker.on('online', () => log('online')).on('message', (message) => log(message));
        log(isMainThread, parentPort, await once(worker, 'exit'), worker.threadId);`,
       `for (const message of [workerData, isMainThread, process.argv.slice(2)]) parentPort.postMessage(message);`,
     ),
     'an uncaught error in a thread reaches its parent': parentAndChild(
-      `const worker = new Worker(other);
+      `const worker = new Worker(childPath);
        worker.on('error', ({ name, message }) => log(name, message)).on('exit', (code) => log(code));`,
       `setTimeout(() => { throw new RangeError('in the thread'); }, 1);`,
     ),
     'a thread exits or is terminated without ending its process': parentAndChild(
-      `log(await once(new Worker(other, { workerData: 7 }), 'exit'));
-       const worker = new Worker(other);
+      `log(await once(new Worker(childPath, { workerData: 7 }), 'exit'));
+       const worker = new Worker(childPath);
        await once(worker, 'message');
        log(await worker.terminate());`,
       `if (workerData) process.exit(workerData);
@@ -84,7 +84,7 @@ compareWithNode(
     'a thread receives transferred buffers and ports, and shares memory': parentAndChild(
       `const { port1, port2 } = new MessageChannel();
        const [moved, shared] = [new ArrayBuffer(4), new Int32Array(new SharedArrayBuffer(4))];
-       new Worker(other).postMessage({ moved, shared, ports: [port2] }, [moved, port2]);
+       new Worker(childPath).postMessage({ moved, shared, ports: [port2] }, [moved, port2]);
        log(moved.byteLength, await new Promise((done) => port1.once('message', done)), shared[0]);
        port1.close();`,
       `parentPort.once('message', ({ moved, shared, ports: [port] }) => {
@@ -100,7 +100,7 @@ compareWithNode(
       port2.on('close', () => log('closed'));
       try { port1.postMessage(() => {}); } catch ({ name }) { log(name); }`,
     'the workers of a cluster share a port, and report how they exited': parentAndChild(
-      `cluster.setupPrimary({ exec: other, args: [] });
+      `cluster.setupPrimary({ exec: childPath, args: [] });
        const workers = ['a', 'b'].map((NAME) => cluster.fork({ NAME }));
        const [[{ port }], [second]] = await Promise.all(workers.map((worker) => once(worker, 'listening')));
        const answers = [];

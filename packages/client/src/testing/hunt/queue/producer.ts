@@ -31,7 +31,7 @@ export class Producer {
     this.#process = process;
   }
 
-  /** Adds jobs at random times until `stop` is aborted. */
+  /** Adds jobs at random times until `stopSignal` is aborted. */
   async run(stop: AbortSignal): Promise<void> {
     const { random, settings } = this.#simulation;
     for (;;) {
@@ -151,8 +151,8 @@ export class Producer {
   }
 
   /**
-   * Runs an add and records its outcome for each job. With `isAtomic`, the outcome `notApplied` means that no job was
-   * stored.
+   * Runs `call`, which adds the jobs, and records its outcome for each job. With `isAtomic`, the outcome `notApplied`
+   * means that no job was stored.
    */
   async #trackAdd(jobs: readonly ModelJob[], isAtomic: boolean, call: () => Promise<void>): Promise<boolean> {
     const simulation = this.#simulation;

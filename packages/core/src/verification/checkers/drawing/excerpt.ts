@@ -20,8 +20,8 @@ export type Row =
 
 const MAX_SPANS = 16;
 /**
- * A truncated drawing still shows where the violating operation's value came from: it keeps up to this many older
- * writes of that value.
+ * Maximum number of older writes that a truncated drawing keeps, to show where the violating operation's value came
+ * from.
  */
 const MAX_OLDER_WRITES = 4;
 /** Maximum number of operations that a truncated drawing shows after the violation. */

@@ -13,8 +13,8 @@ import { Zones } from './zones.ts';
 const FIRST_PASS_STATES = 1_000;
 const GROWTH_FACTOR = 4;
 /**
- * After a violation is found, the search for an earlier one gets a budget of `max(states, MIN_EXTRA_STATES)` further
- * states.
+ * After a violation is found, the search for an earlier one may explore as many states again as it has so far, and at
+ * least this many.
  */
 const MIN_EXTRA_STATES = 10_000;
 

@@ -74,7 +74,7 @@ export class ObjectStream {
     );
   }
 
-  /** Starts an operation. `hasResult` means that its response reveals what it did. */
+  /** Starts an operation. `hasResult` means that the response carries a result, such as the value read. */
   invoke(call: Call, hasResult: boolean, isReadOnly: boolean): PendingOp {
     if (this.#gaveUp) return { call, action: 0, slot: 0, operation: 0 };
     this.#stepLimit = Math.min(

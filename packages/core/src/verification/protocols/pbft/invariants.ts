@@ -98,7 +98,7 @@ export class PbftInvariants extends Archivable {
     if (execution?.result !== text(result))
       this.#reportViolation(
         'Honest answers',
-        `a client believes ${text(result)}, which no correct member has given it`,
+        `a client accepted the result ${text(result)}, which no correct member produced`,
       );
   }
 

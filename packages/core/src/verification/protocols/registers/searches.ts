@@ -10,7 +10,7 @@ import { registers } from './protocol.ts';
 import { FAST_REGISTER_TIMING, type RegistersSimulationOptions, type RegistersTypes } from './types.ts';
 import { INITIAL_DATA, levels, SIBLINGS_PREFIX } from './workload.ts';
 
-/** Small pages and few attempts for each read, so that limits are reached within seconds. */
+/** Low limits, such as small pages and few read attempts, so that a run hits them within seconds. */
 const SMALL_LIMITS: RegistersSimulationOptions = {
   limits: { rounds: 3, pageVersions: 20, hints: 40, siblings: 6, pageKeys: 1 },
   buckets: [{ prefix: SIBLINGS_PREFIX, admits: 'siblings' }],

@@ -94,7 +94,7 @@ export class LeaseSafety extends Archivable {
   #checkExpiry(id: bigint, { untilUs, ranOutUs }: LeaseRecord): void {
     if (ranOutUs === 0 || ranOutUs >= untilUs) return;
     const earlyMs = Math.ceil((untilUs - ranOutUs) / 1_000);
-    this.#context.violated('Lease', `lease ${id} ran out ${earlyMs} ms before the time that its holder was promised`);
+    this.#context.violated('Lease', `lease ${id} expired ${earlyMs} ms earlier than promised to its holder`);
   }
 
   #getOrCreateRecord(id: bigint): LeaseRecord {

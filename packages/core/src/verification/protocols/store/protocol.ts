@@ -43,8 +43,8 @@ export interface StoreProtocolDefinition<Message extends object, Rules, Invarian
   /** The message fields that reports show, in addition to the entries. */
   readonly fields: readonly string[];
   /**
-   * Creates the invariant checker. `founders` is the number of members that bootstrap the cluster; the others may be
-   * added later.
+   * Creates the invariant checker. `initialMembers` is the number of members that bootstrap the cluster; the others may
+   * be added later.
    */
   readonly newInvariants: (members: number, violated: RunContext['violated'], founders: number) => Invariants;
 }
@@ -204,7 +204,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     const ids = new Set(running.map(({ member }) => member));
     for (const set of votingSets(this.#configuration)) {
       const runningCount = set.filter((id) => ids.has(id)).length;
-      if (runningCount * 2 <= set.length) return `only ${runningCount} of ${set.length} voters run`;
+      if (runningCount * 2 <= set.length) return `only ${runningCount} of ${set.length} voters are running`;
     }
     return null;
   }
@@ -236,7 +236,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       return `member ${member} has applied ${appliedIndex} of ${lastAppliedIndex} and its log ends at ${lastIndex}`;
     }
     // Clients have stopped renewing their leases, so wait until all have expired.
-    if (leaseSafety.liveCount > 0) return `${leaseSafety.liveCount} leases have not run out`;
+    if (leaseSafety.liveCount > 0) return `${leaseSafety.liveCount} leases have not expired`;
     const first = defined(members[0], 'at least one member is running').member;
     const hostOf = (member: number): number => this.#identities.findHost(member) || member;
     const states = members.map(({ member }) => stateOf(hostOf(member)));
@@ -250,7 +250,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     }
     for (const { member } of members) invariants.watches.onSettled(member);
     if (invariants.acknowledgedIndex > invariants.appliedIndex) {
-      this.#reportViolation('Acknowledged', 'an acknowledged write is beyond what was applied');
+      this.#reportViolation('Acknowledged', 'an acknowledged index exceeds the highest applied index');
     }
     return null;
   }
@@ -263,7 +263,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     );
     return runningVoters.length === expectedCount
       ? null
-      : `the cluster is not back at full strength: ${runningVoters.length} of ${expectedCount} voters run`;
+      : `the cluster is not back at full strength: ${runningVoters.length} of ${expectedCount} voters are running`;
   }
 
   stateOf(process: Process<StoreStatus>): Uint8Array | null {
@@ -272,7 +272,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       return process.stateBytes();
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
-      this.#reportViolation('Integrity', `a member has damaged data and does not know it: ${error.message}`);
+      this.#reportViolation('Integrity', `a member has undetected data corruption: ${error.message}`);
       return null;
     }
   }

@@ -109,8 +109,8 @@ export class WatchHistory extends Archivable {
   }
 
   /**
-   * Whether the member may serve clients at this revision. It must first catch up with everything committed before it
-   * started. Real members ask a quorum how far that is.
+   * Whether the member may serve clients at this revision. A member must first catch up with everything committed
+   * before it started. Real members learn that commit point from a quorum.
    */
   serves(member: number, revision: number): boolean {
     return revision >= (this.#revisionAtStart.get(member) ?? 0);
@@ -188,7 +188,7 @@ export class WatchHistory extends Archivable {
   }
 }
 
-/** Compares the versions of all keys before and at a revision. Both lists are in the order of their keys. */
+/** Diffs the versions of all keys just before `revision` against those at `revision`. Both lists are sorted by key. */
 function changesBetween(before: readonly Version[], after: readonly Version[], revision: number): ReportedChange[] {
   const changes: ReportedChange[] = [];
   for (let i = 0, j = 0; i < before.length || j < after.length; ) {
@@ -307,8 +307,8 @@ export class WatchReaders {
 }
 
 /**
- * Cached names of each member and its watches. They are map keys, and a lookup with a freshly built string is much
- * slower.
+ * Cached names of each member and its watches. The names are used as `Map` keys, and a lookup with a freshly built
+ * string is much slower.
  */
 const NAMES: Readonly<Record<Reader | 'member', string>>[] = [];
 

@@ -38,7 +38,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   readonly #options: NemesisOptions;
   readonly #actorId: number;
   readonly #sources: readonly FaultSource[];
-  /** The view of the simulation that fault sources plan from. */
+  /** The read-only view of the simulation that fault sources use for planning. */
   readonly #context: FaultContext;
   readonly #draw: RandomInt;
   /**

@@ -36,7 +36,7 @@ export class Storage extends Archivable {
   #phase: Phase = 'listing';
   #recoveredValues: [string, Json][] = [];
   #fileExists = false;
-  /** One entry per disk operation in progress: the name of the value that the operation makes durable, or null. */
+  /** One entry per pending disk operation. A value's final sync has that value's name; all other entries are null. */
   #pendingOperations: (string | null)[] = [];
 
   constructor(hooks: StorageHooks) {

@@ -151,7 +151,7 @@ describe('checks that are run on mutated responses', () => {
 describe('a stateful check', () => {
   it('sees the real history last, after the mutated ones', () => {
     const seenHistories: unknown[] = [];
-    const statefulCheck = check('Keeping', (history) => {
+    const statefulCheck = check('Stateful', (history) => {
       seenHistories.push(history);
       return { result: 'valid', sentence: '' };
     });

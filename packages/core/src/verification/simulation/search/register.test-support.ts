@@ -1,6 +1,6 @@
 /**
- * A toy protocol: member 1 holds a register, and the others forward operations to it. It has a bug: a duplicated
- * request writes twice.
+ * A toy protocol: member 1 holds a register, and the other members forward operations to member 1. The protocol has a
+ * deliberate bug: a duplicated request writes twice.
  */
 import { network } from '../faults/index.ts';
 import { type Participant, type ParticipantTypes, participants, type Self } from '../participants/index.ts';
@@ -56,7 +56,7 @@ export function createRegisterScenario(requestType = 'ask'): Scenario<Participan
   return scenario({ replicas }).workload(readsAndWrites(2)).faults(network.any()).check(linearizable());
 }
 
-/** Returns a workload in which one in `writeOneIn` operations is a write. */
+/** Returns a workload in which each operation is a write with probability `1 / operationsPerWrite`. */
 export function readsAndWrites(writeOneIn: number): ReturnType<typeof directWorkload> {
   return directWorkload('register', 'register', ({ draw, fresh }) =>
     draw(writeOneIn) === 0 ? { f: 'write', key: 'x', value: fresh() } : { f: 'read', key: 'x', value: null },

@@ -205,7 +205,7 @@ export class Scenario<Types extends ProtocolTypes> {
     return runOnce(this.spec, seed, { record: true });
   }
 
-  /** Returns a run of a seed or a trace that you can seek in, fork and change. */
+  /** Returns a timeline for a seed or a trace. You can seek in the timeline, fork it and change it. */
   timeline(seed: number, options: TimelineOptions & RunOptions = {}): Timeline<Types> {
     const usage = 'scenario.timeline(7)';
     checkArgument(INTEGER, seed, 'seed', usage);
@@ -251,7 +251,7 @@ export class Scenario<Types extends ProtocolTypes> {
     const { replicas } = this.spec.options;
     const protocol = typeof replicas === 'function' ? replicas(seed) : replicas;
     if (protocol.explore === undefined) {
-      const advice = 'write it with `participants`, or give the protocol an `explore` of its own';
+      const advice = 'build the protocol with `participants`, or implement its `explore` method';
       throw new PolderError('NotExplorable', `${protocol.name} does not support exploration: ${advice}`);
     }
     return protocol.explore(bounds);

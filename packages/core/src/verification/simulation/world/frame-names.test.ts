@@ -5,8 +5,8 @@ import { type FrameName, FrameNames, type FrameOverride, PlannedFrames } from '.
 const STREAM = 7;
 
 /**
- * Returns the names of frames sent at the times `sentUs`. Script steps happen at the times `stepsUs`. A name identifies
- * a frame in a trace as the `nth` frame sent since the time `sinceUs`.
+ * Returns the name of each frame sent, given the times of the script's steps. A name identifies a frame in a trace as
+ * the `nth` frame sent since `sinceUs`.
  */
 function nameFrames(sentUs: readonly number[], stepsUs: readonly number[] = []): FrameName[] {
   const names = new FrameNames();

@@ -137,7 +137,7 @@ describe("a member's disk", () => {
     expect(harness.world.files.contents('log')).toBeNull();
   });
 
-  it('saving and loading preserves disk slowness, the pending wake-up and clock drift', () => {
+  it('keeps its slowdown across save and load, along with the pending wake-up and clock drift', () => {
     const harness = new Harness();
     harness.world.setDrift(-50_000);
     harness.world.setDiskSlowness(7);

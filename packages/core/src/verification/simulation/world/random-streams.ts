@@ -48,7 +48,7 @@ export class RandomStreams extends Archivable {
   /** Returns a random integer from 0 to `bound` - 1. */
   nextInt(streamId: number, key: number, bound: number): number {
     assert(key >= 0 && key < KEY_LIMIT, 'a random stream has a key that is out of range');
-    assert(bound >= 1, 'a draw needs a bound of at least 1');
+    assert(bound >= 1, 'the bound of a random integer must be at least 1');
     const stream = streamId * KEY_LIMIT + key;
     const n = this.#counters.get(stream) ?? 0;
     this.#counters.set(stream, n + 1);

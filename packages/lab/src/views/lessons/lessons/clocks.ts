@@ -40,7 +40,7 @@ export const clocks: PictureLesson<'clocks'> = {
       introCues: [{ type: 'begin', clock: 'wall' }, typing, sendLunch, receiveLunch],
       caption: say`${A}, ${B} and ${C} are computers. Each dot is an event, with the time on the clock of its computer.`,
       question: {
-        prompt: 'B answers “Yes”. A sorts both messages by their time. Which one comes first?',
+        prompt: 'B answers “Yes”. Computer A sorts both messages by time. Which one comes first?',
         options: [
           [
             '“Lunch?”',
@@ -51,7 +51,7 @@ export const clocks: PictureLesson<'clocks'> = {
           [
             'They have the same time',
             (seen) => firstByWallClock(seen) === 'none',
-            'Each message has the time on its sender’s clock, and these differ.',
+            'Each message has the time on its sender’s clock, and the two clocks differ.',
           ],
         ],
       },
@@ -65,9 +65,9 @@ export const clocks: PictureLesson<'clocks'> = {
     {
       name: 'Count instead',
       introCues: [{ type: 'begin', clock: 'lamport' }, typing, sendLunch, { ...receiveLunch, hidesTimestamp: true }],
-      caption: say`The same again, but now each computer counts its events. A message carries its sender’s count, here 2.`,
+      caption: say`The same again, but now each computer counts its events. Each message carries its sender’s count, here 2.`,
       question: {
-        prompt: 'For B this is the first event. Which number does it get?',
+        prompt: 'Receiving it is B’s first event. Which number does the event get?',
         options: [
           [
             '1, because it is B’s first event',

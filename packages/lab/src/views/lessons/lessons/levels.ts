@@ -105,7 +105,7 @@ export const levels: PictureLesson<'registers'> = {
           [
             '2, because A has nothing newer',
             (seen) => readResult(seen) === '2',
-            'An eventual read gets that, but this client has told A of its write.',
+            'An eventual read gets 2, but this client has told A that it wrote 3.',
           ],
           ['3, after a short wait', (seen) => readResult(seen) === '3' && latencyMs(seen.end, A, 'causal') > 0],
           ['No answer', (seen) => readResult(seen) === null, 'The network works, so the 3 is already on its way to A.'],

@@ -187,11 +187,11 @@ export const quorums: Lesson = {
         prompt: 'B and C stop, and the other three elect a leader. Does it have x = 1?',
         options: [
           [
-            'Yes, where x = 1 is saved',
+            'Yes, if x = 1 was saved',
             ({ end }) => leaderIds(end).some((id) => replicasWith(end, 1).includes(id)),
             'Calling a write saved does not create more copies.',
           ],
-          ['No, in neither world', ({ end }) => leaderIds(end).some((id) => !replicasWith(end, 1).includes(id))],
+          ['No, in neither run', ({ end }) => leaderIds(end).some((id) => !replicasWith(end, 1).includes(id))],
           [
             'They cannot elect one',
             ({ end }) => leaderIds(end).length === 0,
@@ -201,7 +201,7 @@ export const quorums: Lesson = {
       },
       answerCues: [wait(20), stop(B), stop(C), untilAnyElected],
       lostValue: 1,
-      explanation: say`None of the other three has a copy, so a saved write is lost. With the rule, nobody has told the client that it is saved.`,
+      explanation: say`None of the other three has a copy, so a saved write is lost. With the rule, the client was never told that x = 1 is saved.`,
       claims: {
         'only B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
         'the client has heard that it is saved': ({ recording, start: scene }) => isAnswered(recording, scene, 1),

@@ -164,7 +164,7 @@ const SERVERS = {
 };
 
 describe.each(Object.entries(SERVERS))(
-  'a server that %s reports each RFC 9113 violation with the specified error',
+  'each RFC 9113 violation gets the specified error (the handler %s)',
   (_, handler) => {
     test.each(VIOLATIONS)('%s', async (_rule, frames, scope, code) => {
       serve = handler;

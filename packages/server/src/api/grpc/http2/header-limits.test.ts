@@ -1,4 +1,4 @@
-/** A client cannot make the server buffer a header block without bound (CONTINUATION flood, RFC 9113 §10.5.1). */
+/** Checks that the server limits the size of a header block (CONTINUATION flood, RFC 9113 §10.5.1). */
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';

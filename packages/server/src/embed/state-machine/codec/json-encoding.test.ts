@@ -73,7 +73,7 @@ describe('incremental JSON', () => {
     expect(text(concatBytes(encodeAll(encoding)))).toBe(before);
   });
 
-  it('encodes each part as soon as it is copied when memory is low', () => {
+  it('under memory pressure, encodes each part right after copying it', () => {
     const state = Array.from({ length: 5_000 }, (_, id) => ({ id }));
     const encoding = new JsonEncoding(state, 10, () => true);
     const chunks: Uint8Array[] = [];

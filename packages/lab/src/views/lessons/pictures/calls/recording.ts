@@ -34,7 +34,7 @@ export type Setting = { readonly title: string } & (HerdSetting | BreakerSetting
 
 /** One instruction in a lesson's script for this picture. */
 export type Part =
-  /** Shows one simulation ("world") per setting, starting at `atS` seconds. */
+  /** Shows one simulation ("world") per setting, starting at `atSeconds`. */
   | { readonly type: 'begin'; readonly worlds: readonly Setting[]; readonly atS: number }
   | { readonly type: 'run'; readonly untilS: number };
 
