@@ -16,7 +16,7 @@ interface ListNode {
 /** Returns the next state, or undefined if the operation is impossible in the given state. */
 export type Step = (state: unknown, f: string, value: unknown) => unknown;
 
-/** Returns whether the history is linearizable, or null if the search exceeds the step limit. */
+/** Returns whether the history is linearizable, or null if the search exceeds `maxIterations`. */
 export function checkWithWingGong(
   history: readonly HistoryEvent[],
   maxSteps: number,

@@ -3,8 +3,8 @@
 /** Samples in milliseconds. */
 export interface Calibration {
   /**
-   * Latency samples for each link, keyed by `linkName`. Each sample times a quorum read while the member can reach only
-   * the peer on that link.
+   * Latency samples for each link, keyed by `linkName`. Each sample is the duration of a quorum read during which the
+   * member can reach only the peer on that link.
    */
   readonly linkLatenciesMs: Map<string, number[]>;
   readonly clientOverheadMs: number[];

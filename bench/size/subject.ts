@@ -11,7 +11,7 @@ const VALUE = Buffer.alloc(100, 0x61);
 const PREFIX = 'size/';
 /** The exclusive end of the prefix's key range. */
 const RANGE_END = 'size0';
-/** Both stores allow at most 128 operations per transaction by default. */
+/** Polder and etcd both allow at most 128 operations per transaction by default. */
 const PUTS_PER_TXN = 100;
 const FILL_CONCURRENCY = 8;
 const STOP_TIMEOUT_MS = 20_000;
@@ -76,7 +76,9 @@ export class StoreUnderTest {
     if (bytes === null || bytes < minBytes) throw new Error(`${path} responded with ${bytes ?? 'no'} bytes`);
   }
 
-  /** Writes every `step`th key from 0 up to `end`, in transactions of `PUTS_PER_TXN` puts. */
+  /**
+   * Writes the keys with indexes 0, `step`, 2 * `step` and so on below `end`, in transactions of `PUTS_PER_TXN` puts.
+   */
   async fill(end: number, step = 1): Promise<void> {
     let next = 0;
     const runFiller = async (): Promise<void> => {

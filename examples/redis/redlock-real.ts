@@ -1,6 +1,7 @@
 /**
- * Reproduces the finding of redlock.scenario.ts with real processes. Needs `redis-server`, and exits with 0 on success.
- * The first process reaches the servers through relays, which stop forwarding once that process holds the lock.
+ * Uses real processes to reproduce the violation that redlock.scenario.ts finds. Needs `redis-server`, and exits with 0
+ * if the violation occurs. The first process reaches the servers through relays, which stop forwarding once that
+ * process holds the lock.
  */
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const LIMIT_MS = 60_000;
 const EXPIRY_WAIT_MS = 1_500;
 const OBSERVATION_MS = 5_000;
-/** Gives a real process the `polder.expose` of the simulator. */
+/** Emulates the simulator's `polder.expose` in a real process. */
 const EXPOSE =
   "globalThis.polder = { reached() {}, expose: (state) => process.on('message', () => process.send(state())) }";
 

@@ -4,8 +4,8 @@ import { crash, hasOccurred, network, partition, program, redis, scenario, secon
 const SERVERS = ['redis-a', 'redis-b', 'redis-c'];
 
 /**
- * `method` is the redlock API under test. With `using`, the lock holder relies on the abort signal. With `acquire`, it
- * checks the lock's `expiration`. The scenario injects no process pauses or clock jumps.
+ * `method` is the redlock API under test. With `using`, the lock holder relies on the abort signal. With `acquire`, the
+ * holder checks the lock's `expiration`. The scenario injects no process pauses or clock jumps.
  */
 export async function createRedlockScenario(method: 'using' | 'acquire') {
   const replicas = await program<{ holds: boolean }>(new URL('redlock.mjs', import.meta.url), {

@@ -13,7 +13,9 @@ export default defineConfig({
   },
 });
 
-/** Inlines scripts and styles into the page, and allows only those in its Content-Security-Policy. */
+/**
+ * Inlines scripts and styles into the page, and adds a Content-Security-Policy that allows only this inline content.
+ */
 function singleFilePlugin(): Plugin {
   return {
     name: 'in-one-file',
@@ -26,7 +28,7 @@ function singleFilePlugin(): Plugin {
         if (!name.endsWith('.html')) delete bundle[name];
       }
       const html = bundle['report.html'];
-      if (html?.type !== 'asset') throw new Error('The report has no page.');
+      if (html?.type !== 'asset') throw new Error('The bundle does not contain report.html.');
       const policy = `default-src 'none'; script-src '${cspHash(script)}'; style-src '${cspHash(style)}'; base-uri 'none'; form-action 'none'`;
       const head = `<meta http-equiv="Content-Security-Policy" content="${policy}">\n    <style>${style}</style>`;
       html.source = String(html.source)

@@ -51,7 +51,10 @@ class Deployment {
     return deployment;
   }
 
-  /** The worker ends when the store closes. If it fails earlier, the unhandled rejection fails the test. */
+  /**
+   * Starts a worker that runs until the store closes. If the worker fails earlier, the unhandled rejection fails the
+   * test.
+   */
   startWorker(): void {
     void this.#queue.work(({ value }) => this.completedJobs.add(value.number), { concurrency: 16 });
   }
@@ -134,7 +137,7 @@ test('a worker started on a full store drains the backlog after compaction and a
 
 test.skipIf(!(await hasEtcd()))('the etcd runbook drains a backlog that has exhausted etcd’s quota', async () => {
   const deployment = await Deployment.start(etcdProgram(), '--quota-backend-bytes', 1);
-  // etcd checks its file size only at the next commit, so some batches exceed the quota.
+  // etcd checks its file size only at the next commit, so it accepts a few batches beyond the quota.
   while (await deployment.addJobs()) expect(deployment.addedJobs.size).toBeLessThan(20_000);
   deployment.startWorker();
   await deployment.restartWith(findCommand('etcd --'));

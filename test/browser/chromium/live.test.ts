@@ -23,7 +23,6 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
   let browser: Browser;
   let directory: string;
   let cluster: ChildProcess;
-  /** The URL of the lab page, and the client URL of one member. */
   let url = '';
   let memberUrl = '';
 

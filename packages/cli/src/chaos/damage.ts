@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeSync }
 import { join } from 'node:path';
 import { isStoreName } from '@polder/server';
 
-/** With fewer members, the undamaged ones are not a quorum. */
+/** In a smaller cluster, the undamaged members do not form a quorum. */
 const MIN_MEMBERS = 3;
 
 /**

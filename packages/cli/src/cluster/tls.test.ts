@@ -40,7 +40,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; stde
 
 const httpsUrl = (): string => member.clientUrl ?? '';
 
-test('commands reach a member over TLS: store, registers, status and backup', async () => {
+test('the store, register, status and backup commands work over TLS', async () => {
   // As in etcdctl, certificates imply TLS if the endpoint has no scheme.
   const connectionFlags = ['--endpoints', httpsUrl().replace('https://', ''), ...tlsFlags];
   expect(await run('put', 'key', 'value', ...connectionFlags)).toMatchObject({ code: 0, out: 'OK\n' });
@@ -71,7 +71,7 @@ test('without TLS or a certificate, the error names the missing flag', async () 
   }
 });
 
-test('with a revoked certificate, the error says that it may be revoked', async () => {
+test('with a revoked certificate, the error mentions revocation as a possible cause', async () => {
   const authority = await TestAuthority.create(temporaryDirectory());
   const [server, revoked] = [await authority.issue('server'), await authority.issue('revoked')];
   const crlFile = join(directory, 'revoked.crl');

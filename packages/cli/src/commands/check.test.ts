@@ -75,7 +75,7 @@ test('--json prints the complete verdict; --model and --format override the dete
   expect(progress).toContain('line 1 has the unknown f "write": the model queue knows enqueue, dequeue');
 });
 
-test('suggests checking only part of a file if the file is too large', () => {
+test('if a file is too large, suggests checking only a part', () => {
   const path = join(directory, 'large');
   writeFileSync(path, '');
   truncateSync(path, 600 * 2 ** 20);
@@ -97,7 +97,7 @@ test('recognizes a kv history, with revisions', async () => {
   expect(out).toContain('should have answered');
 });
 
-test('an unreadable file exits with 2, and the error names the line', async () => {
+test('exits with 2 for a malformed file, and the error names the line', async () => {
   const { code, progress, out } = await check('{"process":0,"type":"invoke","f":"read","value":null}\n{"proc');
   expect(code).toBe(2);
   expect(progress).toContain('line 2 is not JSON');
@@ -263,7 +263,7 @@ test('check reports a prefix as valid only if the prefix was fully checked for e
   );
 });
 
-test('check also counts the anomalies that it does not describe', async () => {
+test('check counts all anomalies, even if it describes only the first few', async () => {
   const reads = Array.from({ length: 20 }, (_, value) => [['r', 'x', value]]);
   expect((await check(overlappingOperations('', 'txn', reads).join('\n'))).out).toMatch(/20 anomalies.*and 15 more/s);
 });

@@ -31,7 +31,7 @@ test('accepts only GET and HEAD', async () => {
   expect((await fetch(page.url, { method: 'HEAD' })).status).toBe(200);
 });
 
-test('says which port is taken', async () => {
+test('names the port in the error if the port is in use', async () => {
   const usedPort = Number(new URL(page.url).port);
   await expect(servePage(usedPort)).rejects.toThrow(`Port ${usedPort} cannot be used`);
 });

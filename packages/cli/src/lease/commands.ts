@@ -32,8 +32,8 @@ export async function revoke(cluster: LocatedCluster, id: bigint, options: Lease
 }
 
 /**
- * Renews the lease until the cluster reports that it is gone. Keeps retrying while there is no leader, because leases
- * do not expire without a leader.
+ * Renews the lease until the cluster reports that the lease is gone. Keeps retrying while there is no leader, because
+ * leases do not expire without a leader.
  */
 export async function keepAlive(
   cluster: LocatedCluster,
@@ -52,7 +52,10 @@ export async function keepAlive(
   }
 }
 
-/** Renews the lease once. It counts as a read, because it is idempotent and may be retried at another member. */
+/**
+ * Renews the lease once. The request is treated as a read, because it is idempotent and may be retried on another
+ * member.
+ */
 async function renew(cluster: LocatedCluster, id: bigint, options: LeaseOptions): Promise<number> {
   return Number((await callCluster(cluster, 'read', 'leaseKeepAlive', { ID: id }, options)).TTL);
 }

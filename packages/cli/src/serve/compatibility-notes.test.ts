@@ -8,7 +8,7 @@ const program = new Command();
 addServeCommand(program, { data() {}, bytes() {}, progress() {}, style: (_, line) => line });
 const flags = (program.commands[0]?.options ?? []).map(({ long }) => long?.replace('--', '') ?? '');
 
-test('every flag of Polder has one line in test/etcd/notes.ts', () => {
+test('test/etcd/notes.ts lists every flag of "polder serve" exactly once', () => {
   const documentedFlags = listNames(FLAGS);
   expect(flags.length).toBeGreaterThan(20);
   expect(flags.filter((name) => !documentedFlags.includes(name))).toEqual([]);

@@ -46,7 +46,7 @@ function addStoreFlags(command: Command): Command {
     .option('--members <list>', 'all members: name=id@peerHost:peerPort/clientHost:clientPort,...')
     .option('--join', 'wait to be added to a running cluster; --members needs only this member, with its new ID')
     .option('--auto-replace', 'rejoin as a new member whenever the log is damaged or the data directory is lost')
-    .option('--replace', 'rejoin as a new member once, after losing the data; never bootstraps a cluster')
+    .option('--replace', 'after data loss, rejoin once as a new member; never bootstraps a cluster')
     .option('--data <dir>', 'data directory')
     .option('--breakable', 'allow fault injection')
     .addOption(
@@ -72,7 +72,7 @@ function addStoreFlags(command: Command): Command {
     )
     .option(
       '--auto-compaction-retention <length>',
-      'history to keep, such as 30m, or 1 for an hour; a number of revisions in revision mode (default: 0, keep all)',
+      'history to keep, such as 30m (default unit: hours); in revision mode, a revision count (default: 0, keep all)',
     );
 }
 
@@ -94,7 +94,7 @@ function addClientFlags(command: Command): Command {
     )
     .option(
       '--listen-peer-urls <url>',
-      'where to listen for members, if not at the address in --members, such as http://0.0.0.0:2380',
+      'where to listen for peers, if not at the address in --members, such as http://0.0.0.0:2380',
     )
     .option(
       '--listen-metrics-urls <urls>',
@@ -146,7 +146,7 @@ function addTlsFlags(command: Command): Command {
       'accepted for compatibility with etcd; members always require certificates from each other',
     )
     .option('--client-cert-allowed-hostname <host>', 'reject client certificates that are not valid for this host')
-    .option('--peer-cert-allowed-cn <name>', 'reject member certificates with another common name')
+    .option('--peer-cert-allowed-cn <name>', 'require this common name in member certificates')
     .option('--peer-cert-allowed-hostname <host>', 'reject member certificates that are not valid for this host')
     .option(
       '--cipher-suites <names>',

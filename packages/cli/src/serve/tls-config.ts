@@ -49,7 +49,7 @@ export function buildTlsConfig(readSetting: SettingReader): Pick<MemberConfig, '
   if (peerTls === null) return clientTls === null ? {} : { clientTls };
   const { trustedCaFile, clientCertAuth: _, ...files } = peerTls;
   if (trustedCaFile === undefined)
-    throw missingSettingError('peerTrustedCaFile', 'members verify each other with certificates of one CA');
+    throw missingSettingError('peerTrustedCaFile', 'members verify each other against a shared CA');
   return { ...(clientTls === null ? {} : { clientTls }), peerTls: { ...files, trustedCaFile } };
 }
 
@@ -103,7 +103,7 @@ function withRestrictions<Files extends object>(
   if (suites === undefined) return { ...files, ...Object.fromEntries(rules) };
   const cipherSuites = typeof suites === 'string' ? suites.split(',') : suites;
   if (!Array.isArray(cipherSuites)) {
-    throw new CommandError(ExitCode.unknown, 'cipherSuites must be names, separated by commas, or an array of them.');
+    throw new CommandError(ExitCode.unknown, 'cipherSuites must be a comma-separated string or an array of names.');
   }
   return { ...files, ...Object.fromEntries(rules), cipherSuites };
 }

@@ -1,7 +1,7 @@
 /**
- * Joins the event logs of a cluster's members. While the cluster runs, or after a power failure, a log may contain a
- * receive event whose send event is missing from the sender's log. Such events are removed, so that the result is a
- * consistent cut.
+ * Joins the event logs of a cluster's members. While the cluster runs, or after a power failure, a log may record the
+ * receipt of a message whose send event is missing from the sender's log. Such receive events are removed, so that the
+ * result is a consistent cut.
  */
 import { shiVizDelimiter, shiVizHeader } from '@polder/core/clocks';
 
@@ -31,8 +31,8 @@ export function joinLogs(texts: readonly string[]): string {
   while (hasChanged) {
     hasChanged = false;
     for (const log of logs) {
-      // Checking the last event is enough. Vector clocks only grow, so its causes include the causes of all earlier
-      // events.
+      // Checking the last event is enough: vector clocks only grow, so the last event depends on everything that
+      // earlier events depend on.
       while (log.events.length > 0 && lastEventLacksCause(log)) {
         log.events.pop();
         eventCounts.set(log.process, log.events.length);

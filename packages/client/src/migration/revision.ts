@@ -14,8 +14,7 @@ export function checkRevisionGap(destinationRevision: number, sourceRevision: nu
   const gap = sourceRevision - destinationRevision;
   if (gap <= MAX_REVISION_GAP) return;
   const text = `The target is at revision ${destinationRevision}, and the source at ${sourceRevision}. Each revision costs one write, and ${gap} would take too long.`;
-  // Only a restore can skip revisions, so the user must back up the target while it is still empty, and then restore
-  // it.
+  // Only a restore can skip revisions, so the user must back up the empty destination and then restore that backup.
   const advice = `Restore a backup of the empty target with --bump-revision ${gap}, and copy into that.`;
   throw misuseError(
     `${text} ${advice} If no other system compares fencing tokens, copy without raising the revision (--no-raise).`,

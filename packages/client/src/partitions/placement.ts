@@ -35,7 +35,7 @@ export interface Placement<Store extends BasicStore> {
   readonly stores: readonly Store[];
   /** Number of clusters that may have keys. */
   readonly placedCount: number;
-  /** During a repartition, the previous number of clusters. Otherwise null. */
+  /** The number of clusters before the repartition in progress, or null if there is none. */
   readonly before: number | null;
   /** The first cluster's revision when the placement last changed. */
   readonly revision: number;
@@ -137,7 +137,7 @@ function missingClusterError(): ClientError {
 }
 
 function mixedPlacementsError(): ClientError {
-  const text = 'The clusters of the list belong to different placements.';
+  const text = 'The listed clusters belong to different placements.';
   const reason =
     'They were used separately before, or were initialized concurrently by programs with different cluster lists.';
   return misuseError(

@@ -10,7 +10,7 @@ import { systemClock } from '../support/clock.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 
 const ROOT = 'queues/';
-/** Discovery fails if it finds more than this many queues and unrelated key prefixes under `queues/`. */
+/** The maximum number of queues plus unrelated key prefixes under `queues/`. Discovery fails if it finds more. */
 const MAX_DISCOVERED = 50_000;
 /** Maximum requests in flight. More would starve the program's own requests. */
 const CONCURRENCY = 8;
@@ -35,7 +35,7 @@ export class Catalogue {
   readonly #sortKeys = new SortKeyGenerator(systemClock);
   /** The queues that the program has selected, or null for all queues. */
   readonly #selectedNames: ReadonlySet<string> | null;
-  /** The queues that were in use at the last count. */
+  /** The queues that were in use when `countAll` last ran. */
   #knownNames: readonly string[] = [];
   #countInFlight: Promise<readonly CountedQueue[]> | null = null;
 
@@ -45,7 +45,7 @@ export class Catalogue {
       throw misuseError(`${functionName} needs a store. Pass the result of \`await connect(…)\`.`);
     if (selectedNames !== undefined && !Array.isArray(selectedNames)) {
       throw misuseError(
-        `The option queues of ${functionName} is not an array. Pass the names of queues, or omit it for all.`,
+        `The option queues of ${functionName} is not an array. Pass an array of queue names, or omit the option to select all queues.`,
       );
     }
     for (const name of selectedNames ?? []) checkName(name, 'A queue');
@@ -164,8 +164,8 @@ function splitGap([from, to]: Gap, position: number): Gap[] {
 }
 
 /**
- * Returns the parts of the gaps that lie in none of the folders. It takes gaps × folders steps, so one of the two lists
- * must be short.
+ * Returns the parts of the gaps that lie outside all the prefixes. The cost is O(gaps × prefixes), so one of the two
+ * lists must be short.
  */
 function subtractFolders(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
   const sorted = folders.toSorted(compareKeys);

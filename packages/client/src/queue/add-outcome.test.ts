@@ -33,7 +33,7 @@ test.each([
 });
 
 test.each([false, true])(
-  'an unanswered add rejects when its signal aborts or it times out (replace: %s)',
+  'an add without a response rejects on abort and on timeout (replace: %s)',
   async (replace) => {
     const clock = new VirtualClock();
     onTestFinished(() => clock.stop());

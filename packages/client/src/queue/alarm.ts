@@ -2,8 +2,8 @@ import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 import type { Clock } from '../support/clock.ts';
 
 /**
- * Wakes one waiting loop, immediately or at the earliest requested time. If the loop is not waiting when the alarm
- * rings, its next `wait` returns immediately.
+ * Wakes one waiting loop, immediately or at the earliest requested time. If the alarm rings while the loop is busy, the
+ * next call of `wait` returns immediately.
  */
 export class Alarm {
   readonly #clock: Clock;
@@ -15,7 +15,7 @@ export class Alarm {
     this.#clock = clock;
   }
 
-  /** Rings after `ms`, or never if that is infinite. The timer does not keep the process alive. */
+  /** Rings after `ms`, or never if `ms` is infinite. The timer does not keep the process alive. */
   ringIn(ms: number): void {
     if (ms <= 0) return this.ring();
     const atMs = this.#clock.monotonicMs() + ms;

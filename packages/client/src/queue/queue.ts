@@ -88,7 +88,7 @@ class StoredQueue<T> implements Queue<T> {
       },
     );
     const { context, sortKeys } = this.#queues;
-    const afterMs = toMilliseconds(options.after ?? 0, 'The option after of add');
+    const afterMs = toMilliseconds(options.after ?? 0, 'The option `after` of add()');
     const sortKey = sortKeys.create(afterMs);
     const id = options.id ?? sortKey;
     checkName(id, 'A job');
@@ -97,12 +97,12 @@ class StoredQueue<T> implements Queue<T> {
     const job: AddRequest = { keys, idKey, sortKey, id, ...parseJobOptions(options), trace: activeTraceparent(), json };
     const { transaction, replace = false } = options;
     if (replace && (idKey === null || transaction !== undefined)) {
-      throw misuseError('The option replace of add needs an id, and does not work in a transaction.');
+      throw misuseError('The option `replace` of add() needs an id, and does not work in a transaction.');
     }
-    // Check for `include`, because a store passed by mistake also has `get`.
+    // Test for `include` rather than `get`, in case the caller passed a store by mistake.
     if (transaction !== undefined && typeof (transaction as Partial<Transaction> | null)?.include !== 'function') {
       throw misuseError(
-        'The option transaction of add must be the transaction that `transact` passes to its function.',
+        'The option `transaction` of add() must be the transaction that `transact` passes to its function.',
       );
     }
     const timeoutError = (): ClientError => {
@@ -111,7 +111,7 @@ class StoredQueue<T> implements Queue<T> {
       return new ClientError('Timeout', 'unknown', `${text} ${OUTCOME_UNKNOWN_ADVICE}`);
     };
     if (options.signal?.aborted === true) throw abortError(options.signal);
-    const timeoutMs = toMilliseconds(options.timeout ?? ADD_TIMEOUT_MS, 'The option timeout of add');
+    const timeoutMs = toMilliseconds(options.timeout ?? ADD_TIMEOUT_MS, 'The option `timeout` of add()');
     const mayCoalesce = options.signal === undefined && options.timeout === undefined;
     const isNew = await withDeadline(context, { signal: options.signal, timeoutMs, timeoutError }, async (signal) => {
       if (replace) return (await this.#queues.replacements()).run(job, signal, mayCoalesce);
@@ -151,7 +151,8 @@ class StoredQueue<T> implements Queue<T> {
         if (!('value' in Object(job))) throw wrongArgument('Each job', job, 'an object with the field value', usage);
         const { value, ...jobOptions } = job;
         if (options.signal?.aborted === true) throw abortError(options.signal);
-        // Replacements are not batched, so a replacement with a key is sent alone to preserve the order of its group.
+        // Replacements are not batched. To preserve the order within a group, a replacement that has a group key is
+        // sent only when no other add is in flight.
         const maxInFlight =
           jobOptions.replace !== true
             ? MAX_ADDS_IN_FLIGHT
@@ -175,7 +176,7 @@ class StoredQueue<T> implements Queue<T> {
     } catch (error) {
       await Promise.allSettled(pendingAdds);
       if (!(error instanceof ClientError)) throw error;
-      const text = `${error.message} Other jobs may have been added. With ids, all can safely be added again.`;
+      const text = `${error.message} Other jobs may have been added. If every job has an id, it is safe to retry the whole call.`;
       throw new ClientError(error.code, 'unknown', text, { cause: error });
     }
   }
@@ -264,9 +265,9 @@ function parseRateLimit(options: NonNullable<QueueOptions['rateLimit']>): QueueR
   const { limit, per } = options;
   if (limit === undefined)
     throw misuseError("The option rateLimit of queue needs a limit, as in { limit: 10, per: '1s' }.");
-  const perMs = toMilliseconds(per, 'The option per of rateLimit');
+  const perMs = toMilliseconds(per, 'The option `per` of rateLimit');
   if (perMs === 0)
-    throw misuseError("The option per of rateLimit is 0, which limits nothing. Use a duration such as '1s'.");
+    throw misuseError("The option `per` of rateLimit is 0, which limits nothing. Use a duration such as '1s'.");
   return { limit, perMs };
 }
 
@@ -274,11 +275,11 @@ function parseJobOptions({ key, concurrency, priority }: AddOptions): StoredJobO
   if (key !== undefined) checkName(key, 'The key of a job');
   if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_LIMIT)) {
     throw misuseError(
-      `The option concurrency of add limits the jobs of one key. It needs the option key, and must be at most ${MAX_GROUP_LIMIT}.`,
+      `The option \`concurrency\` of add() applies per key. It requires \`key\`, and must be at most ${MAX_GROUP_LIMIT}.`,
     );
   }
   if (![undefined, 'high', 'normal', 'low'].includes(priority)) {
-    throw misuseError(`The option priority of add is ${String(priority)}. Use 'high', 'normal' or 'low'.`);
+    throw misuseError(`The option \`priority\` of add() is ${String(priority)}. Use 'high', 'normal' or 'low'.`);
   }
   return { key, atOnce: concurrency, priority: priority === 'normal' ? undefined : priority };
 }

@@ -1,7 +1,7 @@
 /**
  * Performs all of a worker's writes during one registration. A *round* is one transaction that acks finished jobs and
- * claims new ones. Rounds are sequential and numbered, so each commits at most once, however often it is retried. No
- * round can commit after the registration is gone.
+ * claims new jobs. Rounds are sequential and numbered, so each commits at most once, no matter how often it is retried.
+ * No round can commit after the registration is gone.
  */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
@@ -49,7 +49,7 @@ export interface Ack {
 }
 
 export interface Round {
-  /** Each dead letter among the acks needs one of the transaction's conditions. */
+  /** Each ack that dead-letters a job adds a condition to the transaction, which counts toward its size limit. */
   readonly acks: readonly Ack[];
   /** Running jobs whose start is not recorded yet. */
   readonly unrecordedStarts: readonly Claim[];
@@ -144,8 +144,8 @@ export class RoundWriter {
     const putList = put(listKey, formatClaimList(candidates, context.clock.wallMs()));
     const isUnclaimed = ({ key: name, revision }: Candidate) => compare(name, 'mod', 'equal', revision);
     const first = candidates[0] as Candidate;
-    // Read the written keys back to learn which branches ran. Single keys are much cheaper to read than the list's
-    // range.
+    // The transaction reads back the keys that it writes, to reveal which branches ran. Reading single keys is much
+    // cheaper than reading the list's range.
     const listOperations = [putList, getWithLimits(listKey, { keysOnly: true })];
     if (candidates.length === 1) return when([isNotPaused, isUnclaimed(first)], [...listOperations, del(first.key)]);
     const claims = candidates.map((candidate, position) => {

@@ -52,7 +52,10 @@ export async function campaign(
   }
 }
 
-/** Runs `work` for one term. If leadership was lost, resolves with false and ignores what `work` returned or threw. */
+/**
+ * Runs `work` for one term, and resolves with whether this process stayed leader. If leadership was lost, the result or
+ * error of `work` is ignored.
+ */
 async function serveTerm(
   term: Ownership,
   work: (term: Ownership) => unknown,

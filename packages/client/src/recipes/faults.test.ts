@@ -83,7 +83,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     // Responses may arrive late, so writes are ordered by revision.
     const tokens = writes.toSorted((left, right) => left.revision - right.revision).map(({ token }) => token);
     expect(tokens).toEqual(tokens.toSorted((left, right) => left - right));
-    expect(tokens.length, 'most holders could write').toBeGreaterThan(16);
+    expect(tokens.length, 'most fenced writes succeed').toBeGreaterThan(16);
     clock.stop();
   });
 

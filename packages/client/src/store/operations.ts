@@ -86,7 +86,10 @@ export interface ReadLimits {
   readonly keysOnly?: boolean;
 }
 
-/** The keys in [from, to). If `to` is null, only `from`. If `to` is empty, the range is unbounded. */
+/**
+ * The keys in [from, to). If `to` is null, the span is the single key `from`. If `to` is empty, there is no upper
+ * bound.
+ */
 export interface KeySpan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | null;
@@ -183,7 +186,7 @@ export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
   }
   // Empty bytes mean "unbounded", but an empty string is probably an unset variable, so reject it.
   if (keyOrSpan.to === '')
-    throw misuseError('The end of a span is an empty string. Omit `to` to select all keys from `from` on.');
+    throw misuseError('The end of a span is an empty string. For a span without an upper bound, omit `to`.');
   return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? UNBOUNDED : bytes(keyOrSpan.to) };
 }
 

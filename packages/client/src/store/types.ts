@@ -34,7 +34,8 @@ export interface Entry {
 }
 
 /**
- * `revision` is the store's current revision, even if nothing was found: a watch from `revision + 1` misses nothing.
+ * The result of `get`. `revision` is the store's current revision, even if the key was not found, so a watch from
+ * `revision + 1` misses nothing.
  */
 export interface GetResult {
   readonly entry: Entry | null;
@@ -91,7 +92,7 @@ export interface LockHandle extends AsyncDisposable {
 export interface Value<T> extends AsyncIterable<T>, AsyncDisposable {
   readonly value: T;
   readonly revision: number;
-  /** False if the value may be stale, because no member with a leader has responded for 10 s. */
+  /** False if the value may be stale: for 10 s, the client has not heard from any member that has a leader. */
   readonly isCurrent: boolean;
   update(change: (value: T) => T): Promise<T>;
   close(): Promise<void>;
@@ -153,7 +154,7 @@ export interface WorkOptions<T = unknown> extends ConcurrencyAlias {
   readonly signal?: AbortSignal | undefined;
   /** Maximum number of jobs that this worker runs concurrently. Default: 1. */
   readonly concurrency?: number | undefined;
-  /** Maximum number of attempts before a job is dead-lettered and listed by `failed`. Default: 5. */
+  /** Maximum number of attempts before a job is dead-lettered (see `Queue.failed`). Default: 5. */
   readonly attempts?: number | undefined;
   /** Time limit of each attempt. When it expires, `job.signal` is aborted and the attempt fails. Default: no limit. */
   readonly timeout?: Duration | undefined;
@@ -171,7 +172,7 @@ export interface WorkOptions<T = unknown> extends ConcurrencyAlias {
 export type Priority = 'high' | 'normal' | 'low';
 
 export interface AddOptions extends RequestOptions, ConcurrencyAlias {
-  /** A dedup key that makes `add` idempotent: adding the same id again within a day stores no second job. */
+  /** A dedup key that makes `add` idempotent: adding the same id again within a day does not create a duplicate. */
   readonly id?: string | undefined;
   /** Jobs with the same key form a group and run in FIFO order. The producers' clocks determine that order. */
   readonly key?: string | undefined;
@@ -242,7 +243,7 @@ export interface Queue<T> {
   work(handler: (job: Job<T>) => unknown, options?: WorkOptions<T>): Promise<void>;
   /**
    * Lists the dead-lettered jobs in the order of their ids, each with its last error. `details` has that error's stack
-   * and causes, if any. The list starts at `fromId`, and is complete unless `limit` is given.
+   * and causes, if any. The list starts at `fromId`, and has at most `limit` jobs (default: no limit).
    */
   failed(options?: { readonly fromId?: string | undefined; readonly limit?: number | undefined }): Promise<
     readonly {
@@ -289,11 +290,11 @@ export interface Queue<T> {
   /** Looks up a job. Resolves with null unless it is waiting, running or dead-lettered. */
   get(id: string): Promise<JobDetails<T> | null>;
   /**
-   * Removes a waiting job. With `running`, it also removes a running job and aborts its `signal`. Resolves with false
-   * if there is no such job.
+   * Removes a waiting job. With `running: true`, a running job is removed too, and its `signal` is aborted. Resolves
+   * with false if there is no such job.
    */
   cancel(id: string, options?: { readonly running?: boolean | undefined }): Promise<boolean>;
-  /** Makes a waiting job due once the delay `after` has passed. Resolves with false if no such job is waiting. */
+  /** Sets a waiting job's due time to now plus `options.after`. Resolves with false if no such job is waiting. */
   reschedule(id: string, options: { readonly after: Duration }): Promise<boolean>;
   /** Stops all workers from claiming jobs until `resume`. Jobs can still be added, and running jobs finish. */
   pause(): Promise<void>;
@@ -433,8 +434,8 @@ export interface Store extends BasicStore, AsyncDisposable {
   ): Promise<T>;
   /**
    * Lists and watches the span: yields all its entries immediately, and again after each change. After an outage,
-   * registered services stay in the map for a grace period in which they can register again. `isOld` marks a service
-   * list as possibly stale: it includes such services, or the store is not responding.
+   * registered services stay in the map for a grace period in which they can register again. `isOld` is true if a
+   * service list may be stale, because some services are in that grace period or the store is not responding.
    */
   follow(
     span: Span,
@@ -468,15 +469,15 @@ export interface Store extends BasicStore, AsyncDisposable {
     options?: { readonly signal?: AbortSignal | undefined },
   ): AsyncIterable<{ readonly value: string; readonly token: number } | null>;
   /**
-   * Caches a key's JSON value and keeps it current. `parse` validates it, and `initial` applies while the key is
-   * absent.
+   * Caches a key's JSON value and keeps it current. `parse` validates each new value, and `initial` is used while the
+   * key is absent.
    */
   value<T>(
     key: string,
     options: {
       readonly parse: (json: unknown) => T;
       readonly initial: T;
-      /** Called when the stored value is not JSON or `parse` rejects it. The last valid value stays. */
+      /** Called when the stored value is not JSON or `parse` rejects it. The cache keeps the last valid value. */
       readonly onInvalid?: ((error: unknown) => void) | undefined;
       /** @deprecated Use `onInvalid`. */
       readonly onRefused?: ((error: unknown) => void) | undefined;

@@ -1,4 +1,4 @@
-/** A server whose responses a test scripts, for behavior that real servers rarely show. */
+/** A fake etcd server with scripted responses, for testing behavior that real servers rarely show. */
 import { once } from 'node:events';
 import { createServer, type Http2Server, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';

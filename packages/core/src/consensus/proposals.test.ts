@@ -25,11 +25,11 @@ it('committing a pending proposal neither rejects it nor stops the member', () =
   expect(setUpProposals('a', 'b')(2, 'b')).toEqual([]);
 });
 
-it('entries from earlier boots resolve no proposal', () => {
+it('an entry from an earlier boot does not resolve a pending proposal', () => {
   expect(setUpProposals('a')(1, 'from an earlier boot', 1)).toEqual([]);
 });
 
-it('a member stops with ReusedBoot if an entry it never proposed carries its boot number', () => {
+it('stops with ReusedBoot if an entry has this member’s boot number but was not proposed here', () => {
   expect(setUpProposals('a')(1, 'from an earlier boot')).toEqual(['ReusedBoot']);
   expect(setUpProposals('a')(9, 'from an earlier boot')).toEqual(['ReusedBoot']);
 });

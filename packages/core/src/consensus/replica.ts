@@ -6,9 +6,9 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { Timing } from './timing.ts';
 
 /**
- * Numbers the `persist` effects of one incarnation, in their `mark` field. Writes become durable in this order. An
- * effect's `after` field is its durability barrier: the driver holds the effect back until the write with that number
- * is synced. 0 means no barrier.
+ * The sequence number of a `persist` effect within one incarnation, carried in the effect's `mark` field. Writes become
+ * durable in this order. An effect's `after` field is its durability barrier: the driver holds the effect back until
+ * the write with that number is synced. 0 means no barrier.
  */
 export type WriteSequenceNumber = number;
 
@@ -36,7 +36,9 @@ export interface Entry {
 
 /** Paxos: a proposal that an acceptor has accepted at the entry's index. */
 export interface AcceptedProposal {
-  /** The ballot of this proposal. The entry's term is the ballot that first proposed it. */
+  /**
+   * The ballot in which this proposal was accepted. `entry.term` is the ballot in which the entry was first proposed.
+   */
   readonly ballot: number;
   readonly entry: Entry;
 }
@@ -51,8 +53,8 @@ export interface ConfiguredMember {
   /** Opaque host data about this member, such as its addresses. At most 4 KiB. */
   readonly context: Uint8Array;
   /**
-   * Whether the member is a voter (in a joint configuration, a new voter). A member that votes in neither set is a
-   * learner.
+   * Whether the member is a voter (in a joint configuration, one of the new voters). A member that is neither an old
+   * nor a new voter is a learner.
    */
   readonly votes: boolean;
   /** Whether the member is an old voter in a joint configuration. */
@@ -83,7 +85,7 @@ export type MembershipChange =
   /** A voter becomes a learner. */
   | { readonly type: 'demote'; readonly id: number }
   | { readonly type: 'remove'; readonly id: number }
-  /** Changes a member's context, for example because it has moved. Its directory stays the same. */
+  /** Changes a member's context, for example because its address has changed. The member keeps its data directory. */
   | { readonly type: 'readdress'; readonly id: number; readonly context: Uint8Array };
 
 /** The records of the write-ahead log, in the order in which they were written. */
@@ -186,7 +188,8 @@ export type ReplicaEvent<Message> =
     }
   /**
    * The leader's snapshot is stored up to `nextOffset`, but not durable yet. An offset of 0 means that nothing is
-   * stored, or that the snapshot was damaged. `whole` means that it is complete and ready for `installSnapshot`.
+   * stored, or that the snapshot was damaged. `whole` is true once the snapshot is complete and ready for
+   * `installSnapshot`.
    */
   | {
       readonly type: 'snapshotStored';
@@ -299,8 +302,8 @@ export interface ReplicaStatus {
   readonly configuration: Configuration;
   readonly configurationIndex: number;
   /**
-   * Whether enough peers have recorded this member's data directory id for it to vote (zoo rule R26). Once true, it
-   * stays true.
+   * Whether this member may vote because enough peers have recorded its data directory id (zoo rule R26). This never
+   * reverts to false.
    */
   readonly registered: boolean;
   /**

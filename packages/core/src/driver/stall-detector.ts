@@ -128,8 +128,8 @@ export class StallDetector extends Archivable implements Stalls {
 }
 
 /**
- * Measures the time in which a leader cannot serve lease renewals. A renewal is a linearizable read, so it waits for
- * the entries before it. The meter samples one entry at a time, from its append until it is applied.
+ * Measures how long a leader is unable to serve lease renewals. A renewal is a linearizable read, so it waits until all
+ * earlier entries are applied. The meter samples one entry at a time, timing it from append to apply.
  */
 export class ApplyLagMeter extends Archivable {
   readonly #rules: StallRules;

@@ -6,7 +6,9 @@ export interface StepSize {
   readonly maxBytes: number;
   /** Maximum number of past (superseded) versions read per step, across all generations. */
   readonly maxPastVersions: number;
-  /** Minimum number of past versions read from each generation, which is a block of revisions (past-key.ts). */
+  /**
+   * Minimum number of past versions read from each generation. A generation is a block of revisions (see past-key.ts).
+   */
   readonly minPastPerGeneration: number;
   /** Maximum number of keys counted per step, without reading them. */
   readonly maxCountedKeys: number;

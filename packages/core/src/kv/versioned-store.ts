@@ -51,12 +51,12 @@ export class VersionedStore implements VersionsView {
   readonly #reader = new VersionReader();
   /** For metrics only: it is not part of the state. */
   readonly operations: OperationCounts = { range: 0, put: 0, deleteRange: 0, txn: 0 };
-  /** Records every change for the watches. Null if there are no watches. */
+  /** The buffer in which every change is recorded for the watches. Null if there are no watches. */
   #recentChanges: RecentChanges | null = null;
   /** Changes that `join` will report to the watches. Null unless this store is a fork. */
   #unreportedChanges: Version[] | null = null;
 
-  /** `createStores` is called once for the initial stores, and once per `stage` call for a pair of empty stores. */
+  /** `createStores` is called once for the initial stores. Each `stage` calls it again to get two empty stores. */
   constructor(createStores: () => VersionStores = createMemoryVersionStores, compaction = new Compaction()) {
     this.#compaction = compaction;
     this.#createStores = createStores;
@@ -107,7 +107,7 @@ export class VersionedStore implements VersionsView {
     return { current: this.#current, past: this.#past };
   }
 
-  /** Reports every change from now on to `recent`. */
+  /** Reports every change from now on to `recentChanges`. */
   record(recent: RecentChanges | null): void {
     recent?.restart(this.#revision);
     this.#recentChanges = recent;
@@ -185,8 +185,8 @@ export class VersionedStore implements VersionsView {
   }
 
   /**
-   * Returns a copy of the store in which keys can be deleted. Call `join` to adopt the copy's changes. The original
-   * must not change in the meantime.
+   * Returns a copy of the store, to be used only for deleting keys. Call `join` to adopt the copy's changes. The
+   * original must not change in the meantime.
    */
   fork(): VersionedStore {
     assert(this.#changeCount === 0, 'no fork inside a transaction');
@@ -197,7 +197,7 @@ export class VersionedStore implements VersionsView {
     return fork;
   }
 
-  /** Adopts the changes of a fork as the start of a transaction. */
+  /** Starts a transaction whose first changes are those made in `fork`. */
   join(fork: VersionedStore): void {
     assert(this.#changeCount === 0, 'the changes of a fork come first');
     this.#current.join(fork.#current);
@@ -225,7 +225,7 @@ export class VersionedStore implements VersionsView {
     assert(this.#changeCount === 0, 'no compaction inside a transaction');
     assert(
       revision > this.#compactedRevision && revision <= this.#revision,
-      'compaction moves forward, not into the future',
+      'the compacted revision increases, and never exceeds the current revision',
     );
     this.#compaction.begin(this.#compactedRevision);
     this.#compactedRevision = revision;

@@ -131,7 +131,10 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     return this.#replica.highestTag(key);
   }
 
-  /** Returns the key's concurrent values at this member, visible or not, latest first. */
+  /**
+   * Returns the key's concurrent values at this member, latest first, including those that are not causally visible
+   * yet.
+   */
   siblings(key: string): readonly Sibling[] {
     return this.#replica.siblings(key);
   }
@@ -152,8 +155,8 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   protected override decode(from: number, reader: ByteReader): RegisterEvent | null {
-    // The frame starts with store ID + epoch, so a frame from another store almost always decodes to an epoch that is
-    // out of range.
+    // The frame starts with the sum of the store ID and the epoch, so a frame from another store almost always decodes
+    // to an epoch that is out of range.
     const epoch = (reader.u32() - this.#replica.storeId) >>> 0;
     const [directory, addressee] = [reader.varint(), reader.varint()];
     const message = readRegisterMessage(reader);

@@ -1,6 +1,6 @@
 /**
- * The record types of the registers' log. Replayed in order, they yield a replica's durable state. Only the store
- * applies them.
+ * The record types of the registers' log. Replaying the records in order rebuilds a replica's durable state. Only the
+ * store applies records.
  */
 import { ByteReader, encodeShortLived, encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
@@ -70,14 +70,16 @@ export interface StoreMetadata {
   collectedThrough: Tag | null;
   /** The current membership, or null while it is still the initial one. */
   membership: Membership | null;
-  /** The last epoch in which this member counted towards quorums. Null if it never has with this data directory. */
+  /**
+   * The last epoch in which this member counted towards quorums. Null until it first joins with this data directory.
+   */
   joinedIn: number | null;
 }
 
 // ── one key ───────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface KeyState {
-  /** The version with the highest tag; null if the key keeps siblings. */
+  /** The version with the highest tag. Null if the key keeps concurrent versions as siblings. */
   readonly newest: Version | null;
   /** The version that causal reads return: the newest one whose dependencies have arrived. */
   readonly visible: Version | null;
@@ -93,7 +95,7 @@ export interface Slot extends KeyState {
   visible: Version | null;
   siblings: Siblings;
   visibleSiblings: Siblings;
-  /** A weak version that is newer than the durable ones. */
+  /** A version written at the `weak` level that is newer than all durable versions of the key. */
   weak: Version | null;
   /** The key's position in the feed, the list of keys in the order of their last change. */
   feedPosition: number;

@@ -34,7 +34,7 @@ export class SortedKeys {
     this.#chunks.length = 0;
   }
 
-  /** Yields the keys from `first` on. The set must not change meanwhile. */
+  /** Yields the keys in order, starting at `first`. The set must not change during the iteration. */
   *keysFrom(first: string): Generator<string> {
     for (let index = this.#findChunk(first); index < this.#chunks.length; index++) {
       const chunk = this.#chunks[index] as string[];

@@ -26,7 +26,10 @@ export interface Network {
    * the frame afterwards.
    */
   send(peer: number, frame: Uint8Array): void;
-  /** Sends buffered frames now, ahead of unrelated work. Otherwise they are sent at the end of the driver iteration. */
+  /**
+   * Sends buffered frames now, ahead of unrelated work. Without this call, they are sent at the end of the driver
+   * iteration.
+   */
   flush?(): void;
 }
 

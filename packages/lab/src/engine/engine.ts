@@ -14,7 +14,7 @@ export interface Instrumentation {
 export type AnyScenario = Scenario<ProtocolTypes>;
 export type AnySpec = Spec<ProtocolTypes>;
 
-/** Factories for the scenarios with random faults ("campaigns") that `polder hunt` runs, by name. */
+/** Factories for campaigns, keyed by name. A campaign is a scenario with random faults that `polder hunt` runs. */
 export type Campaigns = Readonly<Record<string, (instrumentation: Instrumentation) => AnyScenario>>;
 
 export interface Engine extends ProtocolAdapter {

@@ -1,4 +1,4 @@
-/** Converts what a view shows into one self-contained SVG. */
+/** Exports the contents of a view as one self-contained SVG. */
 import { getDrawing } from '../page/drawings.ts';
 import { type Attributes, sanitizeForXml, svgElement } from './svg.ts';
 import { SvgPen } from './svg-pen.ts';

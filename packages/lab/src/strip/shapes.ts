@@ -56,7 +56,7 @@ export function stripShapes(input: StripInput): StripShapes {
     .map((band) => ({ ...band, fromUs: Math.max(forkStartUs, band.fromUs) }))
     .filter((band) => band.toUs > band.fromUs && isVisible(band.fromUs, band.toUs));
   const rows = assignRows(bands);
-  // For protocols shown as plain text, the page cannot interpret leadership.
+  // If a protocol's states are shown as plain text, the page cannot tell who leads.
   const isShownAsText = recording.members.some(([state]) => state?.state !== undefined);
   const partitions = findPartitions(recording).filter(
     (span) => span.toUs > forkStartUs && isVisible(span.fromUs, span.toUs),
@@ -170,7 +170,7 @@ export function formatTime(atUs: number, stepUs: number): string {
 
 const FIRST_WINDOW_US = 1_200_000;
 
-/** Returns the time at the strip's right end. This time doubles whenever the run gets close to it. */
+/** Returns the time at the strip's right end. The window doubles whenever the run approaches that end. */
 export function computeWindowEndUs(reachedUs: number, typicalLatencyUs: number): number {
   let endUs = Math.max(1_000, (FIRST_WINDOW_US * typicalLatencyUs) / 13_000);
   endUs = Number(endUs.toPrecision(2));

@@ -74,9 +74,7 @@ export function getTraits(outcomeClass: OutcomeClass): ClassTraits {
   return TRAITS[outcomeClass];
 }
 
-/**
- * Classifies an error. Client libraries often wrap errors, so the causes decide if the error itself is inconclusive.
- */
+/** Classifies an error. Client libraries often wrap errors, so an inconclusive error is classified by its causes. */
 function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_CAUSES) return 'failed';
   seen.add(error);
@@ -188,7 +186,7 @@ export type Verdict = 'success' | 'failure' | 'ignored';
 const VERDICTS = { works: 'success', fails: 'failure', nothing: 'ignored' } as const;
 
 /**
- * Returns the verdict for the pipeline stage at `depth`. `isFailure` decides which outcomes are failures. Without it,
+ * Returns the verdict for the pipeline stage at `depth`. `isFailure` decides which outcomes are failures. By default,
  * an error is a failure if `isTargetFailure` returns true.
  */
 export function getVerdict(call: Call, depth: number, isFailure: OutcomePredicate | undefined): Verdict {

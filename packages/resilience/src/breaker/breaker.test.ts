@@ -165,7 +165,7 @@ describe('a closed breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P12: uses only differences of monotonic time, never the wall clock', async () => {
+  test('P12: depends only on elapsed monotonic time, never on the wall clock', async () => {
     const { clock, guard } = await setUpOpen();
     const shifted = setUp({ consecutiveFailures: 1 });
     await shifted.clock.advance(1e12);
@@ -396,7 +396,7 @@ describe('a half-open breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P10: an ignored probe releases its permit without changing the state', async () => {
+  test('P10: a probe that fails with an ignored error frees its permit without changing the state', async () => {
     const { guard, succeed, fail } = await setUpHalfOpen({ consecutiveFailures: 1 });
     for (let probe = 0; probe < 5; probe++) await fail(new TypeError('x is undefined'));
     expect(guard.state.state).toBe('half-open');
@@ -424,7 +424,7 @@ describe('a half-open breaker', () => {
     expect(guard.state.state).toBe('half-open');
   });
 
-  test('a slow probe fails if the slow option is set', async () => {
+  test('a slow probe counts as a failure if `slow` is configured', async () => {
     const { clock, guard } = setUp({ failureRate: 1, slow: { after: '1s', rate: 1 }, minimumCalls: 1 });
     await guard.tryRun(() => Promise.reject(anError()));
     await clock.advance(10_000);
@@ -554,7 +554,7 @@ describe('a breaker whose target is seldom called', () => {
     [{ slow }, 'is slow', 10],
     [{ slow }, 'fails', 50],
     [{ failureRate: 0.5 }, 'is slow', 50],
-  ])('with %j and a target that %s, %i of 50 calls pass', async (options, fault, expected) => {
+  ])('with %j and a target that %s, admits %i of 50 calls', async (options, fault, expected) => {
     const { clock, guard } = setUp({ openFor: '24h', ...options });
     let calls = 0;
     for (let minute = 0; minute < 50; minute++) {

@@ -54,7 +54,7 @@ interface AnyBreakerOptions extends PolicyOptions {
   readonly calls?: number;
   /**
    * The rate thresholds apply once the window holds at least this many calls. Until then, the breaker opens after this
-   * many consecutive failed (or slow) calls, however far apart they are. Default: `min(10, calls)`.
+   * many consecutive failed (or slow) calls, no matter how far apart they are. Default: `min(10, calls)`.
    */
   readonly minimumCalls?: number;
   /**
@@ -125,8 +125,8 @@ export const BREAKER_DEFAULTS = {
 export interface BreakerInspection extends Readonly<Record<string, unknown>> {
   readonly state: BreakerState | 'isolated';
   /**
-   * While closed, the consecutive failures or the failures in the window. Otherwise the failures that opened the
-   * breaker, plus the failed probes.
+   * While closed: the number of consecutive failures, or of failures in the window. While open or half-open: the number
+   * of failures that opened the breaker, plus the number of failed probes.
    */
   readonly failures: number;
   /**
@@ -388,7 +388,7 @@ function checkRate(value: number, option: string): number {
 /** Throws MISCONFIGURED unless the value, which may come from a file, is a valid snapshot. */
 export function checkSnapshot(snapshot: BreakerSnapshot): void {
   if (typeof snapshot !== 'object' || snapshot === null || snapshot.version !== 1) {
-    throw misconfigured('Invalid breaker snapshot, or one of another version. Use a value that snapshot() returned.');
+    throw misconfigured('The breaker snapshot is invalid or from another version. Use a value that snapshot() returned.');
   }
   checkOneOf(snapshot.state, 'state', ['closed', 'open', 'half-open']);
   checkInteger(snapshot.openings, 'openings', 0);

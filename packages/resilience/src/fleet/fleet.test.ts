@@ -21,7 +21,7 @@ function mean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromM
 }
 
 describe('a fleet of clients during a brownout', () => {
-  test('P17: retries without a budget keep the backend down after it has recovered', () => {
+  test('P17: retries without a budget keep the backend overloaded after the brownout has ended', () => {
     const samples = run({});
     expect(mean(samples, 'goodput', 0, 10_000)).toBeGreaterThan(750);
     expect(mean(samples, 'load', 35_000, 45_000)).toBeGreaterThan(2_500);

@@ -14,7 +14,7 @@ import type { Runtime, TimerHandle } from '../runtime/runtime.ts';
 import { RateLimitCore, WindowLimitCore } from './rate-limit-core.ts';
 
 export interface RateLimitOptions extends PolicyOptions {
-  /** Maximum number of calls in any interval of `per`. */
+  /** Maximum number of calls in any interval of length `per`. */
   readonly permits: number;
   /** The length of the interval to which `permits` applies. Default: 1s. */
   readonly per?: Duration;

@@ -43,7 +43,7 @@ export class Telemetry extends Policy {
     this.#tracer = tracer ?? trace.getTracer(SCOPE);
     this.#durations = (meter ?? metrics.getMeter(SCOPE)).createHistogram('resilience.call.duration', {
       unit: 's',
-      description: 'How long calls took, with all their attempts and waits',
+      description: 'Call duration, including all attempts and delays',
       advice: { explicitBucketBoundaries: [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] },
     });
   }
@@ -90,7 +90,9 @@ export class Telemetry extends Policy {
   }
 }
 
-/** Reports a span for each call and for each attempt, and a histogram of the calls' durations. Put it outermost. */
+/**
+ * Reports a span for each call and for each attempt, and a histogram of call durations. Make this the outermost policy.
+ */
 export function telemetry(options?: TelemetryOptions): Telemetry {
   return new Telemetry(options);
 }
@@ -99,10 +101,10 @@ export function telemetry(options?: TelemetryOptions): Telemetry {
 export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCOPE)): ReleaseHandle {
   checkInspectable(source, 'observe');
   checkMethods(meter, 'meter', ['createObservableCounter']);
-  const calls = meter.createObservableCounter('resilience.calls', { description: 'Calls that ended', unit: '{call}' });
+  const calls = meter.createObservableCounter('resilience.calls', { description: 'Completed calls', unit: '{call}' });
   const retries = meter.createObservableCounter('resilience.retries', { description: 'Retries', unit: '{attempt}' });
   const rejections = meter.createObservableCounter('resilience.refused', {
-    description: 'Refused calls',
+    description: 'Rejected calls',
     unit: '{call}',
   });
   const breakerOpen = meter.createObservableGauge('resilience.breaker.open', {

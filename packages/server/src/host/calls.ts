@@ -5,11 +5,11 @@ import type { CallObserver } from '../metrics/requests.ts';
 
 /** Options shared by all blocking operations. */
 export interface CallOptions {
-  /** Stops waiting and fails with `Aborted`. It does not cancel the operation. */
+  /** When aborted, the call stops waiting and fails with `Aborted`. The operation itself is not cancelled. */
   readonly signal?: AbortSignal;
   /**
-   * Stops waiting and fails with `Timeout`. It does not cancel the operation. The member's own limit (`timing`) also
-   * applies.
+   * After this time, the call stops waiting and fails with `Timeout`. The operation itself is not cancelled. The
+   * member's own limit (`timing`) also applies.
    */
   readonly timeoutMs?: number;
 }
@@ -36,7 +36,7 @@ export function clampTimerMs(timeoutMs: number): number {
 interface PendingCall<Value> {
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** Maps the outcome to the caller's result. Without it, the caller gets the outcome itself. */
+  /** Maps the outcome to the caller's result. If undefined, the caller gets the outcome itself. */
   readonly convert: ((value: Value) => unknown) | undefined;
   /** Removes the timer and the signal's listener. */
   readonly cleanup: (() => void) | null;

@@ -15,7 +15,7 @@ function book(sql: Sql, customer: string): number {
 }
 
 describe('a cluster', () => {
-  it('serializes the transactions of all members, which end up with identical files', async () => {
+  it('serializes the transactions of all members, and all members end up with identical files', async () => {
     const all = await new SqliteCluster().startAll();
     const bookTransactions = all.map((db) => db.transaction('book', book));
     await Promise.all(all.map((db) => db.migrate(CREATE_SEATS)));
@@ -66,7 +66,7 @@ describe('a cluster', () => {
     expect(await queryColumn(restarted, 'pragma quick_check')).toEqual(['ok']);
   });
 
-  it('four of five members can bootstrap a cluster, and the first call and read wait for a leader', async () => {
+  it('four of five members can bootstrap a cluster; earlier writes and reads block until then', async () => {
     const cluster = new SqliteCluster();
     const members = ['a', 'b', 'c', 'd', 'e'].map((name, index) => ({ name, id: index + 1 }));
     const first = await cluster.start('a', { members });

@@ -41,7 +41,7 @@ async function createTree(keys: readonly Uint8Array[]) {
 test.each([
   ['short keys', SHORT_KEYS],
   ['short and long keys', [...SHORT_KEYS, ...LONG_KEYS].sort(compareBytes)],
-])('a tree of %s skips, counts and scans backward like a sorted array', async (_, keys) => {
+])('with %s, skip(), count() and scanBackward() agree with a sorted array', async (_, keys) => {
   const tree = await createTree(keys);
   const bounds = [...SHORT_KEYS, ...LONG_KEYS];
   const indexOfKey = (key: Uint8Array | null) => key && keys.findIndex((each) => compareBytes(each, key) === 0);

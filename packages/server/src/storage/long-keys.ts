@@ -6,11 +6,11 @@
  * - table `keys`: …, "short", ⟨piece 1 of long keys⟩ → number of keys that begin with it, "shorter", …
  * - table `long keys`: ⟨hash(piece 1)⟩ + "rest", ⟨hash(piece 1)⟩ + ⟨piece 2⟩ → …, ⟨hash(piece 1, piece 2)⟩ + "end", …
  *
- * A last piece is shorter than a link, so the two cannot be confused, and keys stay in byte order.
+ * A key's final piece is always shorter than a link, so the two cannot be confused, and keys stay in byte order.
  */
 import { createHash } from 'node:crypto';
 
-/** Size of a link. With a level's hash of 32 bytes it stays below LMDB's limit of 1,978 bytes. */
+/** Size of a link. A link plus the level's 32-byte hash must fit within LMDB's key size limit of 1,978 bytes. */
 export const LINK_BYTES = 1_900;
 /** The level of keys without links. */
 export const TOP_LEVEL = new Uint8Array(0);

@@ -10,8 +10,8 @@ import { decodeCount, encodeCount } from './store-state.ts';
 export type WriteEntry = (table: string, key: Uint8Array, bytes: Uint8Array | null) => void;
 
 /**
- * Adds the changes of one tree to the current batch and counts its keys. Keys that are too long for LMDB are split into
- * pieces; long-keys.ts explains the pieces, links and levels.
+ * Adds one tree's changes to the current batch, and tracks the tree's key count. Keys that are too long for LMDB are
+ * split into pieces; long-keys.ts explains the pieces, links and levels.
  */
 export class TreeWriter {
   readonly #tableNames: readonly [string, string];

@@ -1,5 +1,5 @@
 /**
- * Limits for client requests. They do not affect how a member executes log entries, which depends only on the
+ * Limits for client requests. They do not affect how a member executes log entries. Execution depends only on the
  * state-machine version that the cluster has agreed on.
  */
 import { DEFAULT_LIMITS, type RequestLimits } from '@polder/core/kv';

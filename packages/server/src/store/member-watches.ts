@@ -22,7 +22,7 @@ export interface WatchLimitOptions {
 }
 
 /**
- * The watched state machine. While `damage` is set, its store is being repaired, and may be empty or include a
+ * The watched state machine. While `damage` is set, the store is being repaired, and may be empty or include a
  * partially applied entry.
  */
 type Machine = Watchable & { readonly damage?: PolderError | null };

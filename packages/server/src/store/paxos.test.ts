@@ -58,7 +58,7 @@ it.each([{ leaseReads: false }, { leaseReads: true }])(
     ),
 );
 
-it('a cluster grows from one member to two, and then replaces the first (PI18 PI20)', async () => {
+it('a cluster grows from one member to two, then replaces its original member (PI18 PI20)', async () => {
   const network = new LocalNetwork();
   const start = (name: string, id: number) =>
     startTrackedMember({ ...PAXOS, name, members: [{ name, id }], join: id > 1, network });

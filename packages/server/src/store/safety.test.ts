@@ -101,7 +101,7 @@ describe('bytes', () => {
 });
 
 describe('a watch', () => {
-  it('a watch continues when the user removes all event listeners', async () => {
+  it('continues when the user removes all event listeners', async () => {
     const member = await startTestMember();
     const watch = member.watch('key');
     const next = watch.next();
@@ -130,7 +130,7 @@ describe('a lease', () => {
 });
 
 describe('the previous holder of a session', () => {
-  it('a previous holder is rejected, and never gets the result of another holder’s command', async () => {
+  it('is rejected, and never gets the result of another holder’s command', async () => {
     const member = await startTestMember();
     const first = await member.session();
     await first.put('key', '1');

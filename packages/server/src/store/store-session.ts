@@ -48,7 +48,7 @@ export const SESSION_PREFIX = 'polder/sessions/';
 export interface SessionResult {
   /** The store revision that the operation created. */
   readonly revision: number;
-  /** For a transaction: whether `success` was executed. Always true for a put or a delete. */
+  /** For a transaction: whether its `success` branch ran. Always true for a put or a delete. */
   readonly succeeded: boolean;
   /** The responses, or null if an earlier attempt executed the operation and its response was lost. */
   readonly responses: TxnResponse['responses'] | null;

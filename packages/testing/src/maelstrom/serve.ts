@@ -4,9 +4,9 @@ import { createInterface } from 'node:readline';
 import { MessageNode, type NodeProgram } from './node.ts';
 
 /**
- * Runs the program as a Maelstrom node if its file is the main module, and does nothing if the file was imported.
- * Messages arrive on stdin and leave on stdout, one JSON object per line. Errors go to stderr. Maelstrom never restarts
- * the process, so saved values stay in memory.
+ * Runs the program as a Maelstrom node if the calling module is the main module, and does nothing if that module was
+ * imported. Messages arrive on stdin and leave on stdout, one JSON object per line. Errors go to stderr. Maelstrom
+ * never restarts the process, so saved values stay in memory.
  */
 export function serve(program: NodeProgram, { main, filename }: ImportMeta): void {
   if (!(main ?? realpathSync(process.argv[1] ?? '') === filename)) return;

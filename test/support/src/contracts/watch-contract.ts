@@ -59,7 +59,7 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       );
     });
 
-    it('reports a compaction with the first revision that is still available', async () => {
+    it('fails after a compaction, and reports the first revision that is still available', async () => {
       const firstRevision = (await store.put('compacted', '1', LONG_TIMEOUT)).revision;
       await store.delete('compacted', LONG_TIMEOUT);
       const { revision } = await store.delete('compacted', LONG_TIMEOUT);
@@ -79,7 +79,7 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       expect(await failureOf(pendingChanges)).toMatchObject({ code: 'Misused' });
     });
 
-    it('is cancelled on the server when its loop ends', async () => {
+    it('is cancelled on the server when the client stops iterating', async () => {
       await expect.poll(() => server.countWatches()).toBe(0);
       const controller = new AbortController();
       const endedByAbort = take(store.watch('ended', { signal: controller.signal }), 1);

@@ -44,7 +44,7 @@ export class ContractContext {
     return store;
   }
 
-  /** Polls until `isTrue` returns true. Throws after a minute. */
+  /** Polls until `condition` returns true. Throws after a minute. */
   async until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
     for (let waitedMs = 0; waitedMs < 60_000; waitedMs += 10) {
       if (await isTrue()) return;

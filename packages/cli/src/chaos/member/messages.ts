@@ -19,7 +19,7 @@ export interface DiskFailure {
   readonly code: string;
 }
 
-/** A message to a member. The first one also starts the member. */
+/** A message to a member. The first message also starts the member. */
 export interface MessageToMember {
   readonly disk: DiskConditions;
   readonly clock: ClockConditions;

@@ -5,9 +5,11 @@ import { formatCount, pluralize } from '../../simulate/duration.ts';
 import { checkLiveness, filterEvents, formatSeconds, type WorkerRecord } from './jobs-liveness.ts';
 import type { CompletedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 
-/** Each job writes a key with its name under this prefix, in the transaction that completes it. */
+/** The transaction that completes a job also writes a key under this prefix, named after the job. */
 export const DONE_PREFIX = 'chaos/done/';
-/** A `transacted` job is added in one transaction with a key under this prefix. */
+/**
+ * The transaction that adds a `transacted` job also writes a key under this prefix, which models a customer's order.
+ */
 export const ORDERS_PREFIX = 'chaos/orders/';
 /**
  * The ways to add a job. `repeated` does not mean recurring: the add has a dedup ID, and is retried until a member
@@ -18,7 +20,7 @@ export const KINDS = ['plain', 'keyed', 'delayed', 'repeated', 'transacted'] as 
  * A run is conclusive only with at least this many completed jobs of each kind, and this many writes under the lock.
  */
 const MIN_COMPLETED = 3;
-/** The jobs that one process adds stay in order, unless its clock is set back by more than about a minute. */
+/** A process's jobs stay in FIFO order unless that process's clock is set back by more than about a minute. */
 const MAX_CLOCK_REWIND_MS = 59_000;
 
 /**

@@ -67,7 +67,7 @@ export type MicroOperation = readonly [f: 'r' | 'w' | 'append', key: unknown, va
 const MAX_SHOWN_ANOMALIES = 5;
 /** No isolation level allows a transaction to miss its own writes, or to see them too early. */
 const ALWAYS_FORBIDDEN_ANOMALIES = ['internal', 'future-read'];
-/** Anomalies whose name in the report differs from the checker's. */
+/** Maps the checker's name of an anomaly to its name in the report, where the two differ. */
 const REPORT_NAMES: Readonly<Record<string, string>> = { 'future-read': 'internal', 'thin-air-read': 'invented-value' };
 
 export function checkTxnHistory(history: readonly Operation[], model: ConsistencyModel): Findings {

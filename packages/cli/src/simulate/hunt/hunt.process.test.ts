@@ -28,8 +28,8 @@ export const exitsWhenShort = plain.eventually('x', { withinUs: 1, holds: ({ ope
 export const spinsWhenShort = whenShort(spin);
 export const throwsLater = atSeed(3, fail);
 export const spinsLater = atSeed(3, spin);
-export const idle = echo.faults(leaderChurn()).check(check('Anything', () => ({ result: 'valid' })));
-export const hard = scenario({ clients: 1, thinkUs: 1_000, faultPhaseUs: 1_000_000,
+export const unusedFault = echo.faults(leaderChurn()).check(check('Anything', () => ({ result: 'valid' })));
+export const hardToCheck = scenario({ clients: 1, thinkUs: 1_000, faultPhaseUs: 1_000_000,
   replicas: replicasWith((self, id, { f }) => (f === 'add' ? self.answer(id, { completion: 'info', value: null }) : self.ok(id, 300))) })
   .workload(directWorkload('counter', 'counter', ({ draw, fresh }) =>
     fresh() <= 400 ? { f: 'add', key: 'x', value: 1 + draw(3) } : { f: 'read', key: 'x', value: null }))
@@ -98,7 +98,7 @@ test('prints the violation even if a check hangs both while shrinking and while 
   expect([code, readSavedTrace().seed]).toEqual([1, 1]);
 });
 
-test('skips smaller traces that make the scenario throw', async () => {
+test('shrinking skips candidate traces that make the scenario throw', async () => {
   const { code, out } = await hunt('throwsWhenShort');
   expect(out).toMatch(/shrunk to a minimal trace.* 6 operations/);
   expect(out).toContain('This violates the invariant "Never".');
@@ -112,7 +112,7 @@ test('keeps an earlier violation when a later seed cannot run', async () => {
   expect(code).toBe(1);
 });
 
-test('shrinking has a time limit, and `replay --shrink` continues from there', async () => {
+test('shrinking stops at its time limit, and `replay --shrink` resumes it', async () => {
   const { out } = await hunt('plain', '--shrink-for 1ms');
   expect(out).toContain('not yet minimal');
   const replay = await polder('replay polder-traces/never-1.trace.json --scenario own.mjs --export plain --shrink');
@@ -125,7 +125,7 @@ test('with several threads, only the files of the lowest failing seed remain', a
 });
 
 test('a history that is too hard to check is undecided, and is not reported as a hang', async () => {
-  const { code, out } = await hunt('hard', '--seeds 1');
+  const { code, out } = await hunt('hardToCheck', '--seeds 1');
   expect(out).toMatch(
     /undecided +1 history could not be checked\n +seed 1: Linearizability: key "x": no answer within/,
   );
@@ -133,7 +133,7 @@ test('a history that is too hard to check is undecided, and is not reported as a
 });
 
 test('lists the faults that were never injected', async () => {
-  expect((await hunt('idle')).out).toMatch(/These faults were never injected.*: leader churn\./);
+  expect((await hunt('unusedFault')).out).toMatch(/These faults were never injected.*: leader churn\./);
 });
 
 test('the scenario from --init runs, and a busy loop is reported with its line in the program', async () => {

@@ -1,6 +1,6 @@
 /**
  * Assigns the concurrency slots of job groups in the second legacy layout (see `format.ts`). A wake-up is a key that
- * requests this for one group. It remains until a worker has handled it.
+ * asks the workers to assign one group's slots. The key remains until a worker has done so.
  */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
@@ -17,7 +17,9 @@ import { parseLegacyJob } from './format.ts';
 const WAKE_UPS_PER_READ = 100;
 const GROUPS_IN_FLIGHT = 30;
 
-/** Returns the alarm to ring whenever a wake-up is written. */
+/**
+ * Starts the background task that assigns slots. The caller must ring the returned alarm whenever a wake-up is written.
+ */
 export function startLegacyAdmission(scope: WorkerScope): Alarm {
   const { wakeups } = scope.keys.legacy;
   let from = wakeups;
@@ -54,8 +56,8 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     read(scope, { prefix: backlog }, 1),
   ]);
   const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
-  // If jobs in the current layout hold the group's slots, drop the wake-ups. A new one is written once those jobs are
-  // done.
+  // If jobs in the current layout hold the group's slots, drop the wake-ups. A new wake-up is written once those jobs
+  // are done.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
     return commit(scope, conditions, [del({ prefix: wakeups })]);
   const previousSlots = slots?.text.split(',') ?? [];

@@ -1,4 +1,4 @@
-/** The timetable of a cron schedule. It is loaded on demand. */
+/** The timetable of a cron schedule. This module is loaded on demand. */
 import { Cron } from 'croner';
 import { misuseError } from '../../support/error.ts';
 import { errorText } from '../shared/error-text.ts';
@@ -7,7 +7,10 @@ import { TimeZone } from './time-zone.ts';
 
 /** How often a waiting schedule checks whether the clock has jumped or the machine was suspended. */
 const CLOCK_CHECK_MS = 60_000;
-/** If the last run's timestamp is more than this far in the future, it came from a wrong clock and is ignored. */
+/**
+ * If the last run's timestamp is further in the future than this, the clock that set it was wrong, and the timestamp is
+ * ignored.
+ */
 const MAX_CLOCK_SKEW_MS = 3_600_000;
 
 export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {

@@ -31,7 +31,7 @@ describe('the zoo’s README', () => {
   test.each(RECIPE_BUGS)('$id is caught by the seed listed in the README', async ({ id, breaks, injection }) => {
     const [, seed, invariant] =
       zooReadme.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
-    expect(seed, 'the bug has a row').toBeDefined();
+    expect(seed, 'the README has a row for this bug').toBeDefined();
     expect((await play(recipesScenario(injection), Number(seed))).violation?.rule).toBe(invariant);
   });
 });

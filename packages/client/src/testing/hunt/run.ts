@@ -10,8 +10,8 @@ const COMPLETION_TIMEOUT_MS = 600_000;
 
 const WORKLOADS: Readonly<Record<string, Workload>> = { lock, election, registry, value, transact, watch };
 /**
- * Each seed runs this many random workloads. That is faster than running all, and keeps one recipe from masking
- * another's bug.
+ * Each seed runs this many randomly chosen workloads. That is faster than running every workload, and keeps one recipe
+ * from masking a bug in another.
  */
 const WORKLOADS_PER_SEED = 2;
 

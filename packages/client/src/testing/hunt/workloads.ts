@@ -33,7 +33,7 @@ class ExclusionChecker {
     });
   }
 
-  /** Works for a while without checking the signal, as many programs do, and then writes. */
+  /** Simulates work without checking the abort signal, as many programs do, and then makes a fenced write. */
   async holdAndWrite(ownership: LockHandle, { store, clock }: Client): Promise<void> {
     const { revokedTokens } = this.#world;
     if (ownership.signal.aborted) {

@@ -70,7 +70,7 @@ interface CallOptions {
   readonly timeoutMs?: number;
 }
 
-/** A member in this process. Like the client's errors, its errors have a `code` and an `outcome`. */
+/** A member that runs in this process. It throws errors with a `code` and an `outcome`, as the client does. */
 export interface EmbeddedMember {
   propose(request: MemberRequest, options: CallOptions): Promise<MemberResult>;
   read(

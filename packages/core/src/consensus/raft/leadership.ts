@@ -85,7 +85,7 @@ export class Leadership extends Archivable implements ReadLeader {
   #transferDeadlineUs = 0;
   /** The peer that was sent a TimeoutNow during the current transfer, or 0. */
   #timeoutNowSentTo = 0;
-  /** Whether a TimeoutNow was sent in this term. It may still arrive, however late. */
+  /** Whether a TimeoutNow was sent in this term. That message may arrive arbitrarily late. */
   #hasSentTimeoutNow = false;
 
   constructor(options: LeadershipOptions) {
@@ -244,7 +244,8 @@ export class Leadership extends Archivable implements ReadLeader {
     if (round !== NO_REPLY) progress.sentRound = round;
     progress.sentCommitIndex = this.#context.commitIndex;
     progress.isAwaitingCommit = false;
-    // The message need not wait for this member's disk: the leader counts its own copy only once durable (dissertation §10.2.1).
+    // Send without waiting for the local disk: the leader counts its own copy only once it is durable (dissertation
+    // §10.2.1).
     this.#context.send(progress.peer, message);
   }
 
@@ -514,9 +515,9 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   /**
-   * Returns the index up to which the log may be compacted. While a snapshot is being sent, the entries after it are
-   * retained, up to a size limit, until the receiver has caught up. Otherwise the receiver would immediately need
-   * another snapshot.
+   * Returns the index up to which the log may be compacted. While a snapshot is being sent, later entries are retained,
+   * up to a size limit, until the receiver has caught up. Without them, the receiver would immediately need another
+   * snapshot.
    */
   limitCompaction(through: number): number {
     const { index, maxBytes } = this.#snapshotSender.computeRetention(

@@ -1,7 +1,7 @@
 /**
- * An in-memory index of the changes that were evicted from `RecentChanges`, in revision order. When a watch on many
- * keys resumes, the index lets it read only what has changed, instead of every version of those keys. The index holds
- * no values, and is empty after a restart.
+ * An in-memory index of the changes that were evicted from `RecentChanges`, in revision order. With this index, a
+ * resumed watch that covers many keys reads only what has changed, instead of every version of those keys. The index
+ * holds no values, and is empty after a restart.
  */
 import type { KeyRange } from '../bounds.ts';
 import { isWithin } from '../bounds.ts';
@@ -127,7 +127,7 @@ export class ChangeHistory {
   }
 
   #evictOldest(): void {
-    // Other changes of this revision may remain, but the history no longer covers it completely.
+    // Other changes of this revision may remain, but the revision is now incomplete.
     this.#fromRevision = this.#revisionAt(this.#firstSequence++) + 1;
   }
 

@@ -2,7 +2,7 @@
  * A reference to a version in the store. The version's value may be large, so it is read only when the event is sent.
  */
 export interface FoundChange {
-  /** The key is `bytes` from `start` to `end`. A separate array for each key would take several times the memory. */
+  /** The key is `bytes.subarray(start, end)`. A separate array for each key would take several times the memory. */
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
@@ -11,7 +11,8 @@ export interface FoundChange {
   readonly sub: number;
   /**
    * The generation (a block of revisions, see past-key.ts) that holds the version. If the version was still current
-   * when the search found it, this is a lower bound: it may since have moved to this generation or a later one.
+   * when the search found it, this number is only a lower bound, because the version may be superseded in this
+   * generation or a later one.
    */
   readonly generation: number;
 }
@@ -61,7 +62,7 @@ export class FoundChanges {
     this.#size++;
   }
 
-  /** Yields the changes from `revision` on in order, each once. */
+  /** Yields each change once, in order, starting at `revision`. */
   *since(revision: number): Generator<FoundChange> {
     const blockStarts = this.#getBlockStarts();
     for (let index = lowerBound(blockStarts, startOfBlock(revision)); index < blockStarts.length; index++) {

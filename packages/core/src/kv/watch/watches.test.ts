@@ -92,7 +92,7 @@ describe('a watch that is up to date', () => {
     expect(calls.length).toBe(2);
   });
 
-  it('gets all events of a revision in one read, however many there are (W1)', () => {
+  it('gets all events of a revision in one read, no matter how many there are (W1)', () => {
     const watches = new Watches(machine, SMALL_LIMITS);
     const watch = watches.open({ keys: ALL }, () => {});
     watch.read();

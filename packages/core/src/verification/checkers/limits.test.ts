@@ -37,7 +37,7 @@ test.each([
     (history: HistoryEvent[]) => checkLinearizable(history, { model: 'counter', maxStates: MAX_STATES }),
   ],
   ['a stream', (history: HistoryEvent[]) => checkStreaming(history, MAX_STATES)],
-])('L4: checking %s gives up early if states are costly to compare, but decides an easy case', (_, check) => {
+])('L4: checking %s stops early if states are costly to compare, but decides an easy case', (_, check) => {
   const { result, reason, states } = check(counterHistory(400, [300, 200]));
   expect(result).toBe('unknown');
   expect(reason).toContain('raise maxStates');
@@ -45,7 +45,7 @@ test.each([
   expect(check(counterHistory(10, [20, 10])).result).toBe('invalid');
 });
 
-test('L4: the streaming checker still finds a violation on one key after giving up on another', () => {
+test('L4: the streaming checker finds a violation on one key after hitting maxStates on another', () => {
   const other = counterHistory(0, [7], 'y').map((event) => ({ ...event, process: 1_000, index: event.index + 1_000 }));
   expect(checkStreaming([...counterHistory(400, [300, 200, 100]), ...other], 1_000).violation?.key).toBe('y');
 });

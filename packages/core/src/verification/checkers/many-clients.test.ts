@@ -57,7 +57,7 @@ function hardQueueHistory(key: string, clients: number, firstProcess: number): H
   ];
 }
 
-test('uses the order seen by reads to check concurrent appends from 50 clients (L8)', () => {
+test('checks concurrent appends from 50 clients by using the order that a read observed (L8)', () => {
   const randomInt = createRandomInt(5);
   const [events, log, pendingAppends]: [HistoryEvent[], number[], number[]] = [[], [], []];
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
@@ -85,7 +85,7 @@ test('uses the order seen by reads to check concurrent appends from 50 clients (
 });
 
 test.each(['first', 'last'])(
-  'finds an obvious violation without finishing an expensive key (violation comes %s) (L8)',
+  'finds an obvious violation that comes %s, without fully checking an expensive key (L8)',
   (position) => {
     const call = { index: 0, process: 99, f: 'dequeue', key: 'plain', time: 0 };
     const obviousViolation: HistoryEvent[] = [

@@ -1,4 +1,4 @@
-/** Builds the caption for the current moment: at most two sentences, and a hint about what the user can do. */
+/** Builds the caption for the current playback time: at most two sentences, and a hint about what the user can do. */
 import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
 import type { Narration } from '../../run/pace.ts';
@@ -54,8 +54,8 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
 }
 
 /**
- * Returns the caption's headline, so that playback can leave time to read it. After an election, playback also pauses
- * briefly.
+ * Returns the caption's headline, so that playback can give the user time to read it. After an election, playback also
+ * pauses briefly.
  */
 export function buildNarration(scene: Scene, recording: Recording): Narration {
   const { headline, isElectionWon } = buildCaption(withWaitingWrites(scene, recording));

@@ -23,7 +23,7 @@ export type RecordRun = (plan: Plan, untilUs: number) => Promise<Recording>;
 
 /** The delay before each list of cues. It makes the first cue fall strictly after the previous question or answer. */
 const PAUSE_US = 1_000;
-/** The maximum wait for a cue's event. It is short because the user has to watch the wait. */
+/** The maximum time to wait for a cue's event. It is short because the user sits through this time during playback. */
 const MAX_WAIT_US = 2_000_000;
 
 export async function computeSchedule(lesson: Lesson, recordRun: RecordRun): Promise<Schedule> {
@@ -42,7 +42,7 @@ export async function computeSchedule(lesson: Lesson, recordRun: RecordRun): Pro
         const foundUs = cue.find(recording, nowUs);
         if (foundUs === null || foundUs > nowUs + MAX_WAIT_US) {
           const problem = `${stepLabel}: "${cue.name}" does not happen within ${MAX_WAIT_US / 1e6} s after ${nowUs} us.`;
-          throw new Error(`${problem} Change the lesson's seed, or what it waits for.`);
+          throw new Error(`${problem} Change the lesson's seed, or the cue.`);
         }
         nowUs = foundUs;
       }
@@ -78,6 +78,6 @@ async function findDifferenceUs(
   const problem =
     difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
   throw new Error(
-    `${stepLabel}: the worlds ${problem}, but the step expects a divergence after ${nowUs} us. Change the lesson's seed.`,
+    `${stepLabel}: the two runs ${problem}, but the step expects a divergence after ${nowUs} us. Change the lesson's seed.`,
   );
 }

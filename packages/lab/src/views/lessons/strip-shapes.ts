@@ -37,7 +37,7 @@ function layOutSteps({ steps }: AnyLesson, width: number): LessonStrip['steps'] 
   return names.map((name, i) => ({ x: (width / names.length) * (i + 0.5), name, index: i }));
 }
 
-/** Lays out the timeline up to `atUs` only, because later events would give the answers away. */
+/** Lays out the timeline only up to `atUs`, because later events would reveal the answers to the lesson's questions. */
 export function layOutLessonStrip(
   recording: Recording,
   position: RingPosition,

@@ -19,7 +19,7 @@ describe('a register on five replicas', () => {
     world = new RegisterWorld(5);
   });
 
-  // Plays the actions. Returns a snapshot (`Moment`) for each time that a replica got a new version.
+  // Plays the actions, and returns one snapshot for each time that a replica got a new version.
   const play = (...actions: Action[]): Moment[] => [...world.play(actions)];
   const finalSnapshot = (...actions: Action[]): Moment => play(...actions).at(-1) as Moment;
   /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (refused). */

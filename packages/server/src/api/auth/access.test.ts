@@ -179,7 +179,7 @@ describe('members of a cluster', () => {
     }
   });
 
-  test('a partitioned member still checks names and passwords', async () => {
+  test('a member without a quorum still checks user names and passwords', async () => {
     const addresses = await loopbackMembers(3);
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
     const [survivor, ...others] = members;

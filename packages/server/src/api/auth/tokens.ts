@@ -20,7 +20,8 @@ export class Tokens {
   readonly #logins = new Map<string, Login>();
   readonly #ttlUs: number;
   /**
-   * Called after each auth entry. Returns false if the entry is from the replayed log, whose tokens may have expired.
+   * Called after each auth entry is applied. Returns false during log replay, so that replayed tokens, which may have
+   * expired, are ignored.
    */
   onUsersChanged: () => boolean = () => true;
 

@@ -10,8 +10,8 @@ import { isCorruptStore } from '@polder/core/kv';
 import { clampTimerMs } from '../../host/calls.ts';
 
 /**
- * Matches etcd's services. The registers service is excluded, because its clients read the outcome from the status
- * details.
+ * Matches etcd's services. Polder's service for registers is excluded, because its clients read the outcome from the
+ * status details.
  */
 const ETCD_SERVICES = /^\/(etcdserverpb|v3lockpb|v3electionpb)\./;
 /** Matches reads and streams. Any other method counts as a write, so that new methods are safe by default. */

@@ -10,7 +10,10 @@ import type { ServerStream } from '../grpc/http2/stream.ts';
 import { type HttpRequest, requestPath } from './exchange.ts';
 import { findMethod } from './gateway/paths.ts';
 
-/** Caches common names by connection, because reading a certificate takes as long as serving many requests. */
+/**
+ * Caches the certificate's common name (CN) per connection, because reading a certificate takes as long as serving many
+ * requests.
+ */
 const certificateNames = new WeakMap<ServerConnection, string | null>();
 
 /** The setting that decides whether a client certificate's common name is a user name. */

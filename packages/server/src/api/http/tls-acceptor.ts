@@ -1,4 +1,7 @@
-/** Accepts connections on a port that requires TLS. A client without TLS gets an explanation in its own protocol. */
+/**
+ * Accepts connections on a port that requires TLS. A plaintext client gets an error message over HTTP or gRPC,
+ * whichever it speaks.
+ */
 import type { Socket } from 'node:net';
 import { GrpcCode } from '@polder/client/grpc/status';
 import type { Certificates } from '../../transport/tls/certificates.ts';
@@ -18,7 +21,7 @@ export type ConnectionHandler = (socket: Socket, isHttp2: boolean) => void;
  */
 const PROTOCOLS = ['h2', 'http/1.1'];
 const HANDSHAKE_TIMEOUT_MS = 10_000;
-/** How long a client without TLS may take to read the explanation. */
+/** How long a plaintext client may take to read the error message. */
 const PLAINTEXT_TIMEOUT_MS = 5_000;
 const TLS_REQUIRED = 'This member requires TLS: use https:// and the CA of its certificate (--cacert).';
 

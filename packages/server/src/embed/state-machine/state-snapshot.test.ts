@@ -34,7 +34,7 @@ function createListMachine() {
 }
 
 describe('the snapshot of a state machine', () => {
-  it('is installed unchanged, however it is split', () => {
+  it('is installed intact, no matter how it is split into chunks', () => {
     fc.assert(
       fc.property(fc.array(fc.string()), fc.array(fc.integer({ min: 1, max: 40 })), (texts, sizes) => {
         const [sender, receiver] = [createListMachine(), createListMachine()];
@@ -62,7 +62,7 @@ describe('the snapshot of a state machine', () => {
     expect(() => stage.write(Uint8Array.of(0))).toThrow(expect.objectContaining({ code: 'MalformedBytes' }));
   });
 
-  it('captures the state as of when it was opened, even if later commands change a large state', () => {
+  it('captures the state at the time of opening, even if the state is large and changes afterwards', () => {
     const { machine, add, texts } = createListMachine();
     // Add enough data that the state is copied in several steps.
     for (let i = 0; i < 100; i++) add('a'.repeat(60_000));

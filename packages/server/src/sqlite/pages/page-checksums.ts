@@ -1,4 +1,4 @@
-/** Tracks the checksum of each page, and the checksum of the whole database that is derived from them. */
+/** Tracks the checksum of each page, and combines these checksums into one for the whole database. */
 import { crc32 } from 'node:zlib';
 
 const MODULUS = 2 ** 52;

@@ -17,7 +17,7 @@ async function startCall() {
   return { calls, result, id };
 }
 
-it('a call ignores a result that has its sequence number but belongs to an earlier incarnation', async () => {
+it('a call ignores an earlier incarnation’s result with the same sequence number', async () => {
   const { calls, result, id } = await startCall();
   calls.settle({ id: { ...id, boot: 1 }, threw: false, value: encodeValue('earlier') });
   calls.settle({ id, threw: false, value: encodeValue('own') });

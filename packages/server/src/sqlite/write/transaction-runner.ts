@@ -19,8 +19,8 @@ export type TransactionFunction = (sql: Sql, ...args: never[]) => unknown;
 
 const MAX_RESULT_BYTES = 64 * 1024 * 1024;
 /**
- * An asynchronous function counts as suspended if it is still pending after this many `process.nextTick` rounds. Some
- * rounds are allowed because streams need them.
+ * An asynchronous function that is still pending after this many `process.nextTick` rounds is assumed to be waiting for
+ * I/O or a timer. The limit is not 0, because streams use `nextTick`.
  */
 const MAX_TICKS = 1_000;
 const MAX_DROPPED_TEMP_TABLES = 1_000;
@@ -127,7 +127,7 @@ export class TransactionRunner {
   }
 
   /**
-   * Stores the batch's sequence number in the database. Must be called after the calls of any batch that has changed
+   * Stores the batch's sequence number in the database. Must be called at the end of every batch that has changed
    * pages.
    */
   storeSequence(sequence: number): void {

@@ -1,6 +1,6 @@
 /**
- * Tests detecting the kind of state (store or state machine) from a snapshot alone. This is needed when the identity
- * file records no kind and the log contains no command.
+ * Tests that a snapshot alone reveals the kind of state (store or state machine). This is needed when the identity file
+ * records no kind and the log contains no command.
  */
 import { copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,6 +37,6 @@ test('the snapshot of a state machine is recognized', async () => {
   expect(await detectKindFromSnapshot(dataDirectory)).toBe('machine');
 });
 
-test('an empty directory has no kind', async () => {
+test('detects no state kind in an empty directory', async () => {
   expect(await findStateKind(temporaryDirectory(), realFileSystem)).toBeNull();
 });

@@ -66,7 +66,7 @@ test('a directory is locked by its lock file, until its member stops', async () 
   expect(existsSync(join(root, 'data', 'lock'))).toBe(true);
 });
 
-test('a directory whose parent belongs to somebody else can be used', async () => {
+test('opens a data directory even if its parent directory is read-only', async () => {
   windows.readOnlyDirectories.add(root);
   const disk = await FileDisk.open(join(root, 'data'), { ...OWNER, fileSystem: windowsFileSystem(windows.calls) });
   await disk.close();

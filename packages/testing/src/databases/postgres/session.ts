@@ -36,7 +36,7 @@ export interface Lock {
   readonly scope: 'session' | 'transaction';
 }
 
-/** A statement that waits for a lock. Its transaction is suspended, and the statement is retried. */
+/** The state of a statement that is blocked on a lock. Its transaction is suspended until the statement is retried. */
 export interface LockWait {
   /** Returns the connections that block the statement. The statement is retried when there are none. */
   getHolders: () => readonly Session[];
@@ -109,7 +109,8 @@ export class Session {
   }
 
   /**
-   * Whether the client is waiting for responses. Messages are buffered until a `Sync` or `Flush`, so they run together.
+   * Whether the client is waiting for responses. Messages are buffered until a `Sync` or `Flush`, and then processed as
+   * one batch.
    */
   get hasRequest(): boolean {
     return this.inbox.some(({ type }) => !'PBDEC'.includes(type));
@@ -133,7 +134,7 @@ export class Session {
   peekStatements(): { readonly texts: string[]; readonly isSynced: boolean } {
     const end = this.inbox.findIndex(({ type }) => type === 'Q' || type === 'S');
     const messages = end < 0 ? this.inbox : this.inbox.slice(0, end + 1);
-    // A `Bind` or `Execute` may refer to a pending `Parse`, whose statement `getStatement` does not know yet.
+    // A `Bind` or `Execute` may refer to a statement whose `Parse` is still pending. `getStatement` cannot find it yet.
     const parsedNames = new Set<string>();
     const texts = messages.flatMap((each, index) => {
       const [name, rest] = readCString(each.body);

@@ -14,7 +14,8 @@ export type Table = Map<LuaValue, LuaValue>;
 export type LuaValue = null | boolean | number | string | Table | typeof JSON_NULL | typeof FUNCTION;
 
 /**
- * Host functions that scripts can call, by names such as `cjson.encode`. A returned array becomes multiple Lua results.
+ * The host functions available to scripts, keyed by name, such as `cjson.encode`. A returned array becomes multiple Lua
+ * results.
  */
 export type HostFunctions = Readonly<Record<string, (...args: LuaValue[]) => LuaValue | LuaValue[]>>;
 
@@ -66,7 +67,7 @@ local function library(name, content)
   end)
 end
 
--- WebAssembly's long has 32 bits, so %d would truncate a millisecond timestamp.
+-- A C long has 32 bits in WebAssembly, so %d would truncate a millisecond timestamp.
 function string.format(pattern, ...)
   local args, index = { ... }, 0
   pattern = string.gsub(pattern, '%%([-+ #%d.]*)(.)', function(flags, kind)

@@ -166,8 +166,8 @@ function withScores(items: readonly ScoredMember[]): [Reply, Reply][] {
 }
 
 /**
- * Creates the handler of a `ZRANGE` variant. Most variants fix the range kind and the direction. Pass null to take them
- * from the command's options (`BYSCORE`, `BYLEX`, `REV`) instead.
+ * Creates the handler of a `ZRANGE` variant. Most variants have a fixed range kind and direction. Pass null to read
+ * these from the command's options (`BYSCORE`, `BYLEX`, `REV`) instead.
  */
 function createRangeHandler(fixedKind: RangeKind | null, fixedReversed: boolean | null): Commands[string][1] {
   return (call, key, from, to, ...options) => {

@@ -17,8 +17,8 @@ import type { Entry } from './database.ts';
 import { fail, OK, type Reply, statusReply } from './resp.ts';
 
 /**
- * The expiry options. `ex` and `px` take a TTL, and `exat` and `pxat` a Unix time, in seconds and milliseconds
- * respectively.
+ * The expiry options. `ex` (seconds) and `px` (milliseconds) take a TTL. `exat` (seconds) and `pxat` (milliseconds)
+ * take a Unix time.
  */
 const EXPIRY_OPTIONS = ['ex', 'px', 'exat', 'pxat'];
 

@@ -63,7 +63,7 @@ const COMMON_PROGRAMS = {
     query(db, 'select pow(2, 0.5) p, 1 / 3.0 t, 7 / 2 d, 0.1 + 0.2 || 1 s', "select datetime(86400, 'unixepoch', '+1 month', 'localtime') d");
     query(db, "with recursive n (i) as (select 1 union all select i + 1 from n limit 3) select * from n", "select 'Ä' like 'ä' l, 'A' like 'a' m");
     db.close();`,
-  'has the same settings': `
+  'has the same default pragmas': `
     const db = openSampleDb();
     const names = 'page_size page_count journal_mode synchronous foreign_keys busy_timeout locking_mode auto_vacuum recursive_triggers';
     query(db, ...\`\${names} wal_autocheckpoint encoding temp_store secure_delete trusted_schema\`.split(' ').map((name) => 'pragma ' + name));
@@ -93,7 +93,7 @@ const COMMON_PROGRAMS = {
       query(b, 'select count(*) n from t');`,
     ]),
   ),
-  'attaches, vacuums, and rejects files that are not databases': `
+  'supports ATTACH and VACUUM, and rejects files that are not databases': `
     const db = openSampleDb();
     db.exec("attach 'b.db' as b; begin; create table b.u as select * from t; delete from t; commit; vacuum; vacuum b into 'c.db'");
     query(new Database('c.db'), 'select * from u', 'pragma integrity_check');
@@ -102,7 +102,7 @@ const COMMON_PROGRAMS = {
     fs.writeFileSync('text', 'no database'.repeat(100));
     query(new Database('text'), 'select * from sqlite_schema');
     show(() => new Database('none/a.db'), () => new Database('.'), () => fs.readdirSync('.'));`,
-  'iterates, and describes columns': `
+  'iterates over rows, and reports column metadata': `
     const db = openSampleDb();
     const statement = db.prepare('select id, v as w, 1 + 1 from t');
     show(() => [...statement.iterate()], () => statement.columns());

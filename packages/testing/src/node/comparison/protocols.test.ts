@@ -36,7 +36,7 @@ const prelude = `
     try { await client(server.address().port, server); } finally { server.close(); server.closeAllConnections?.(); }
   };
   const waitForError = (emitter) => new Promise((done) => emitter.once('error', done));
-  const logThrown = (act) => { try { act(); log('nothing thrown'); } catch (error) { log(error.name, error.code); } };
+  const logThrown = (action) => { try { action(); log('nothing thrown'); } catch (error) { log(error.name, error.code); } };
   const bindUdp = async (options = 'udp4') => { const socket = dgram.createSocket(options); await once(socket.bind(0, host), 'listening'); return socket; };
 `;
 
@@ -128,8 +128,8 @@ compareWithNode(
       await withServer(http.createServer(), async (port) => log((await waitForError(tls.connect({ ...trust, port }))).code.startsWith('ERR_SSL_')));`,
     'plain HTTP fails against an HTTPS server': `
       await withServer(https.createServer(keys), async (port, server) => {
-        const [[refusal], error] = await Promise.all([once(server, 'tlsClientError'), waitForError(http.get({ host, port }))]);
-        log(refusal.code, error.code);
+        const [[serverError], clientError] = await Promise.all([once(server, 'tlsClientError'), waitForError(http.get({ host, port }))]);
+        log(serverError.code, clientError.code);
       });`,
     'a server reports a handshake timeout': `
       await withServer(tls.createServer({ ...keys, handshakeTimeout: 10 }), async (port, server) => {

@@ -6,7 +6,7 @@ const prelude = `
   import { once } from 'node:events';
   import { relative, join } from 'node:path';
   import { setTimeout as sleep } from 'node:timers/promises';
-  const runInSequence = async (...acts) => { for (const act of acts) { act(); await sleep(30); } };`;
+  const runInSequence = async (...steps) => { for (const step of steps) { step(); await sleep(30); } };`;
 
 describe.runIf(process.platform === 'linux')('file watching and globbing on Linux', () => {
   compareWithNode(
@@ -35,7 +35,7 @@ describe.runIf(process.platform === 'linux')('file watching and globbing on Linu
             if (filename === 'e/f') controller.abort();
           }
         } catch ({ name }) { console.log(name); }`,
-      'watchFile polls': `
+      'watchFile detects changes by polling': `
         for (const act of [() => fs.watchFile('a', { interval: 5 }, (now, before) => console.log(now.size, now.isFile(), before.size)), () => { fs.writeFileSync('b', '1'); fs.renameSync('b', 'a'); }, () => fs.appendFileSync('a', '2'), () => fs.rmSync('a')]) {
           act();
           await once(fs.watchFile('a', () => {}), 'change');

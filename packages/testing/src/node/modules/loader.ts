@@ -93,7 +93,8 @@ export class Loader {
     // As in Node, the module is evaluated only after the caller's synchronous code has finished.
     await Promise.resolve();
     const module = this.#getImportable(from, String(specifier));
-    // An asynchronous generator reaches its first `yield` only after a microtask.
+    // A module with top-level await is compiled to an async generator, which reaches its first `yield` only after a
+    // microtask.
     if (module instanceof EsModule && module.link()) await Promise.resolve();
     await module.evaluate();
     return module.namespace;
@@ -157,7 +158,7 @@ export class Loader {
       filename: file,
       main: file === this.entry,
       resolve: resolveUrl,
-      // Computed lazily, because the conversion is slow and most modules never read it.
+      // Computed lazily, because the conversion is slow and most modules never read `import.meta.url`.
       get url(): string {
         return pathToFileURL(file).href + suffix;
       },

@@ -55,7 +55,9 @@ export function parseConnectArguments<Options extends ConnectOptions>(args: read
   return { port, ...(typeof second === 'string' && { host: second }) } as Options;
 }
 
-/** A simulated connection with the interface of `net.Socket`. Node's own `http` works on it. */
+/**
+ * A simulated connection with the interface of `net.Socket`. Node's real `http` module can run on top of this class.
+ */
 export class Socket extends Duplex {
   connecting = false;
   /** The idle time in milliseconds after which `timeout` is emitted. 0 disables it. */
@@ -194,7 +196,7 @@ export class Socket extends Duplex {
     this.#useConnection(connection, (error) => this.destroy(error));
   }
 
-  /** Hands the open connection over to another socket, along with its unread data. */
+  /** Detaches the open connection and returns it with any unread data, for use by another socket. */
   detach(): { readonly connection: Connection | null; readonly unread: Buffer | null } {
     const connection = this.#connection;
     this.#connection = null;

@@ -126,7 +126,9 @@ class Primary extends EventEmitter {
   };
 }
 
-/** A callback that a worker sends to its primary. The primary calls it with the `Worker` object for that worker. */
+/**
+ * A callback that a worker sends to its primary. The primary invokes the callback with the sender's `Worker` object.
+ */
 type PrimaryCallback = (worker: Worker, emitWorkerEvent: (event: string, ...rest: readonly unknown[]) => void) => void;
 
 /** Turns a new process into a worker, and returns its `cluster.worker`. */

@@ -102,7 +102,7 @@ export function createAsyncHooksModule(realm: Realm): Exports {
     realm.onEnd(() => hook.disable());
     return hook;
   };
-  // Node 22 retains each storage in a global list until it is disabled.
+  // Node 22 retains each `AsyncLocalStorage` in a global list until its `disable` is called.
   class AsyncLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
     constructor(...args: []) {
       super(...args);

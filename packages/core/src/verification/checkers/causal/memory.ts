@@ -20,10 +20,10 @@ const ALL_EDGES = CAUSAL_EDGES | ORDER.happenedBefore;
 
 /**
  * Checks causal memory for each process: a single serialization must explain all of the process's reads.
- * Suppose that read r returns write w. Any other write to that key that precedes r must then also precede w, so an edge
- * is added. New edges can imply further edges, so this repeats until a fixed point is reached. The result is HB_o from
- * section 5.3 of Bouajjani et al. (POPL 2017). It suffices to compute it for the last operation of each process.
- * `maxCells` limits the number of vector clock entries computed.
+ * Suppose that read r returns the value of write w. Any other write to the same key that precedes r must then also
+ * precede w, so an edge is added. New edges can imply further edges, so this repeats until a fixed point is reached.
+ * The result is HB_o from section 5.3 of Bouajjani et al. (POPL 2017). Computing HB_o for the last operation of each
+ * process is enough. `maxClockEntries` limits the number of vector clock entries computed.
  */
 export function checkCausalMemory(history: CausalHistory, maxCells: number): CausalMemoryResult {
   const readsByChain = new Map<number, Access[]>();

@@ -95,7 +95,7 @@ export class EventCollector {
     this.#lines.push(line);
   }
 
-  /** Counts an ignored line. `what` is a description such as "events of the nemesis". */
+  /** Counts an ignored line. `category` is a description such as "events of the nemesis". */
   skipLine(what: string, line: number): void {
     const existing = this.#skippedLines.get(what);
     if (existing === undefined) this.#skippedLines.set(what, { count: 1, firstLine: line });

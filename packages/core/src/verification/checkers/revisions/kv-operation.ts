@@ -1,7 +1,7 @@
 /**
  * Operations on a store with revisions, such as etcd, as plain JSON in the `value` of history events. `f` is `put`,
- * `range`, `deleteRange` or `txn`. The invocation contains the request, and the `ok` its response. Keys and values are
- * strings. Bytes need an order-preserving encoding, such as hexadecimal.
+ * `range`, `deleteRange` or `txn`. The `invoke` event contains the request, and the `ok` event contains the response.
+ * Keys and values are strings. Bytes need an order-preserving encoding, such as hexadecimal.
  */
 export interface PutRequest {
   readonly key: string;
@@ -79,7 +79,7 @@ export const KV_FUNCTIONS: readonly string[] = ['put', 'range', 'deleteRange', '
  * appended to a location such as "line 3". `depth` is the current nesting depth.
  */
 export function validateRequest(f: string, value: unknown, depth = 0): string | null {
-  if (!isRecord(value)) return `is a ${f} without its request: write an object`;
+  if (!isRecord(value)) return `is a ${f} without its request: expected an object`;
   switch (f) {
     case 'put':
       return requireString(value, 'key', f) ?? requireString(value, 'value', f);
@@ -96,8 +96,8 @@ export function validateRequest(f: string, value: unknown, depth = 0): string | 
 
 /** Validates a response. It must have enough fields to show whether the request wrote anything. */
 export function validateResponse(f: string, request: unknown, value: unknown): string | null {
-  if (!isRecord(value)) return `answers a ${f} without an object: write at least {revision}`;
-  if (!isRevision(value['revision'])) return `answers a ${f} without its revision: write the revision of the store`;
+  if (!isRecord(value)) return `answers a ${f} without an object: expected at least {revision}`;
+  if (!isRevision(value['revision'])) return `answers a ${f} without its revision: record the revision of the store`;
   return validateResponseLists(value, 0) ?? validateEffect(f, request, value);
 }
 
@@ -106,7 +106,7 @@ function validateEffect(f: string, request: unknown, value: unknown): string | n
   if (f === 'deleteRange' && !isRevision(value['deleted']))
     return 'answers a deleteRange without "deleted": record the number of deleted keys';
   if (f !== 'txn') return null;
-  if (typeof value['succeeded'] !== 'boolean') return 'answers a txn without "succeeded": write true or false';
+  if (typeof value['succeeded'] !== 'boolean') return 'answers a txn without "succeeded": expected true or false';
   const branch = getList(request, value['succeeded'] ? 'success' : 'failure');
   const responses = getList(value, 'responses');
   for (const [i, operation] of branch.entries()) {
@@ -173,7 +173,7 @@ function validateResponseLists(value: Record<string, unknown>, depth: number): s
 }
 
 function requireString(value: Record<string, unknown>, name: string, f: string): string | null {
-  return typeof value[name] === 'string' ? null : `is a ${f} without its "${name}": write a string`;
+  return typeof value[name] === 'string' ? null : `is a ${f} without its "${name}": expected a string`;
 }
 
 function checkOptional(value: Record<string, unknown>, name: string, type: string, f: string): string | null {

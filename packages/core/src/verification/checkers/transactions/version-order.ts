@@ -123,8 +123,8 @@ function addOrderByRealTime(keyVersions: readonly Version[], addOrder: AddOrder,
   }
   for (const later of keyVersions) {
     const lastRead = Math.max(...later.readers.slice(-1).map(({ operation }) => operation.invokedAt));
-    // Walk back through the writers that completed before `lastRead`. Stop at the first writer that ended before a
-    // visited writer began, because its order is already implied.
+    // Walk back through the writers that completed before `lastReadStart`. Stop at a writer that ended before an
+    // already visited writer began, because the remaining edges follow by transitivity.
     let latestStart = Number.NEGATIVE_INFINITY;
     for (let index = countEndedBefore(completedVersions, lastRead) - 1; index >= 0; index--) {
       const version = completedVersions[index] as Version;

@@ -179,7 +179,7 @@ export class PbftProcess extends Archivable implements Process<PbftMemberStatus>
     }
   }
 
-  /** Adds a client. Each has one request in flight at a time, so clients are added on demand. */
+  /** Adds a client. A client can have only one request in flight, so clients are added on demand. */
   #newClient(boot: number): ClientSlot | null {
     const { member, members, directory, answer } = this.#environment;
     if (this.#clients.length === MAX_CLIENTS) return null;

@@ -41,14 +41,14 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   readonly #environment: Environment<RegisterOutcome>;
   readonly #invariants: RegistersInvariants;
   readonly #agreedMembers: AgreedMembers;
-  /** Called when a membership change is due. `voting` lists the active voters, as this member sees them. */
+  /** Called when a membership change is due. `voters` lists the active voters, as this member sees them. */
   readonly #onChangeDue: (voting: readonly number[]) => void;
   readonly host: RegistersHost;
   /** Pending client requests, by the host's request ID. */
   #pendingRequests = new Map<number, PendingRequest>();
   #lastRequestId = 0;
   #isStarted = false;
-  /** Whether the host has been started. A spare process waits until it is added to the membership. */
+  /** False for a spare process, which starts its host only once it is added to the membership. */
   #isMember = false;
 
   constructor(

@@ -12,7 +12,7 @@ import { createEmptyBugHooks } from './sabotage.ts';
 describe.each([
   ['Raft', raftBadDisks],
   ['Multi-Paxos', paxosBadDisks],
-])('%s on disks that hang, are corrupted or are lost', (_, createScenario) => {
+])('%s with stalled, corrupted and lost disks', (_, createScenario) => {
   it('keeps every guarantee, and restores all its members without an operator', () => {
     const report = createScenario().run({ seeds: 8 });
     expect(report.violations).toEqual([]);
@@ -61,8 +61,8 @@ describe('the invariants for bad disks', () => {
 
 describe('a trace of the default Raft scenario', () => {
   /**
-   * An edition is a version of the scenario's random generator. Edition 2 enables the newest cluster features, such as
-   * repairs, for this seed.
+   * With this seed, edition 2 enables the newest cluster features, such as repairs. An edition is a version of the
+   * scenario's random generator.
    */
   const SEED = 12;
 

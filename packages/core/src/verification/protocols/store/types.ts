@@ -54,13 +54,13 @@ export interface StoreOptions<Message, Rules> {
    */
   readonly snapshotBytes?: number;
   readonly trailingBytes?: number;
-  /** Size of a snapshot's chunks in bytes. Small chunks split even a small state into several. */
+  /** Size of a snapshot's chunks in bytes. With a low value, even a small state needs several chunks. */
   readonly snapshotChunkBytes?: number;
   /** Size of the write-ahead log's segments in bytes. Small segments exercise rotation and removal. */
   readonly segmentBytes?: number;
   /** Whether the store is durable, on the simulated disk. Default: it is in memory. */
   readonly durable?: boolean;
-  /** Whether members replace a damaged state with the leader's. Default: they stop. */
+  /** Whether a member with damaged state repairs it from the leader. Default: the member stops. */
   readonly repairs?: boolean;
   readonly checkpoints?: CheckpointOptions;
   readonly maxOverlayBytes?: number;
@@ -72,7 +72,10 @@ export interface StoreOptions<Message, Rules> {
   readonly supportedRules?: (member: number) => number;
   /** Whether some of the numbers that clients write are padded to large values. Default: no. */
   readonly largeValues?: boolean;
-  /** Whether a client renews one lease continuously. The lease must then survive faults of a minority. Default: no. */
+  /**
+   * Whether a client renews one lease continuously. The lease must then survive the failure of any minority of members.
+   * Default: no.
+   */
   readonly holdsLease?: boolean;
   /**
    * Whether a member that has lost its log replaces itself, under a new ID on the same simulated host. The cluster must

@@ -49,7 +49,7 @@ interface FaultDefinition<Payload> {
   readonly kind: FaultKind;
   /** The fault type that ends this fault, such as `heal` for a partition. Absent if the fault is instantaneous. */
   readonly until?: string;
-  /** Other faults that this fault ends on all members, identified by their `until`. */
+  /** On every member, this fault also ends each active fault whose `until` is in this list. */
   readonly ends?: readonly string[];
   /** Whether the fault is a repair rather than a failure. Default: never. */
   readonly repairs?: (fault: Payload) => boolean;
@@ -142,8 +142,8 @@ export const FAULTS = {
     },
   ),
   /**
-   * Repairs every link. If `all` is set, it also resets network conditions, disks and clocks. That happens at the end
-   * of the fault phase.
+   * Repairs every link. With `all`, which is used at the end of the fault phase, it also resets network conditions,
+   * disks and clocks.
    */
   heal: defineFault(
     { all: { ...booleanField, isOptional: true } },
@@ -240,8 +240,8 @@ export const FAULTS = {
     },
   ),
   /**
-   * A member joins with an empty disk. In a simulation, joining takes three of these faults: the first reserves a slot,
-   * the second lets the member claim the slot, and the third makes the member a voter.
+   * A member joins with an empty disk. In a simulation, this fault must be applied three times: first to reserve a
+   * slot, then to let the member claim the slot, and finally to make the member a voter.
    */
   join: defineFault(
     {},

@@ -239,7 +239,7 @@ describe('faults', () => {
     expect(world.state(1).recoveredValues).toEqual({ a: 1 });
   });
 
-  it('every fault type is defined, and only those that damage a disk count against the budget', () => {
+  it('every fault type has a generator, and only disk damage counts against the damage budget', () => {
     expect(Object.keys(FAULTS).sort()).toEqual(Object.keys(ARBITRARY_BY_TYPE).sort());
     const damagingFaults = Object.entries(FAULTS).filter(([, { costs }]) => costs === 'damage');
     expect(damagingFaults.map(([type]) => type).sort()).toEqual([

@@ -69,7 +69,7 @@ export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
 
 /** How much of a campaign's coverage came from its last seeds. */
 export interface CoverageGrowth {
-  /** The number of distinct sequences of four event kinds at one member. An estimate if it is large. */
+  /** The number of distinct sequences of four event kinds at one member. Large numbers are estimates. */
   readonly orders: number;
   /** The fraction of these sequences that first appeared in the second half of the seeds. */
   readonly newInLastHalf: number;
@@ -116,8 +116,8 @@ export function vacuityWarnings(report: CampaignReport): readonly string[] {
 }
 
 /**
- * Coverage is estimated with a bottom-k sketch, and this is k. The sketch holds hashes of event orders, each with the
- * first seed that produced it. An event order is the sequence of the last four event kinds at one member.
+ * The k of the bottom-k sketch that estimates coverage. The sketch holds hashes of event orders, each with the first
+ * seed that produced it. An event order is the sequence of the last four event kinds at one member.
  */
 
 const SAMPLE_SIZE = 256;

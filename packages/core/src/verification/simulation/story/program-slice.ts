@@ -75,8 +75,8 @@ function isHistoryViolation(steps: readonly StoryStep[], violation: StoryStep): 
 }
 
 /**
- * Whether an event is noise. Accesses to package files are noise, because those files never change. So is the start of
- * a sync, which is needed only to work out what a crash loses.
+ * Whether an event is noise: an access to a package's files, which never change, or the start of a sync, which is
+ * recorded only to work out what a crash loses.
  */
 function isNoise(event: StoryEvent): boolean {
   // Arming a crash is noise, because the crash itself appears in the story when it happens.
@@ -146,7 +146,7 @@ function omitTimerNoise(steps: readonly StoryStep[]): readonly StoryStep[] {
 }
 
 /**
- * Drops the step that marks the end of the fault phase, unless something is repaired then or the violation is about
+ * Drops the step that marks the end of the fault phase, unless a repair follows that step or the violation is about
  * liveness.
  */
 function omitIrrelevantHeal(steps: readonly StoryStep[]): readonly StoryStep[] {

@@ -40,7 +40,7 @@ interface Client {
   /** The operation in progress, or null between two operations. */
   intent: ClientOperation | null;
   member: number;
-  /** How often the current operation has been redirected to another member. */
+  /** The number of times that the current operation has been redirected to another member. */
   redirectCount: number;
   /** Whether the client switches to the next member, because its previous operation did not succeed. */
   shouldFailOver: boolean;
@@ -70,7 +70,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
   #clients: Client[];
   #history: HistoryEvent[] = [];
   #lastUniqueValue = 0;
-  /** Whether clients generate operations themselves. Otherwise they only run those passed to `perform`. */
+  /** Whether clients generate operations themselves. If false, they run only the operations passed to `perform`. */
   #isActive = false;
   #randomStream: number = STREAM_IDS.client;
   /** The value of the last unsuccessful response. */
@@ -189,6 +189,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
     this.#lastFailure = field(json(), this.#lastFailure);
   }
 
+  /** The number of members that accept client requests. */
   get #frontendCount(): number {
     return this.#simulation.protocol.askedMembers ?? this.#simulation.size;
   }
@@ -227,7 +228,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
 
   /** Sends the next request of the operation, or ends it. */
   #continueOperation(i: number, client: Client): void {
-    const intent = defined(client.intent ?? undefined, 'a client that continues has an operation');
+    const intent = defined(client.intent ?? undefined, 'the client has an operation in progress');
     const step = this.#options.workload.next(intent, client.responses);
     if (step.type === 'done') return this.#finishOperation(i, client, step.completion, step.value);
     client.pendingRequestId = this.#simulation.sendRequest(client.member, step.request);

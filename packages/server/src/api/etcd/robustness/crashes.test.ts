@@ -77,7 +77,7 @@ test('a single member keeps every write that it acknowledged before a crash', as
   await expectAppliedOnce(cluster, acknowledged);
 });
 
-test('a crash during defragmentation applies no entry twice', async () => {
+test('no entry is applied twice after a crash during defragmentation', async () => {
   const cluster = await launch(1);
   const member = await cluster.leader();
   const client = await connectClient(member);
@@ -109,7 +109,7 @@ test('a crash while compacting does not lower the revision if the last write was
   }
 });
 
-test('a paused member, leader or follower, serves no stale read when it resumes', async () => {
+test('a paused leader or follower serves no stale reads when it resumes', async () => {
   const cluster = await launch(3);
   for (const role of ['leader', 'follower']) {
     const leader = await cluster.leader();

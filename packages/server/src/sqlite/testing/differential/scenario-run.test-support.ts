@@ -46,7 +46,10 @@ export class ScenarioRun {
     }
   }
 
-  /** Creates the scenario's schema. The same step drops the previous scenario's tables, which saves a migration. */
+  /**
+   * Creates the scenario's schema. The same step drops the previous scenario's tables, which avoids a separate
+   * migration.
+   */
   async #replaceSchema({ definitions, definedBy }: Scenario): Promise<void> {
     this.trace.push(`-- schema, by ${definedBy}\n${toSql(definitions)}`);
     const failure = this.#oracle.migrate(definitions);
@@ -90,7 +93,10 @@ export class ScenarioRun {
     if (!isResultLost(outcome)) assertExpected('The call', outcome, expected);
   }
 
-  /** Injects the fault while `work` runs. `work` gets the member that will stop or be partitioned, if any. */
+  /**
+   * Injects the fault while `work` runs. The argument of `work` is the member that will be stopped or partitioned, if
+   * any.
+   */
   async #withFault<Value>(fault: Fault | null, work: (victim: Member | null) => Promise<Value>): Promise<Value> {
     if (fault === null) return work(null);
     const target = await this.#cluster.prepareFault(fault);

@@ -56,8 +56,8 @@ const unfencedRules = {
 };
 
 /**
- * A lessor that does not restart TTLs when its member becomes leader. It counts each TTL from the grant, and misses
- * keep-alives that other members served.
+ * A lessor that does not restart TTLs when its member becomes leader. It measures each TTL from the time of the grant,
+ * and misses keep-alives that other members served.
  */
 class NeverResettingLessor extends Lessor {
   constructor() {

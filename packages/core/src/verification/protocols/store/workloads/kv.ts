@@ -278,8 +278,8 @@ function nextBankStep(
 }
 
 /**
- * Reads all lists first, then appends if none of the used lists has changed. This makes the transactions strictly
- * serializable.
+ * Reads all lists first, then appends only if no list that the transaction accesses has changed. This makes the
+ * transactions strictly serializable.
  */
 function nextTransactionStep({ value }: ClientOperation, answers: readonly Json[]): KvStep {
   const operations = value as readonly (readonly [string, string, Json])[];

@@ -1,6 +1,6 @@
 /**
- * The bugs of a naive store and a naive Raft, called the "seed" systems (no relation to random seeds). Each entry
- * injects one bug, except that the last entry of each system injects them all.
+ * The bugs of a naive store and a naive Raft. Each entry injects one bug, except that the last entry of each system
+ * injects them all. In the bug IDs, "seed" refers to these naive systems, not to a random seed.
  */
 import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
 import type { Scenario } from '../../../simulation/search/scenario.ts';

@@ -77,7 +77,7 @@ function Event({
   );
 }
 
-/** The log's timestamp columns. They are shown up to and including the current clock's column. */
+/** The log's timestamp columns, one per kind of clock. Columns after that of `frame.clock` are hidden. */
 const COLUMNS = [
   ['wall', 'time'],
   ['lamport', 'Lamport'],

@@ -1,6 +1,6 @@
 /**
- * Lays out the timeline of one simulation (a world). Each component gets a horizontal band that shows its states. The
- * calls go in rows below the bands. Time runs from left to right.
+ * Lays out the timeline of one simulation (a `World`). Each component gets a horizontal band that shows its states.
+ * Calls are drawn in rows below the bands. Time runs from left to right.
  */
 import type { Size } from '../../../../page/size.ts';
 import { callsAt, lostWritesAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
