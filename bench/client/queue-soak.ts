@@ -24,7 +24,7 @@ interface Sample extends Usage {
   readonly storedBytes: number;
   /** Disk usage, averaged over the members. */
   readonly diskBytes: number;
-  /** Resident memory of the largest member. */
+  /** The highest resident memory among the members. */
   readonly memberResidentBytes: number;
 }
 

@@ -42,7 +42,7 @@ export interface FailoverResult {
   readonly outagesMs: readonly number[];
 }
 
-/** The clusters alternate, so that load on the machine affects all of them. */
+/** The clusters are measured in rotation, so that background load affects them equally. */
 export async function benchFailover(progress: (line: string) => void, quick: boolean): Promise<FailoverResult[]> {
   const clusters = await startClusters();
   const rows = (Object.keys(SIGNALS) as FailureMode[]).flatMap((loss) =>

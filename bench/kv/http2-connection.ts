@@ -1,6 +1,6 @@
 /**
- * A minimal HTTP/2 client for gRPC, so that the load generator uses little CPU. Requests from one event-loop iteration
- * share a write, and headers use HPACK's dynamic table, as grpc-go's do.
+ * A minimal HTTP/2 client for gRPC, so that the load generator uses little CPU. Like grpc-go, it batches requests into
+ * one socket write (here, per event-loop iteration) and compresses headers with HPACK's dynamic table.
  */
 import { connect, type Socket } from 'node:net';
 import type { Connection, ResponseCallback } from './connection.ts';

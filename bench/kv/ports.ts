@@ -2,10 +2,7 @@ import { createServer } from 'node:net';
 
 export const HOST = '127.0.0.1';
 
-/**
- * The range lies below the ephemeral ports, so that no outgoing connection can take a port between the check and its
- * use.
- */
+/** The range lies below the ephemeral ports, so that no outgoing connection can take a port after it was found free. */
 const FIRST_PORT = 15_000;
 const PORT_COUNT = 15_000;
 

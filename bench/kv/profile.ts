@@ -47,7 +47,7 @@ interface ProfileReport {
 
 export interface ProfileOptions {
   readonly rows: readonly string[];
-  /** The output folder, or null for `bench-profiles/`. */
+  /** The output directory, or null for `bench-profiles/`. */
   readonly out: string | null;
 }
 
@@ -161,7 +161,7 @@ async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string)
   return `leader and proposer in one process, ${EMBEDDED_CALLERS} proposals in flight`;
 }
 
-/** Profiles the processes from start to exit. */
+/** Profiles `polder up` and its members from start to exit. */
 async function profileUp(directory: string): Promise<string> {
   await measurePolderStart(['--cpu-prof', '--cpu-prof-interval', '500', '--cpu-prof-dir', directory]);
   return `polder up and its ${MEMBERS} members, from startup through the first write to exit`;

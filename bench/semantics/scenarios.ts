@@ -283,7 +283,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     id: 'P17',
-    rule: 'three nested layers of four attempts do not become 64',
+    rule: 'three nested layers of four attempts do not multiply to 64 attempts',
     check: async (library) => {
       const layers = [1, 2, 3].map(() => library.retry(3, 1));
       if (layers.some((layer) => layer === null)) return null;

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 /**
- * Challenge 6: transactions on registers, totally available and read committed. The node that receives a transaction runs
- * it immediately and atomically, so no other transaction sees half of it (no G1b or G1c). It sends the writes to the other
- * nodes later, with one timestamp for the whole transaction. For each key the highest timestamp wins (no G0).
+ * Challenge 6: totally available, read-committed transactions on registers. A node runs each transaction immediately
+ * and atomically, so partial results are never visible (no G1b or G1c). The node replicates the writes later, with one
+ * timestamp for the whole transaction. For each key the highest timestamp wins (no G0).
  */
 import { type Node, serve } from '@polder/testing/maelstrom';
 

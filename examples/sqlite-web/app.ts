@@ -1,4 +1,4 @@
-/** A notebook with accounts. Users sign up under /api/auth, save with PUT /notes/TITLE, and read with GET /notes. */
+/** A notes app with accounts. Users sign up under /api/auth, save with PUT /notes/TITLE, and read with GET /notes. */
 import type { ReplicatedSqlite } from '@polder/server/sqlite';
 import { drizzle, migrate } from '@polder/server/sqlite/drizzle';
 import { betterAuth } from 'better-auth';

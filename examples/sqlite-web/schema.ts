@@ -1,4 +1,7 @@
-/** The tables that better-auth needs, and the application's notes. `npx drizzle-kit generate` turns changes into migrations. */
+/**
+ * Defines better-auth's tables and the application's `note` table. After a change, run `npx drizzle-kit generate` to
+ * create a migration.
+ */
 import { index, integer, primaryKey, sqliteTable, text } from 'drizzle-orm/sqlite-core';
 
 const date = () => integer({ mode: 'timestamp_ms' });

@@ -11,7 +11,7 @@ import { expect, test } from 'vitest';
 const VERIFICATION = 'packages/core/src/verification';
 const TESTING = 'packages/testing/src';
 
-/** Maps each interface that an options type extends to its source file. */
+/** The source file of each interface from which options are inherited. */
 const BASES: Readonly<Record<string, string>> = {
   LoadOptions: `${TESTING}/node/modules/application.ts`,
   SearchOptions: `${TESTING}/runner/simulate.ts`,

@@ -46,7 +46,7 @@ export interface RegisterResponse {
   /** The ids of the members that the request reached. */
   readonly reached: readonly number[];
   readonly stalenessMs: number | null;
-  /** The version tag of the value. A retry of a strong write passes it as its idempotency key. */
+  /** The value's version tag. When a strong write is retried, this tag serves as the idempotency key. */
   readonly tag: string | null;
   /** The session token, to be passed with the session's next request. */
   readonly token?: string;
@@ -56,7 +56,7 @@ export interface RegisterResponse {
   readonly siblings?: readonly Pick<RegisterResponse, 'value' | 'valueBase64'>[];
   /** The causal context of a siblings read. Pass it to the write that replaces those siblings. */
   readonly context?: string;
-  /** Set if the register does not exist: whether the key-value store has a key with the same name. */
+  /** Whether the key-value store has a key with the same name. Present only if the register does not exist. */
   readonly isInStore?: boolean;
 }
 
@@ -64,7 +64,7 @@ export type Reply<Answer> =
   | { readonly type: 'answered'; readonly answer: Answer }
   | { readonly type: 'refused'; readonly refusal: RequestRejection };
 
-/** Sends requests to one member and no other. */
+/** Sends requests to a single member, without failover. */
 export class PolderMember {
   readonly #url: string;
   readonly #options: PolderMemberOptions;
@@ -118,7 +118,7 @@ export class PolderMember {
       ...(json === undefined ? {} : { 'content-type': 'application/json' }),
     };
     const method = json === undefined ? 'GET' : 'POST';
-    // Node rejects these URLs, and would include the password in its error.
+    // Node rejects URLs with credentials, and would include the password in its error.
     if (this.#url.includes('@') && (url.startsWith('http:') || !URL.canParse(url))) {
       throw misuseError(`The URL "${redactAddress(this.#url)}" contains credentials. Pass them in the option user.`);
     }
@@ -135,7 +135,7 @@ export class PolderMember {
   }
 
   /**
-   * Uses node:https, because `fetch` has no option for certificates. If `sendsProof` is true, the request carries the
+   * Uses node:https, because `fetch` has no option for certificates. If `useChannelBinding` is true, the request carries the
    * TLS channel binding, which authenticates it as the certificate's user.
    */
   #fetchOverTls(
@@ -149,7 +149,7 @@ export class PolderMember {
       const request = requestTls(url, {
         ...{ ca, cert, key, ...options },
         ...(signal === undefined ? {} : { signal }),
-        // The proof is computed right after the handshake, so the connection must be new.
+        // The channel binding is computed right after the handshake, so the connection must be new.
         ...(sendsProof ? { agent: false } : {}),
       });
       request.on('response', (response) => {

@@ -56,8 +56,8 @@ const users = main.service('users');
 const work = (): number => 1;
 
 test.each<[string, () => unknown]>([
-  ['a promise as work', () => main.retry().run(invalid(Promise.resolve()))],
-  ['no work', () => users.run(invalid(undefined))],
+  ['a promise as the work function', () => main.retry().run(invalid(Promise.resolve()))],
+  ['a missing work function', () => users.run(invalid(undefined))],
   ['a signal as options', () => users.run(work, invalid(new AbortController().signal))],
   ['a key as options', () => main.coalesce().run(work, invalid('key'))],
   ['an object as key', () => main.coalesce().run(work, { key: invalid({ id: 1 }) })],

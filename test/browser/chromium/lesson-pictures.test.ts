@@ -60,7 +60,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     ['causality', ['Yes', 'B gets the customer', 'Still the order', 'No, the order never heard of it']],
     ['breaker', ['They fail at once', 'One', 'They are still refused', 'It closes, and all calls pass']],
     ['chaos', ['None', 'Some', 'It fails at the same moment', 'It passes', 'No']],
-  ])('"%s" can be watched to its end', async (lesson, answers) => {
+  ])('the lesson "%s" can be played to the end', async (lesson, answers) => {
     const page = await open(`#lessons/${lesson}`);
     expect(await collectCorrectAnswers(page)).toEqual(answers);
     await page.locator('.act.main').click();
@@ -123,7 +123,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
   test.each([
     { width: 720, height: 450 },
     { width: 360, height: 450 },
-  ])('the picture stays in the viewport while the answer plays, in a $width × $height window', async (viewport) => {
+  ])('the illustration stays visible during the answer’s animation at $width × $height', async (viewport) => {
     const page = await lab.open('#lessons/quorums/1', { viewport });
     await page.locator('.replica').first().waitFor();
     // The focus moves to the explanation when the animation ends, so measure in the last frame before that.
@@ -152,7 +152,7 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
   });
 
   test.each(['pbft/2', 'clocks/5', 'levels/3', 'retries/2', 'causality/4', 'backoff/3', 'bulkheads/3', 'chaos/2'])(
-    '%s is accessible, light and dark, on a desktop and on a phone',
+    '%s is accessible in light and dark mode, on a desktop and on a phone',
     async (step) => {
       const page = await open(`#lessons/${step}`, { reducedMotion: 'reduce' });
       await page.locator('.option').first().click();

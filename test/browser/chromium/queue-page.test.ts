@@ -62,7 +62,7 @@ describe.skipIf(executablePath === null)('the queue page in a browser', () => {
     isAllowed = true;
   });
 
-  test('when mounted in Fastify, can find a job and retry, expire and discard failed jobs', async () => {
+  test('works in Fastify: finding a job, and retrying, expiring and discarding failed jobs', async () => {
     const handler = queuePage(store, { allow: () => true });
     const app = fastify({ forceCloseConnections: true });
     app.all('/jobs', (request, reply) => handler(request.raw, reply.hijack().raw));

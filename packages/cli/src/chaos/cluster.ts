@@ -22,7 +22,7 @@ export interface ClusterMember {
   readonly id: number;
   readonly name: string;
   readonly url: string;
-  /** Returns why the fault cannot be injected into this member, or null. */
+  /** Injects the fault. Returns null on success, or the reason why it cannot be injected. */
   apply(fault: MemberFault): Promise<string | null>;
   /** Replaces the member's link rules. */
   setLinks(rules: readonly LinkFault[]): Promise<void>;
@@ -45,7 +45,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     this.#slowdown = slowdown;
   }
 
-  /** Returns why the fault cannot be injected into these members, or null. */
+  /** Injects the fault. Returns null on success, or the reason why it cannot be injected. */
   async apply(fault: ClusterFault): Promise<string | null> {
     const injector = this.#injectors[fault.type] as string | ((fault: ClusterFault) => Promise<string | null | void>);
     return typeof injector === 'string' ? injector : ((await injector(fault)) ?? null);
@@ -79,7 +79,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     },
     lie: ({ members }) => this.#changeLinks(() => this.#links.setByzantine(members)),
     restartAll: ({ how }) => this.#restartAll(how),
-    terminate: 'real members get SIGTERM only all at once, by `restartAll` with "how": "stop"',
+    terminate: 'SIGTERM cannot target a single real member; use `restartAll` with "how": "stop"',
     crashInCall: 'only a simulated program can be stopped at a chosen write; use `crash`',
     join: async () => this.join(),
     crash: this.#applyToMember,

@@ -10,7 +10,7 @@ test('reads the user from flags or the environment; the password may contain a c
   expect(resolveUser({}, { POLDER_USER: 'bob', POLDER_PASSWORD: 'c' })).toEqual({ name: 'bob', password: 'c' });
 });
 
-test('reads a password from a file without its line break, and reports a missing password', () => {
+test('strips the trailing newline from a password file, and reports a missing password', () => {
   const directory = temporaryDirectory();
   const passwordFile = join(directory, 'password');
   writeFileSync(passwordFile, ' secret \n');

@@ -18,7 +18,7 @@ export interface WorkersOptions {
   readonly nodes: readonly string[];
   readonly workload: Workload;
   readonly recorder: Recorder;
-  /** The random stream that chooses among the free workers. */
+  /** Used to pick a free worker. */
   readonly stream: SeededStream;
   readonly connect: () => RpcClient;
   readonly onInvalidReply: (node: string, problem: string) => void;
@@ -33,7 +33,9 @@ interface Worker {
   session: Session;
 }
 
-/** The clients that run the workload. Each runs one operation at a time, and they are spread across the nodes. */
+/**
+ * The workers that run the workload, spread across the nodes. Each has its own client and runs one operation at a time.
+ */
 export class Workers {
   readonly #options: WorkersOptions;
   readonly #workers: readonly Worker[];
@@ -109,7 +111,7 @@ export class Workers {
   }
 }
 
-/** Returns a function that sends requests to a node, and checks that the type of each response ends in `_ok`. */
+/** Returns a function that sends a request to `node` and checks that the response type ends in `_ok`. */
 export function createCall(client: RpcClient, node: string): Call {
   return async (request) => {
     const reply = await client.call(node, request);
@@ -173,7 +175,7 @@ export class RpcClient {
     this.#options.network.detach(this.id);
     for (const { reject, timer } of this.#pending.values()) {
       clearTimeout(timer);
-      reject(new RpcError(0, 'the run ended before an answer came'));
+      reject(new RpcError(0, 'the run ended before a response arrived'));
     }
     this.#pending.clear();
   }
@@ -189,7 +191,7 @@ export class RpcClient {
       return;
     }
     if (id < 1 || id > this.#lastId) {
-      this.#options.onUnexpectedMessage(src, `answered request ${id} of client ${this.id}, which never made it`);
+      this.#options.onUnexpectedMessage(src, `answered request ${id} of client ${this.id}, which sent no such request`);
       return;
     }
     const pending = this.#pending.get(id);

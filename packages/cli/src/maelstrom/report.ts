@@ -27,7 +27,10 @@ export interface Report {
     /** The mean number of server-to-server messages per operation. */
     readonly serversPerOperation: number | null;
   };
-  /** How long the final reads took to become correct, or null if they never did or there are none. */
+  /**
+   * How long the final reads took to return correct results. Null if they never did, or if the workload has no final
+   * reads.
+   */
   readonly convergedMs: number | null;
   readonly errors: Readonly<Record<string, number>>;
   /** A reminder that the run cannot be replayed. */
@@ -82,7 +85,7 @@ function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, '
   return { result: 'valid', reasons: findSilentNodes(history) };
 }
 
-/** Finds nodes that never responded, because they hang or ignore requests. */
+/** Returns a warning for each node that never responded. Such a node either hangs or ignores requests. */
 function findSilentNodes(history: readonly Operation[]): string[] {
   const nodes = [...new Set(history.map(({ node }) => node))];
   return nodes.flatMap((node) => {
@@ -95,7 +98,9 @@ function findSilentNodes(history: readonly Operation[]): string[] {
   });
 }
 
-/** Ignores final reads, because they are repeated until they are correct. */
+/**
+ * Returns the fraction of operations that succeeded. Final reads are excluded, because they are retried until correct.
+ */
 function computeAvailability(history: readonly Operation[]): number | null {
   const mainOperations = history.filter(({ final }) => !final);
   return mainOperations.length === 0

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { memberError, serve } from './serve.ts';
 import { resolveServeConfig } from './serve-config.ts';
 
-test('a failed start names the error code to look up in the documentation', async () => {
+test('a startup error includes the error code to look up in the documentation', async () => {
   const directory = temporaryDirectory();
   const data = join(directory, 'file');
   writeFileSync(data, '');

@@ -116,7 +116,7 @@ test('a hunt on two threads gives the same results as running its seeds in this 
   expect(code).toBe(0);
 });
 
-test('merging the parts of a campaign gives the same results as running it whole', async () => {
+test('merging the parts of a hunt gives the same results as running all its seeds together', async () => {
   for (const part of ['1/3', '2/3', '3/3']) {
     const { code } = await polder('hunt', '--seeds', '3', '--from', '11', '--part', part, '--out', 'parts');
     expect(code).toBe(0);
@@ -192,7 +192,7 @@ test('Ctrl-C ends a hunt with a summary', async () => {
   expect(out).toContain('events');
 });
 
-test('a resumed campaign has the same results as an uninterrupted one', async () => {
+test('a resumed hunt has the same results as an uninterrupted one', async () => {
   const first = await polder('hunt', ...QUICK_FLAGS, '--seeds', '3', '--resume', 'campaign.json', '--json');
   expect(first.code).toBe(0);
   expect(JSON.parse(readFileSync(join(directory, 'campaign.json'), 'utf8')).done).toEqual([[1, 3]]);
@@ -204,7 +204,7 @@ test('a resumed campaign has the same results as an uninterrupted one', async ()
   expect(otherCampaign.progress).toContain('it belongs to another campaign, with --scenario ');
 });
 
-test('a resumed campaign reports that an earlier violation no longer occurs, and finishes', async () => {
+test('a resumed hunt reports that an earlier violation no longer occurs, and finishes', async () => {
   const args = ['hunt', ...QUICK_FLAGS, '--keep-going', '--resume', 'repaired.json'] as const;
   await polder(...args, '--seeds', '1');
   const path = join(directory, 'repaired.json');

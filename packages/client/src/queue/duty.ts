@@ -1,6 +1,6 @@
 /**
- * A *duty* is a maintenance task that only one worker of a queue needs to perform, such as rescuing stalled jobs. No
- * worker is elected for it: each worker acts after a delay that grows with its rank (its position in the registry).
+ * Runs the maintenance tasks that only one worker of a queue needs to perform, such as rescuing stalled jobs. There is
+ * no election: each worker acts after a delay that grows with its rank (its position in the registry).
  */
 import { type RecipeContext } from '../recipes/shared/context.ts';
 import type { Change, Span } from '../store/types.ts';
@@ -52,8 +52,8 @@ export function startDuty(
 }
 
 /**
- * Calls `onPut` for each put in the span after `revision`, until the scope ends. If puts may have been missed, `onPut`
- * receives null, and the caller must reread the span.
+ * Calls `onPut` for each put to the key range `span` after `revision`, until the scope's signal is aborted. If puts may
+ * have been missed, `onPut` receives null, and the caller must reread the range.
  */
 export async function watchPuts(
   { context, keys, signal }: WorkerScope,

@@ -11,7 +11,7 @@
  * - `moved/JOB`: the job's sort key, if it is no longer the one in JOB. `errors/JOB`: its last error.
  * - `claims/WORKER/LIST/`: entries that a worker has claimed (`claims.ts`). They outlive the worker's lease.
  * - `rounds/WORKER`: the sequence number of the worker's last transaction, attached to its lease.
- * - `permits/PER/LEASE`: the permits of the rate limit whose period is PER.
+ * - `permits/PERIOD/LEASE`: the permits of the rate limit with that period.
  *
  * Below `queues/NAME/`, where legacy workers and producers also look:
  * - `workers.v3/WORKER`: a worker's registration, attached to its lease. Its subkeys notify the worker of cancelled jobs.
@@ -26,7 +26,7 @@ import { LegacyKeys } from './legacy/format.ts';
 /** The priorities, from highest to lowest. */
 export const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low'];
 
-/** The key prefixes of one queue. Each prefix, called a folder here, ends with a slash. */
+/** The key prefixes of one queue. Each prefix ends with a slash. */
 export class QueueKeys {
   readonly name: string;
   readonly root: string;
@@ -81,7 +81,7 @@ export class QueueKeys {
     return [this.root, this.workers, this.slots, this.requestDedup, this.failed, this.idDedup, ...this.legacy.folders];
   }
 
-  /** Whether a key in the worker registry of either layout is a worker's registration. */
+  /** Whether a key in the current or legacy worker registry is a worker's registration. */
   isRegistration(key: string): boolean {
     return key !== this.paused && !key.includes('/', this.workers.length);
   }
@@ -91,7 +91,7 @@ export class QueueKeys {
   }
 }
 
-/** Returns the exclusive end of the keys in `folder`, which must end with a slash. */
+/** Returns the exclusive end of the key range under `prefix`, which must end with a slash. */
 export function folderEnd(folder: string): string {
   return `${folder.slice(0, -1)}0`;
 }

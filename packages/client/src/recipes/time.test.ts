@@ -89,7 +89,7 @@ test.each([
   expect(clock.monotonicMs()).toBeLessThan(10 * SECOND);
 });
 
-test('work that is still running at close keeps its lease, so that no successor overlaps with it', async () => {
+test('a task that outlives `close()` keeps its lease, so that no successor runs concurrently', async () => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
@@ -264,7 +264,7 @@ test('the entry of a service that died disappears with its lease', async () => {
   expect(await isEmpty(secondClient.store, 'services/')).toBe(false);
 });
 
-test('a value reports when it may be stale', async () => {
+test('a watched value sets `isCurrent` to false while it may be stale', async () => {
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const limit = await store.value('limit', { parse: Number, initial: 1 });
   await clock.sleep(HOUR);
@@ -349,7 +349,7 @@ test('a job is added in time even if the first member contacted is unresponsive'
 test.each([
   ['a permit', (store: Store) => store.rateLimit('api', { limit: 1, per: '1s' }).take()],
   ['a delayed job', (store: Store) => store.queue('mail').add('x', { after: '1s' })],
-])('%s is written although its first lease has expired', async (_, write) => {
+])('%s is still written if the first lease granted for it expires before the write', async (_, write) => {
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   process.maxLatencyMs = 50;
   let isPaused = false;

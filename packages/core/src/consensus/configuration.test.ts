@@ -116,7 +116,7 @@ describe('a membership change', () => {
   it.each([
     ['that is truncated', encodeConfiguration(initialConfiguration([1, 2])).slice(0, -1)],
     [
-      'with ids that do not ascend',
+      'with ids that are not in ascending order',
       encodeConfiguration({
         ...initialConfiguration([1, 2]),
         members: [...initialConfiguration([1, 2]).members].reverse(),

@@ -98,7 +98,7 @@ describe('the stall detector', () => {
     expect(detector.log).toBe(false);
   });
 
-  it('reports a steadily slow store only once, and again if the store later hangs', () => {
+  it('reports a consistently slow store once, and a second time only if the store hangs', () => {
     const detector = new StallDetector(SECOND_US);
     observeCheckpointWait(detector, 0, 7, 1);
     expect(detector.checkpoint).toBe(true);

@@ -1,4 +1,4 @@
-/** An in-memory engine. Its owner must store the transactions if they are to survive the process. */
+/** An in-memory storage engine. For durability, its owner must persist the transactions. */
 import { assert } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import {

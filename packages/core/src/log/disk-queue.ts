@@ -25,7 +25,7 @@ export class DiskQueue extends Archivable {
 
   /** The operation that completes next. */
   get current(): DiskOperation {
-    return defined(this.#operations[0], 'an idle queue has no operation');
+    return defined(this.#operations[0], 'the queue has a pending operation');
   }
 
   start(operations: readonly DiskOperation[]): void {

@@ -1,5 +1,5 @@
 /**
- * Tests recovery from segments whose checksums are valid but whose contents are inconsistent, as after files were mixed
+ * Tests recovery from segments whose checksums are valid but whose contents are inconsistent, for example because files were mixed
  * up.
  */
 import { describe, expect, test } from 'vitest';
@@ -99,7 +99,7 @@ describe('recovery rejects', () => {
   });
 });
 
-describe('the first command of a segment', () => {
+describe('firstCommand', () => {
   test('skips votes, entries without an origin, and version upgrades', () => {
     const { bytes } = new SegmentBuilder()
       .add({ type: 'vote', term: 1, votedFor: 1 }, { type: 'entry', entry: { ...entryAt(1), origin: null } })
@@ -107,7 +107,7 @@ describe('the first command of a segment', () => {
     expect(firstCommand(bytes, 1)).toEqual(Uint8Array.of(3));
   });
 
-  test('is null if the segment is unreadable or has the wrong number', () => {
+  test('returns null if the segment is unreadable or has the wrong number', () => {
     expect(firstCommand(new SegmentBuilder().add('garbage', entry(1)).bytes, 1)).toBeNull();
     expect(firstCommand(new SegmentBuilder().add(entry(1)).bytes, 2)).toBeNull();
   });

@@ -24,7 +24,7 @@ function createFilledCluster(settings: ClusterSettings = {}): RegistersCluster {
   return cluster;
 }
 
-describe('strong ranges', () => {
+describe('strong range reads', () => {
   it('return the majority’s values in key order, in one round trip if all members agree (REG19)', () => {
     const cluster = createFilledCluster();
     cluster.run(2 * SECOND);

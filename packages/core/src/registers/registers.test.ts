@@ -35,7 +35,7 @@ function carriesVersion(type: RegisterMessage['type']): boolean {
   return type === 'store' || type === 'push' || type === 'delta' || type === 'repair' || type === 'weak';
 }
 
-describe('levels', () => {
+describe('consistency levels', () => {
   it('a weak write returns immediately, reaches the others, and is repaired if its only message is lost (REG1)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (_, to, message) => message.type === 'weak' && to === 3;
@@ -135,7 +135,7 @@ describe('levels', () => {
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
-  it('a strong write’s tag exceeds every tag in its quorum, even if its clock is slow (REG4, G3)', () => {
+  it('a strong write’s tag exceeds all tags in its quorum, even with a slow local clock (REG4, G3)', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs -= 400;
     cluster.shouldDrop = (_, to, message) => to === 1 && carriesVersion(message.type);
@@ -145,7 +145,7 @@ describe('levels', () => {
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('b');
   });
 
-  it('a strong read restarts with each newer version it finds, until a majority agrees (REG5, G4)', () => {
+  it('a strong read restarts whenever it finds a newer version, until a majority agrees (REG5, G4)', () => {
     const cluster = new RegistersCluster(3);
     cluster.runAndGetOutcome(cluster.write(2, 'x', 'old', 'strong'));
     cluster.member(1).wallMs -= 450;
@@ -180,7 +180,7 @@ describe('levels', () => {
     expect(cluster.describeOutcome(read)).toBe('b');
   });
 
-  it('does not busy-loop after degrading, or while a disk sync delays degrading (REG12)', () => {
+  it('a request never busy-loops after degrading, or while waiting for a sync to degrade (REG12)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
     const write = cluster.write(2, 'x', 'a', 'causal', { token: new Uint8Array(0) });
@@ -362,7 +362,7 @@ describe('disks and data directories', () => {
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
-  it('a reply does not count once its sender has been wiped (REG8, G6)', () => {
+  it('a reply does not count towards a quorum if its sender has since been wiped (REG8, G6)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldHold = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
     cluster.shouldDrop = (from, to, message) =>
@@ -382,7 +382,7 @@ describe('disks and data directories', () => {
     expect(cluster.describeOutcome(write)).toBeNull();
   });
 
-  it('a fetch from a lagging peer does not count, even if the peer catches up later (REG8, G6)', () => {
+  it('a wiped member cannot rejoin with a lagging peer’s data, even if the peer catches up (REG8, G6)', () => {
     const cluster5 = new RegistersCluster(5);
     const isHiddenFromMinority = (to: number, { type }: RegisterMessage) => to >= 4 && carriesVersion(type);
     cluster5.shouldDrop = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);

@@ -91,7 +91,7 @@ export function covers(vector: VectorClock, dot: Dot): boolean {
   return vector.get(dot.origin) >= dot.sequence;
 }
 
-/** Whether the vector covers a version. It never covers a weak one. */
+/** Whether the vector covers the version's dot. Always false for a weak version, which has no dot. */
 export function coversVersion(vector: VectorClock, { dot }: Version): boolean {
   return dot !== null && covers(vector, dot);
 }
@@ -102,7 +102,7 @@ export function dominatesOrEquals(vector: VectorClock, other: VectorClock): bool
   return order === 'after' || order === 'equal';
 }
 
-/** Whether a later tag exists. A key with the maximum timestamp could never be written again (zoo rule G14). */
+/** Whether a later tag is possible. A key with the maximum timestamp could never be written again (zoo rule G14). */
 function hasSuccessor({ time }: Tag): boolean {
   return time.physicalMs < MAX_PHYSICAL_MS;
 }

@@ -1,8 +1,8 @@
 import type { Outbox, RaftMessage } from '@polder/core';
 
 /**
- * Makes each AppendEntries message carry entries of only one term. In real clusters, only the message size limit splits
- * entries.
+ * Makes each AppendEntries message carry entries of only one term. A real cluster splits a batch only at the message
+ * size limit.
  */
 export function splitAppendsByTerm(outbox: Outbox<RaftMessage>): Outbox<RaftMessage> {
   return {

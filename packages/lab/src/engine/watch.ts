@@ -12,7 +12,7 @@ export interface Watcher {
   onBatchProcessed(member: number): void;
 }
 
-/** Returns the same spec, with members that report to the currently attached watcher. */
+/** Returns the same spec, with members that report to the currently attached observer. */
 export function withWatcher<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   getWatcher: () => Watcher | null,

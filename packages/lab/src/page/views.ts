@@ -10,13 +10,13 @@ export interface ViewProps {
   readonly run: RunStore;
 }
 
-/** Every view fills the same layout slots, so that the picture never moves. */
+/** Every view fills the same layout slots, so that the visualization stays in place when the view changes. */
 export interface View {
   /** The left column: the caption and the controls. */
   readonly Sidebar: ComponentType<ViewProps>;
-  /** The picture. */
+  /** The main visualization. */
   readonly Stage: ComponentType<ViewProps>;
-  /** The row below the sidebar and the picture. Default: the playback controls and timeline of the simulated run. */
+  /** The row below the sidebar and the visualization. Default: the playback controls and timeline of the simulated run. */
   readonly Footer?: ComponentType<ViewProps>;
 }
 
@@ -30,7 +30,7 @@ export interface ViewEntry {
   /** Whether the view shows a run, either simulated by the page or loaded from a file. */
   readonly hasRun: boolean;
   /**
-   * Whether the view shows a real cluster. The simulated run is then paused, and omitted from the header and the link.
+   * Whether the view shows a real cluster. The simulated run is then paused, and omitted from the header and the URL.
    */
   readonly isLive?: boolean;
 }

@@ -14,16 +14,15 @@ export interface ReportState {
   readonly viewer: FileViewer;
   /** null if the file is a history or a log rather than a run. */
   readonly run: RunStore | null;
-  /** The step-by-step account of the run. Each entry, or "moment", is one timestamped line. */
+  /** The step-by-step account of the run, as timestamped lines. */
   readonly story: readonly StoryMoment[];
 }
 
-/** Maximum number of moments listed in the story. */
 const MOMENTS_MAX = { failed: 200, passed: 40 } as const;
 
 export function loadReport({ shown }: ReportContent): ReportState {
   const viewer = new FileViewer(() => {
-    throw new Error('A report opens no other files.');
+    throw new Error('Cannot open other files from a report.');
   });
   if ('opened' in shown) {
     viewer.show(shown.opened);
@@ -32,7 +31,7 @@ export function loadReport({ shown }: ReportContent): ReportState {
   const replayedRun = { ...shown.told, steps: renumberSteps(shown.told.steps) };
   const run = createRunStore(replayedRun);
   const { finding, ...opened } = toOpenedFile(replayedRun);
-  // Drop the finding's list of final moments, because the full story already includes them.
+  // Drop the finding's list of last events, because the narrative already includes them.
   const order = finding.order?.title === LAST_MOMENTS_TITLE ? null : finding.order;
   viewer.show({ ...opened, finding: { ...finding, order } });
   return {

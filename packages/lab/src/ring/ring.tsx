@@ -226,7 +226,7 @@ function FocusTargets({ messages, selectedId, onMessage }: FocusTargetsProps): J
   );
 }
 
-/** The canvas with the moving parts. */
+/** The canvas that shows the animated shapes: messages and timer arcs. */
 function Messages({ shapes, selectedId }: { readonly shapes: RingShapes; readonly selectedId: string }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const palette = useRef<{ readonly theme: number; readonly colours: Palette } | null>(null);

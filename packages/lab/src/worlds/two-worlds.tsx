@@ -1,6 +1,6 @@
 /**
- * Shows two runs ("worlds") side by side, each as a ring of replicas. The replicas follow a protocol rule in one run,
- * and break it in the other. A caption describes the first difference.
+ * Shows two runs side by side, each as a ring of replicas. The replicas follow a protocol rule in one run, and break it
+ * in the other. A caption describes the first difference.
  */
 import type { JSX } from 'preact';
 import { Sentence, type SentenceParts } from '../ring/names.tsx';
@@ -13,7 +13,7 @@ export interface TwoWorldsProps {
   /** Snapshots of both runs at the same time, or null until both are available. */
   readonly scenes: Worlds<Scene> | null;
   readonly difference: Difference | null;
-  /** What the replicas of each world do, in a few words. */
+  /** What the replicas do in each run, in a few words. */
   readonly notes?: Worlds<string>;
   /** Text to show instead of the difference, such as how the runs end. */
   readonly outcome?: SentenceParts | null;

@@ -8,8 +8,8 @@ import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 
 /**
- * Creates a hedge and its work. Attempt n takes `durationsMs[n]`, and fails if that value is negative. The start and
- * abort times of all attempts are recorded.
+ * Creates a hedge policy and a work function. Attempt n takes `Math.abs(durationsMs[n])`, and fails if `durationsMs[n]`
+ * is negative. The start and abort times of all attempts are recorded.
  */
 function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
   const clock = new VirtualPlatform();
@@ -27,7 +27,7 @@ function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
 }
 
 describe('a hedge', () => {
-  test('hedges slow work, takes the first success and cancels the loser', async () => {
+  test('hedges a slow call, returns the first success and cancels the loser', async () => {
     const { clock, policy, work, startTimes, abortTimes } = setUp([1_000, 50]);
     const call = track(policy.run(work));
     await clock.advance(150);
@@ -48,7 +48,7 @@ describe('a hedge', () => {
     expect(signals.map((signal) => signal.aborted)).toEqual([true, false]);
   });
 
-  test('does not hedge work that succeeds or fails before the delay', async () => {
+  test('does not hedge a call that succeeds or fails before the delay', async () => {
     const fast = setUp([99]);
     const call = track(fast.policy.run(fast.work));
     await fast.clock.advance(10_000);

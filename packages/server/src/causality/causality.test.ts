@@ -156,7 +156,7 @@ test('a request that gets no response rejects like the global fetch, and is stil
   expect(eventTexts(readLog('orders'), 'orders')).toEqual(['send GET stock/']);
 });
 
-test('after a write error, logging stops for good and reports why, but the service keeps running', async () => {
+test('a write error stops logging permanently and is reported, but the service keeps running', async () => {
   const stock = createService('stock');
   expect(stock.log('starts')).not.toBeNull();
   disk.isFull = true;

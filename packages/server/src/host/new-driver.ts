@@ -57,8 +57,8 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
-    // Enable repair only if there is a transport. Otherwise the member would wait for a leader forever. Check the
-    // options rather than the log, because a compacted log cannot show whether the member has peers.
+    // Repair requires a transport: without one, the member would wait for a leader forever. Check the options rather
+    // than the log, because a compacted log cannot show whether the member has peers.
     repairs: network !== undefined || self.peerPort !== undefined,
     isListedAlone: !join && members.length === 1,
     ...sizes,

@@ -37,7 +37,7 @@ export function computePhaseTimes(proposal: ProposalTimes, progress: LogProgress
   const phaseTimes: PhaseTime[] = [];
   for (const phase of PHASES) {
     const timeUs = times[phase];
-    // `LogProgress` merges the timestamps of nearby updates, so a time may fall outside the request. Clamp it.
+    // `LogProgress` merges the timestamps of nearby updates, so clamp each time to the request's lifetime.
     if (timeUs !== null) phaseTimes.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), respondedUs) });
   }
   return phaseTimes.sort((a, b) => a.timeUs - b.timeUs);

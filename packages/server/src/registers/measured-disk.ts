@@ -10,7 +10,10 @@ export class MeasuredDisk implements DiskWithCallback {
   readonly #disk: DiskWithCallback;
   readonly #sizes = new Map<string, number>();
   #sizeBytes = 0;
-  /** Pending `size` operations by token. Their results give the sizes of files that existed before startup. */
+  /**
+   * The file of each pending `size` operation, by token. These operations reveal the sizes of files that existed before
+   * startup.
+   */
   readonly #pendingSizes = new Map<number, string>();
 
   constructor(disk: DiskWithCallback) {

@@ -141,7 +141,7 @@ class Client {
     const all = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]), serializable };
     const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), ...all }).finish();
     const response = await this.#call('/etcdserverpb.KV/Range', request, () => true);
-    if (response === null) throw new Error('no member answers');
+    if (response === null) throw new Error('no member responded');
     const pairs = RangeResponse.decode(response).kvs.map(({ key, value }) => ({
       key: Buffer.from(key).toString(),
       value,

@@ -25,7 +25,10 @@ function copyBytes(source: Uint8Array, start: number, length: number): Uint8Arra
   return target.subarray(slabOffset - length, slabOffset);
 }
 
-/** The encoder options for every table. The LMDB library supports them, but its types lack them. */
+/**
+ * The encoder options for every table. The LMDB library supports these options, although its type declarations omit
+ * them.
+ */
 export const BYTE_ENCODERS: object = {
   keyEncoder: {
     writeKey: (key: Uint8Array, target: Uint8Array, start: number): number => {

@@ -51,7 +51,7 @@ export class LmdbFile {
 
   /** Creates the file if needed. */
   constructor(path: string, trees: readonly string[]) {
-    // The LMDB library supports this option, but its types lack it.
+    // The LMDB library supports this option, although its type declarations omit it.
     const access: object = { permissionsMode: FILE_MODE };
     this.root = open<Uint8Array, Uint8Array>({
       ...access,
@@ -69,7 +69,10 @@ export class LmdbFile {
     this.writer = new LmdbWriter(this.root, META_TABLE);
   }
 
-  /** Claims a new file for `owner`. Returns the trees that the file has. Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. */
+  /**
+   * Records `owner` in a new file, or verifies the owner of an existing file. Returns the trees that the file contains.
+   * Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`.
+   */
   async claim(path: string, owner: string, trees: readonly string[]): Promise<string[]> {
     const names = [META_TABLE, ...trees.flatMap(treeTableNames)];
     const existingTables = [...this.root.getKeys({ start: new Uint8Array(1) })];

@@ -89,7 +89,9 @@ export function encodeCount(count: number): Uint8Array {
   return writer.finish();
 }
 
-/** Decodes the key count of a link, or returns NaN if the bytes are not a valid count. */
+/**
+ * Decodes the key count of a link in the trie of long keys (see long-keys.ts). Returns NaN if the bytes are invalid.
+ */
 export function decodeCount(bytes: Uint8Array): number {
   try {
     const reader = new ByteReader(bytes);

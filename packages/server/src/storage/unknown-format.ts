@@ -2,11 +2,11 @@ import { PolderError } from '@polder/core';
 
 const COPY_ADVICE =
   'with the version that wrote it, and copy the data to a cluster of this version with "polder copy" or "etcdctl make-mirror". ' +
-  'Revisions restart there.';
+  'The copy does not preserve revisions.';
 
-/** Returns the error that explains how to migrate data of another format at `path`. */
+/** Returns the error for data at `path` that has an unsupported format. The message explains how to migrate. */
 export function unknownFormatError(path: string, storedFormat: number, currentFormat: number): PolderError {
-  const advice = storedFormat < currentFormat ? `Start it ${COPY_ADVICE}` : 'A later version wrote it: use that one.';
+  const advice = storedFormat < currentFormat ? `Start the member ${COPY_ADVICE}` : 'A later version wrote it: upgrade Polder.';
   const problem = `${path} has format ${storedFormat}, but this version of Polder reads ${currentFormat}.`;
   return new PolderError('UnknownFormat', `${problem} ${advice}`);
 }

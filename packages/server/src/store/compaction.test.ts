@@ -50,7 +50,7 @@ async function stepsProposedBefore(
   return proposed;
 }
 
-describe('a compaction', () => {
+describe('compaction', () => {
   it('a compaction is split into steps, so that no entry blocks a member for long (K17)', async () => {
     expect(await stepsProposedBefore(compactRequest(3.5))).toEqual([
       compactRequest(1),
@@ -73,7 +73,7 @@ describe('a compaction', () => {
     ]);
   });
 
-  it('each step is checked against the caller’s permissions, and no step follows a denied one', async () => {
+  it('each step is checked against the caller’s permissions, and a denial stops further steps', async () => {
     const asClient = (request: KvRequest): KvRequest => ({ type: 'client', caller: ANN, request }) as KvRequest;
     expect(await stepsProposedBefore(compactRequest(3), { isClient: true })).toEqual([
       asClient(compactRequest(1)),

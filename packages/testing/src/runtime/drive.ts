@@ -10,7 +10,7 @@ import type { RunState } from './incarnation.ts';
 import type { AsyncRun } from './protocol.ts';
 
 const REAL_IO_ADVICE =
-  'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it synchronously.';
+  'Use a simulated equivalent, such as `node.sleep` or `node.save`, or do the work synchronously.';
 
 /**
  * The key of a global that holds the current simulation. If a member blocks the thread, `polder hunt` uses this global
@@ -32,21 +32,21 @@ const { setImmediate: realSetImmediate } = globalThis;
 const settleEventLoop: Settle = () => new Promise((resolve) => void realSetImmediate(resolve));
 
 /**
- * Waits only for promises to settle, which is five times faster than `settleEventLoop`. However, unhandled errors
- * surface only after an event-loop iteration, so a run with such an error is repeated with `settleEventLoop`.
+ * Waits only for promises to settle, which is five times faster than `drainEventLoop`. However, unhandled errors
+ * surface only after an event-loop iteration, so a run with such an error is repeated with `drainEventLoop`.
  */
 const settlePromises: Settle = () => new Promise((resolve) => process.nextTick(resolve));
 
 /** Runs are serialized, because an unhandled rejection cannot be attributed to one of several concurrent runs. */
 let previousRun: Promise<unknown> = Promise.resolve();
 
-/** The run to play; see `Trial` in @polder/core. `begin` is called a second time if the run needs the slow path. */
+/** The run to execute; see `Trial` in @polder/core. `begin` is called a second time if the run needs the slow path. */
 interface RunPlan<Types extends ProtocolTypes> {
   readonly begin: () => Run<Types>;
   readonly events?: number;
 }
 
-/** Plays a run to its end, or for at most `events` events. */
+/** Executes a run to completion, or until it reaches the plan's event limit. */
 export function drive<Types extends ProtocolTypes>({ begin, events }: RunPlan<Types>): Promise<Run<Types>> {
   const finishedRun = previousRun.then(async () => {
     const run = begin();

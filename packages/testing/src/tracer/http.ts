@@ -112,7 +112,8 @@ function traceServerRequest(
     const action = { type: 'request', action: 'receive', peer, line, data: exchange?.request.body() ?? body } as const;
     tracer.report({ incarnation, task, lines: [] }, action, { sent: exchange?.request.report() });
   });
-  // Node calls the program's handler next and the body listeners later. Both must run in this task.
+  // After this function returns, Node calls the program's request handler, and later its body listeners. All of them
+  // must run in this task.
   tracer.tasks.enterWith(task);
   interceptEvents(request, (_event, _value, emit) => tracer.tasks.run(task, emit));
   const outgoingResponse = trackOutgoing(response, (body) => {
@@ -128,7 +129,7 @@ function traceServerRequest(
   if (exchange !== undefined) exchange.response = outgoingResponse;
 }
 
-/** Finds the in-flight request with the same source port as an incoming request, and removes and returns it. */
+/** Removes and returns the in-flight exchange whose source port matches the incoming request. */
 function takeMatchingRequest(
   inFlight: Exchange[],
   { method, url, socket }: IncomingMessage,

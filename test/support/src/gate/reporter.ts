@@ -28,7 +28,7 @@ const firstLine = ({ message }: SerializedError): string => String(message).spli
 
 function summarizeModule(module: TestModule): Omit<FileResult, 'file'> {
   const failures = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors().map(firstLine));
-  // Vitest fails an empty suite, unless it is skipped.
+  // An empty suite must have been skipped, because Vitest fails any other empty suite.
   const skips = [...module.children.allSuites()]
     .filter(({ children }) => children.size === 0)
     .map(({ fullName }) => fullName);

@@ -4,7 +4,7 @@
  * discarded after a kill.
  *
  * A directory entry is durable once the directory is synced, and bytes are durable once their file is synced. Each
- * durable file has a hard link in `recordPath`, so that a later rename or unlink can be undone. Truncation cannot be
+ * durable file has a hard link in `recordDirectory`, so that a later rename or unlink can be undone. Truncation cannot be
  * undone.
  */
 import {
@@ -36,7 +36,7 @@ export class UnsyncedData {
   readonly #recordPath: string;
   readonly #record: SyncRecord;
 
-  /** `recordPath` is the directory for the sync record. It must be on the same disk as `dataDirectory`. */
+  /** `recordDirectory` must be on the same disk as `dataDirectory`. */
   constructor(dataDirectory: string, recordPath: string) {
     mkdirSync(recordPath, { recursive: true, mode: 0o700 });
     this.#dataDirectory = dataDirectory;
@@ -67,8 +67,8 @@ export class UnsyncedData {
   }
 
   /**
-   * Call this before a rename. If `from` is a directory, its recorded entries are dropped: the files move with it, and
-   * must not reappear in a new directory of the same name.
+   * If `from` is a directory, drops its recorded entries: the files move with it, and must not reappear in a new
+   * directory of the same name.
    */
   onRename(from: string): void {
     if (this.#record.names[from] === undefined) return;
@@ -76,7 +76,7 @@ export class UnsyncedData {
     this.#saveRecord();
   }
 
-  /** Call this before syncing a directory. Call the returned function once the sync has completed. */
+  /** Returns a function to call once the sync has completed. */
   onDirectorySync(directory: string): () => void {
     // A member also syncs the parents of its directory, which contain unrelated files.
     if (relative(this.#dataDirectory, directory).startsWith('..')) return () => undefined;

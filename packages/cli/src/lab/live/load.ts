@@ -36,7 +36,7 @@ export function parseCounters(metrics: string, atMs: number): Counters {
   return { atMs, writes: histograms.proposal, reads: histograms.read, id, roundTrips };
 }
 
-/** Returns the increase since `before`. The counters of a restarted member are reset to 0. */
+/** Returns the increase since `previous`. Allows for counters that a restart has reset to 0. */
 export function increaseSince(before: Histogram | undefined, current: Histogram): Histogram {
   const isReset = before === undefined || totalCount(before) > totalCount(current);
   return isReset ? current : new Map([...current].map(([bound, count]) => [bound, count - (before.get(bound) ?? 0)]));

@@ -58,7 +58,7 @@ test('the summary has the result, the speed and the counts', () => {
   expect(formatHuntSummary(createResult({ undecided: 2 }))).toContain('2 histories could not be checked');
 });
 
-test('an unreached coverage point fails a campaign of 100 seeds, but only warns below that (D5)', () => {
+test('an unreached coverage point is a failure with 100 seeds, and a warning with fewer (D5)', () => {
   const withMissingEvent = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
   expect(findMissedExpectations({ ...REPORT, ...withMissingEvent })).toEqual(['the leader changes']);
   expect(formatHuntSummary(createResult(withMissingEvent))).toContain(

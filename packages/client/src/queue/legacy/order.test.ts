@@ -16,6 +16,7 @@ test.each(
     { layout, workers: 4, jobMs: 50, priority: 'normal', maxEarly: 60 } as const,
   ]),
 )('legacy jobs ($layout layout) precede newer jobs: $workers workers, $jobMs ms, $priority', async (testCase) => {
+  // `maxEarly` is the number of positions by which a job may start ahead of FIFO order.
   const { layout, workers, jobMs, priority, maxEarly } = testCase;
   const clock = new VirtualClock();
   onTestFinished(() => clock.stop());

@@ -4,7 +4,7 @@
 export const MAX_ERROR_LENGTH = 10_000;
 const MAX_CAUSES = 5;
 
-/** Never throws, whatever the value is. */
+/** Returns the message of any thrown value. Never throws. */
 export function errorText(error: unknown): string {
   try {
     return truncate(extractMessage(error));

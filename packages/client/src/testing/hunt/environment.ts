@@ -7,7 +7,7 @@ import { type Host, hasOccurred, type ProgramTypes, programs, type Scenario, sce
 import { START_WALL_MS, sleepOn, type TimerClock } from '../virtual-clock.ts';
 
 const FINISHED = 'the workload has finished';
-/** A backstop for a workload that hangs outside its own liveness checks. */
+/** The time limit of a run. It catches hangs that the workload's own liveness checks miss. */
 const MAX_RUN_US = seconds(24 * 3_600);
 
 /** The part of the simulator that a workload uses. */

@@ -152,7 +152,7 @@ class Watch {
   #checkCluster(id = 0n): void {
     if (this.#clusterId === 0n) this.#clusterId = id;
     if (id === this.#clusterId) return;
-    const text = 'The member belongs to another cluster than before, or to one that was restored from a backup.';
+    const text = 'The member belongs to a different cluster than before, or to one that was restored from a backup.';
     throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
   }
 

@@ -18,7 +18,7 @@ export function directCauses(log: EventLog, reference: EventReference): EventId[
   for (let slot = 0; slot < log.slots; slot++) {
     const count = log.countOf(event, slot);
     if (slot === ownSlot || count === 0 || (previous !== null && log.countOf(previous, slot) === count)) continue;
-    candidates.push(defined(log.eventsOf(slot)[count - 1], 'a clock counts events of the log only'));
+    candidates.push(defined(log.eventsOf(slot)[count - 1], 'every event that a clock covers is in the log'));
   }
   if (candidates.length < 2) return candidates;
   return candidates.filter((cause) => !candidates.some((other) => log.happensBefore(cause, other)));
@@ -49,7 +49,7 @@ export function shortestChain(log: EventLog, first: EventReference, last: EventR
   }
   const chain: EventId[] = [from];
   for (let event = from; event !== to; chain.push(event))
-    event = defined(successors.get(event), 'the chain leads to its end');
+    event = defined(successors.get(event), 'every event before the last has a successor');
   return chain;
 }
 

@@ -18,7 +18,7 @@ describe('duelling candidates', () => {
     expect(sendEffects(mutant.advanceClock(0), 'prepare')).toHaveLength(2);
   });
 
-  it('the higher candidate pre-empts its rival even before promising its own ballot (M7, PI12)', () => {
+  it('a candidate pre-empts a lower ballot even before promising its own (M7, PI12)', () => {
     const candidate = new PaxosBench({ member: 2 });
     candidate.advanceClock(ELECTION_US);
     expect(sendEffects(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({

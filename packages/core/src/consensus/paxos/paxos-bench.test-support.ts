@@ -60,7 +60,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
     return this;
   }
 
-  /** Becomes leader, and gets the whole log chosen. */
+  /** Becomes leader, and commits the whole log. */
   leadAndCommit(): this {
     this.becomeLeader().confirmPersisted();
     for (const peer of this.peers) this.receiveAck(peer);

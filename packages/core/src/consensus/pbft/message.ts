@@ -117,7 +117,7 @@ export type PbftMessage =
   /** Proves that a quorum suspects the primary of a view. */
   | { readonly type: 'suspected'; readonly proof: readonly Suspicion[] };
 
-/** A statement without its signature. */
+/** A message without its signature. */
 export type Unsigned<S extends Statement | Request> = S extends unknown ? Omit<S, 'signature'> : never;
 
 /** A message type's index in this list is its wire tag. */

@@ -1,8 +1,8 @@
 /**
- * Detects a primary that delays requests without exceeding the view timeout. Aardvark does so by comparing the primary
- * with its predecessors (Clement et al., NSDI 2009). This detector instead compares two latencies of each request: from
- * arrival to proposal, and from proposal to execution. Load, slow disks and slow networks affect both, so they cancel
- * out.
+ * Detects a primary that delays requests without exceeding the view timeout. Aardvark detects such a primary by
+ * comparing it with its predecessors (Clement et al., NSDI 2009). This detector instead compares two latencies of each
+ * request: from arrival to proposal, and from proposal to execution. Load, slow disks and slow networks raise both
+ * latencies, so their effects cancel out.
  */
 import { Archivable, type Archive, bool, list, varint } from '../codecs.ts';
 import type { PbftRules } from './rules.ts';

@@ -198,7 +198,7 @@ describe('a store with checksums', () => {
     expect(() => open(copyEngine(intactStore), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
   });
 
-  it('has checksums from the first flush of a peer’s snapshot (I4)', () => {
+  it('already has checksums when a peer’s snapshot is first flushed (I4)', () => {
     const staging = open();
     const stage = staging.machine.stageSnapshot();
     stage.write(new ByteReader(serialize(intactStore.machine)).bytes());

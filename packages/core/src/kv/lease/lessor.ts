@@ -29,11 +29,11 @@ export const LESSOR_RULES: LessorRules = {
 };
 
 /**
- * Minimum time between two expiry scans, which keeps even 100,000 leases cheap. A lease can outlive its TTL by this
+ * Minimum time between two expiry checks, which keeps even 100,000 leases cheap. A lease can outlive its TTL by this
  * much.
  */
 const CHECK_INTERVAL_US = 500_000;
-/** Minimum time between the end of a stall and the next check. */
+/** Minimum time between the end of an outage and the next check. */
 const POST_STALL_DELAY_US = 100_000;
 /** Maximum number of revocations per check, so that many expired leases do not delay other requests. */
 export const MAX_REVOCATIONS = 500;

@@ -30,7 +30,7 @@ const UNIQUE_ARGUMENT_FUNCTIONS: readonly string[] = ['enqueue', 'append'];
 
 /**
  * Generates a history that is linearizable by construction. Some operations time out and take effect later or never. An
- * operation that is currently impossible, such as a cas that expects another value, fails.
+ * operation fails if it is impossible in the current state, such as a cas whose expected value does not match.
  */
 export function generateHistory(
   model: ReferenceModel,

@@ -27,11 +27,11 @@ export interface Goal<State> {
 export interface Model<State, Action> {
   initial(): readonly State[];
   /**
-   * Returns what can happen in this state. The order may depend only on the state, because the explorer reconstructs
-   * counterexamples by trying the actions in order.
+   * Returns the actions enabled in this state. Their order must depend only on the state, because the explorer
+   * reconstructs counterexamples by trying the actions in order.
    */
   actions(state: State): readonly Action[];
-  /** Returns the state that follows, or null if the action changes nothing here. */
+  /** Returns the successor state, or null if the action has no effect in this state. */
   next(state: State, action: Action): State | null;
   encode(state: State): Encoding;
   /**

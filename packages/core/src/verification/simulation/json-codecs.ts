@@ -1,4 +1,4 @@
-/** Codecs, copies and summaries of plain JSON values. */
+/** Helpers that encode, copy and summarize plain JSON values. */
 import { json } from '../../consensus/codecs.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import type { Json } from './protocol.ts';

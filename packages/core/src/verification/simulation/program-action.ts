@@ -1,6 +1,6 @@
 /**
- * The application-level actions of a program, such as HTTP requests and file writes. Stories (failure reports) show
- * these actions instead of frames and disk operations.
+ * The application-level actions of a program, such as HTTP requests and file writes. Failure reports show these actions
+ * instead of frames and disk operations.
  */
 
 /** A line of the user's own program. */
@@ -14,7 +14,7 @@ export interface SourceLine {
 
 /** A process's report of one action. In fields that hold the ID of another action, -1 means none. */
 export interface ActionReport {
-  /** The member's display name in stories, such as `member 4 (redis)`. */
+  /** The member's display name in failure reports, such as `member 4 (redis)`. */
   readonly name: string;
   /** The action itself. */
   readonly deed: ProgramAction<string | Uint8Array>;
@@ -36,7 +36,7 @@ export interface ActionReport {
 
 /**
  * An action of a program. `Data` is the type of the data that the program reads or writes. It is bytes or a string when
- * a simulated Node module reports the action, and always a string in a story.
+ * a simulated Node module reports the action, and always a string in a failure report.
  */
 export type ProgramAction<Data = string> =
   /** A file operation has taken effect, or has failed with the code `error`. The path of a directory ends in `/`. */
@@ -50,7 +50,8 @@ export type ProgramAction<Data = string> =
       /** The new path after `rename`. */
       readonly to?: string;
       /**
-       * Whether a database is accessing one of its own files. For such files, stories show only the effects of crashes.
+       * Whether a database is accessing one of its own files. For such files, failure reports show only the effects of
+       * crashes.
        */
       readonly isInternal?: boolean;
       readonly error?: string;

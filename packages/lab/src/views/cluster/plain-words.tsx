@@ -1,4 +1,4 @@
-/** The text column for protocols whose messages and states the page shows as text. */
+/** The sidebar for protocols without a custom visualization. Their messages and states are shown as text. */
 import './plain.css';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
@@ -19,11 +19,11 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
   const failure = trials.find(({ isFailure }) => isFailure);
   const huntStatus =
     failure === undefined
-      ? `${trials.length} seeds have kept every promise.`
-      : `Seed ${failure.seed} breaks a promise.`;
+      ? `${trials.length} seeds have passed.`
+      : `Seed ${failure.seed} violates an invariant.`;
   const huntDetail =
     failure === undefined
-      ? 'The first that breaks one will open here.'
+      ? 'The first failing seed will open here.'
       : 'Its run is being shortened, and will open here.';
   return (
     <>
@@ -35,7 +35,7 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
         {isHunting ? (
           <ActionButton icon="stop" label="Stop the hunt" shortcut="G" onClick={() => hunt.search.stop()} />
         ) : (
-          <ActionButton icon="repeat" label="Hunt for a broken promise" shortcut="G" onClick={() => hunt.start()} />
+          <ActionButton icon="repeat" label="Hunt for a violation" shortcut="G" onClick={() => hunt.start()} />
         )}
         {listActions(scene, 0)
           .filter(({ change }) => change.type !== 'write')

@@ -1,6 +1,4 @@
-/**
- * Web Worker that simulates the register. It posts each snapshot of the replicas (`Moment`) as soon as it is computed.
- */
+/** Web Worker that simulates the register. It posts each snapshot of the replicas as soon as the snapshot is ready. */
 import type { Plan } from './actions.ts';
 import { type Latencies, measureLatencies } from './quorums.ts';
 import { type Moment, RegisterWorld } from './world.ts';

@@ -86,7 +86,7 @@ export function Chart(props: ChartProps): JSX.Element {
   );
 }
 
-/** Reference lines, which are drawn in full rather than clipped at the current time. */
+/** These lines are drawn in full rather than clipped at the selected time. */
 const REFERENCE_TONES: ReadonlySet<Tone> = new Set(['before', 'capacity', 'limit']);
 
 interface PanelProps extends Pick<ChartShapes, 'width' | 'outage'> {

@@ -8,9 +8,7 @@ import type { Finding, OpenedFile, Step } from './opened.ts';
 import { computeSpans, momentId, responseMarkId, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_EVENTS = 5;
-/**
- * The heading of the list of last events. That list is shown if client operations alone do not explain the violation.
- */
+/** The last events are listed if client operations alone do not explain the violation. */
 export const LAST_MOMENTS_TITLE = 'What happened last';
 
 type Steps = readonly StoryStep[];
@@ -69,7 +67,7 @@ function describeRun({ violation, unplayed, history, steps, members, broken }: R
 function passingFinding(originalViolation: ReplayedRun['broken'], notes: readonly string[]): Finding {
   const title =
     originalViolation === null
-      ? 'This run keeps every promise.'
+      ? 'This run satisfies every invariant.'
       : `This run no longer breaks "${originalViolation.rule}".`;
   const originalViolationText =
     originalViolation === null ? '' : `When the trace was made: ${replaceIdsWithNames(originalViolation.sentence)}.`;

@@ -50,7 +50,7 @@ test('a damaged file is reported as unreadable, and is replaced later', () => {
   expect(cache.getUsersIfNewerThan(auth)).toBeNull();
 });
 
-test('users stay cached in memory if the write fails, and are stored later', () => {
+test('if saving fails, the users stay cached in memory, and the next save writes them', () => {
   const missingDirectory = join(directory, 'missing');
   const cache = new AuthCache(missingDirectory);
   const { auth } = createMachineWithRoot();

@@ -50,7 +50,7 @@ test('a login writes no log entry, and all members accept its token until users 
   // Each member rejects the token as soon as it has received the change.
   for (const client of memberClients)
     await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
-  // Status reports the outdated token as "invalid auth token", so that etcd 3.4 clients also log in again.
+  // The Status RPC reports the outdated token as "invalid auth token", so that etcd 3.4 clients also log in again.
   await expect(memberClients[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
   await (await anonymous.loginAs('ann')).put('a');
 });

@@ -25,7 +25,7 @@ interface Alarm {
   readonly alarm: AlarmType;
 }
 
-/** Returns the alarms that were requested, raised or disarmed. */
+/** Returns the alarms that the request listed, raised or disarmed. */
 async function handleAlarmRequest(
   store: Store,
   { action, memberID, alarm }: AlarmRequest,

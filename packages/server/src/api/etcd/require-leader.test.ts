@@ -32,7 +32,7 @@ beforeEach(() => {
   return () => vi.useRealTimers();
 });
 
-test('a `hasleader` call is served mid-election, but not in a partition or before the first leader', () => {
+test('a `hasleader` call is served mid-election, unless the member is cut off or never had a leader', () => {
   const payload = Uint8Array.of(1);
   const [, method] = leaderGuard.guard(['/a', { type: 'unary', handle: () => payload }]);
   if (method.type !== 'unary') throw new Error('expected a unary method');

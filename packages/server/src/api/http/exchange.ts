@@ -35,7 +35,7 @@ const CONTINUE = encodeHeaders({ ':status': 100 });
 
 /**
  * Wraps an HTTP/2 stream as a request and a response. The response is aborted if the client reads nothing for
- * `stallMs`.
+ * `stallTimeoutMs`.
  */
 export function adaptHttp2Stream(stream: ServerStream, stallMs: number): [HttpRequest, HttpResponse] {
   const request = new Http2Request(stream);

@@ -169,8 +169,7 @@ function configureSocket(socket: Socket): void {
 }
 
 /**
- * Returns the current size limit of a gRPC message. It is recomputed for each call, because a cluster upgrade can raise
- * it.
+ * Returns the size limit of a gRPC message. A cluster upgrade can raise the limit, so it is recomputed for each call.
  */
 function currentMessageLimit({ limits }: RequiredServices['store']): number {
   return maxMessageBytes(limits.requestBytes);

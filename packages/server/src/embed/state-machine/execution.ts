@@ -22,7 +22,7 @@ import type { ApplyContext, ValueCodec } from './state-machine.ts';
 const RECORD_FORMAT = 1;
 /**
  * The implicit state-machine version of Polder's first release. In that version, sessions do not record which process
- * proposed a command. User-defined versions start at 0. A cluster moves to them once no member runs the first release.
+ * proposed a command. User-defined versions start at 0, and take effect once no member runs the first release.
  */
 const LEGACY_VERSION = -1;
 /** Errors that are rethrown unchanged, instead of as `ApplyFailed`. */

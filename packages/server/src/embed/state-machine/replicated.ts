@@ -287,7 +287,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
   ): Promise<Value> {
     try {
       if (options !== undefined) checkArgument(PROPOSE_OPTIONS, options, 'options');
-      // Encode now, because the caller may mutate the command while it waits for capacity.
+      // Encode now, because the caller may mutate the command during the wait for capacity.
       const bytes = this.#codec.encode(command);
       if (options !== undefined && waitsForCapacity(options))
         return this.#proposeWithBackpressure(bytes, options, convert);
@@ -362,8 +362,8 @@ function unwrapQueryResult(result: QueryResult): unknown {
 }
 
 /**
- * Starts a member that replicates `stateMachine`: alone, or in a cluster with `members` and `name`. Resolves like
- * `startMember`, and throws the same errors.
+ * Starts a member that replicates `stateMachine`. Pass `members` and `name` to run it in a cluster. The promise
+ * resolves and rejects under the same conditions as that of `startMember`.
  */
 export async function startReplicated<Command, Result, State, View>(
   options: ReplicatedOptions<Command, Result, State, View>,

@@ -61,7 +61,7 @@ function startCounters(optionsFor: (name: string) => Options = () => ({})): Prom
 }
 
 describe('a command', () => {
-  it('is rejected before it enters the log if JSON would change it', async () => {
+  it('is rejected before it enters the log if it does not survive a JSON round trip', async () => {
     const counter = await start();
     const circular: { self?: unknown } = {};
     circular.self = circular;
@@ -261,7 +261,7 @@ describe('members with different code', () => {
     expect(await runComparisons(cluster)).toBeNull();
   });
 
-  it('`digest` is compared instead of the snapshot, if the state machine has one', async () => {
+  it('if the state machine defines `digest`, members compare digests instead of snapshots', async () => {
     const machineFactory = (name: string) => () => {
       const { snapshot, view, ...rest } = counterFactory()();
       const skewedSnapshot = (): number => snapshot() + (name === 'c' ? 1_000 : 0);

@@ -12,8 +12,8 @@ import { type MembershipRequest, parseMembershipCall } from './request.ts';
 const ATTEMPT_TIMEOUT_MS = 10_000;
 const CHECK_INTERVAL_MS = 500;
 /**
- * If the leader is disconnected for this many consecutive checks, its response counts as lost. The delay is needed
- * because a removed leader disconnects around the time of its last response.
+ * If the leader is disconnected for this many consecutive checks, its response counts as lost. This grace period is
+ * needed because a leader that removes itself disconnects at about the time it responds.
  */
 const MAX_DISCONNECTED_CHECKS = 6;
 
@@ -80,7 +80,7 @@ export class Relay {
     if (member !== undefined) return member;
     throw new PolderError(
       error?.code ?? 'Unknown',
-      error?.message ?? 'The leader sent no usable answer. List the members.',
+      error?.message ?? 'The leader sent an invalid response. Check the member list.',
     );
   }
 
@@ -115,7 +115,7 @@ export class Relay {
 function noResponse(code: 'Timeout' | 'Unknown'): RelayResponse {
   return {
     answers: 0,
-    error: { code, message: 'The leader did not answer, so the change may or may not take effect. List the members.' },
+    error: { code, message: 'The leader did not answer, so the change may or may not take effect. Check the member list.' },
   };
 }
 

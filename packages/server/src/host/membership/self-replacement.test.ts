@@ -166,7 +166,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
   });
 });
 
-describe('a member that may replace itself', () => {
+describe('a member with autoReplace', () => {
   it('logs nothing that requires an operator', async () => {
     const cluster = await bootstrap();
     await cluster.wipe('c');
@@ -198,7 +198,7 @@ describe('a member that may replace itself', () => {
     expect(cluster.listQuarantined('c')).toHaveLength(2);
   });
 
-  it('keeps the majority when the registers of two members are damaged simultaneously', async () => {
+  it('does not cause a loss of quorum if two members’ register logs are damaged simultaneously', async () => {
     const cluster = await bootstrap();
     await cluster.stop('b', 'c');
     for (const name of ['b', 'c']) corruptFile(cluster.path(name, 'registers', 'log-1.wal'));
@@ -218,7 +218,7 @@ describe('a member that may replace itself', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4, [name]: 5 });
   });
 
-  it('waits if it was replaced within the last hour, even after all members have restarted', async () => {
+  it('delays a second replacement within an hour, even after all members have restarted', async () => {
     const cluster = await bootstrap({ autoReplace: true }, 3_600_000);
     await cluster.wipe('c');
     cluster.start('c');
@@ -274,7 +274,7 @@ describe('a member that may replace itself', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
   });
 
-  it('waits while it runs a different version than the others', async () => {
+  it('is not admitted as long as its version differs from that of the other members', async () => {
     const cluster = await bootstrap({ autoReplace: true, storage: 'memory' });
     await cluster.wipe('c');
     // Only the new member has a store on disk, so only it reports a newer state-machine version.

@@ -11,7 +11,9 @@ import { moveOutOfStore, preConversionPath } from './pre-conversion-file.ts';
 const REPORT_FILE = 'conversion-differences.json';
 const TIMEOUT_MS = 3_600_000;
 
-/** Resolves once the file has been moved. Gives up if the member stops, or replaces its state machine, before then. */
+/**
+ * Resolves once the file has been moved. The move is abandoned if the member first stops or replaces its state machine.
+ */
 export async function retireLegacyDatabase(member: SqliteMember, machine: SqliteMachine): Promise<void> {
   const { legacy } = machine;
   if (legacy === null) return;

@@ -17,7 +17,7 @@ function createFolder(files: Record<string, string | Uint8Array>): string {
 const journalJson = (...tags: string[]) => JSON.stringify({ entries: tags.map((tag) => ({ tag })) });
 const readNames = async (path: string | URL) => (await readMigrations(path)).map(({ name }) => name);
 
-it('reads the migrations that a drizzle-kit journal lists, in its order', async () => {
+it('reads the migrations of a drizzle-kit journal in journal order', async () => {
   const folder = createFolder({
     'meta/_journal.json': `\ufeff${journalJson('0001_b', '0000_a')}`,
     '0000_a.sql': 'select 0',

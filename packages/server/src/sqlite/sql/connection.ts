@@ -62,7 +62,7 @@ export class ConnectionScope {
   #hasEnded = false;
   /** The kinds of statements that were compiled. */
   readonly statementKinds = new Set<StatementKind>();
-  /** The error that has rolled back the whole transaction, as `raise(rollback)` does. */
+  /** Set if an error, such as one from `raise(rollback)`, has rolled back the whole transaction. */
   rollbackError: Error | null = null;
   /** The last statement that SQLite could not compile. */
   lastInvalidSql: string | null = null;

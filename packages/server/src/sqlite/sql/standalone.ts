@@ -1,4 +1,6 @@
-/** Calls do not share a connection. These checks reject statements that would silently rely on a shared connection. */
+/**
+ * Separate database calls do not share a connection. These checks reject statements that assume a shared connection.
+ */
 import { OperationError } from '../../base/errors.ts';
 import { leadingWords, tokenize } from './tokens.ts';
 

@@ -126,8 +126,8 @@ export class PendingTransactions {
   }
 
   /**
-   * Settles the pending call that has this outcome. Called for all outcomes, including those of other members and
-   * earlier incarnations.
+   * Resolves or rejects the pending call to which the outcome belongs, if any. Called for all outcomes, including those
+   * of other members and earlier incarnations.
    */
   settle({ id, threw, value }: Outcome): void {
     const pendingCall = this.find(id) === null ? undefined : this.#pendingCalls.get(id.sequence);

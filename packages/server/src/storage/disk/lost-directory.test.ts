@@ -30,7 +30,7 @@ async function openWithLog() {
 test.each<[string, (path: string) => void]>([
   ['the directory is deleted', (path) => rmSync(path, { recursive: true })],
   ['the directory is renamed', (path) => renameSync(path, `${path}.old`)],
-  ['the identity is deleted', (path) => rmSync(join(path, 'identity.json'))],
+  ['the identity file is deleted', (path) => rmSync(join(path, 'identity.json'))],
   ['an older segment is deleted', (path) => rmSync(join(path, 'log-1.wal'))],
   [
     'a directory with the same file names takes its place',

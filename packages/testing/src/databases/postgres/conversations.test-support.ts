@@ -16,8 +16,8 @@ export interface ConversationOptions {
 }
 
 /**
- * Returns a function that simulates one of the fixture's client scripts ("conversations") against `db`. That function
- * returns the lines printed, followed by the violated rule, if any.
+ * Returns a runner that simulates one of the fixture's scripted client-server conversations against `db`. The runner
+ * returns the printed lines, followed by the violated invariant, if any.
  */
 export async function createConversationRunner(
   db: Postgres,

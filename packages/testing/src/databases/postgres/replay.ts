@@ -33,7 +33,7 @@ export const FAILING_QUERY = message('Q', 'fail');
 export const FAILING_EXECUTE = message('E', 'no such portal', 0);
 
 const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
-/** Reads that must return the same result on replay, because they expose the transaction ID or change settings. */
+/** Matches queries that expose the transaction ID or change settings, and so must return the same result on replay. */
 const MUST_MATCH_ON_REPLAY = /\b(?:txid_current|pg_current_xact_id|xmin|set_config)\b/i;
 const NO_PARAMETERS = Buffer.alloc(2);
 const findError = (responses: readonly Message[]): Message | undefined => responses.find(({ type }) => type === 'E');

@@ -72,8 +72,8 @@ export class Transaction {
   /** Whether the current statement commits changes. */
   isCommitting = false;
   /**
-   * The engine's write transaction counter, read when this transaction acquired the engine. Null unless a lost-commit
-   * fault is pending.
+   * The engine's count of write transactions at the time this transaction acquired the engine. Null unless a
+   * lost-commit fault is pending.
    */
   writeCountAtStart: string | null = null;
   /** Total `pg_sleep` time since the last response. */
@@ -81,7 +81,7 @@ export class Transaction {
   /** Whether the transaction has committed and continued, as with `COMMIT AND CHAIN`. If so, it cannot be replayed. */
   hasCommittedMidway = false;
   /**
-   * Whether the transaction has written, has locked rows or holds a snapshot. If so, its reads must stay in the log.
+   * True once the transaction has written, has locked rows or holds a snapshot. Its reads must then stay in the log.
    */
   isPinned = false;
   /**

@@ -13,7 +13,7 @@ const SHORT_SHA_CHARACTERS = 7;
 interface Endpoint {
   /** Whether all commands so far belong to the handshake. */
   isInHandshake: boolean;
-  /** The number of outstanding replies to handshake commands. */
+  /** The number of handshake commands that still await a reply. */
   pendingHandshakeReplies: number;
   /** Whether this end sends or receives the commands. */
   readonly commandDirection: SocketAction['action'];

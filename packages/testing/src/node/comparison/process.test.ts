@@ -57,7 +57,7 @@ compareWithNode(
     'a stream ignores what follows the compressed data': `
       log(await text(zlib.createInflate().end(Buffer.concat([zlib.deflateSync('a'), Buffer.from('rest')]))));`,
     'decompression honours maxOutputLength': `await logOutcome(() => promisify(zlib.gunzip)(zlib.gzipSync(long), { maxOutputLength: 9 }));`,
-    'web streams compress': `
+    'data round-trips through CompressionStream': `
       for (const format of ['gzip', 'deflate', 'deflate-raw']) {
         const packed = new Blob([long]).stream().pipeThrough(new CompressionStream(format));
         log(await new Response(packed.pipeThrough(new DecompressionStream(format))).text() === long);
@@ -124,7 +124,7 @@ compareWithNode(
     'lines are read from a compressed file': `
       await pipeline(Readable.from(['a\\nb', '\\nc']), zlib.createGzip(), fs.createWriteStream('a.gz'));
       for await (const line of createInterface(fs.createReadStream('a.gz').pipe(zlib.createGunzip()))) log(line);`,
-    'streams turn into web streams and back': `
+    'Node streams convert to web streams and back': `
       const upper = new TransformStream({ transform: (chunk, to) => to.enqueue(chunk.toUpperCase()) });
       const web = Readable.toWeb(Readable.from([Buffer.from('ä')])).pipeThrough(new TextDecoderStream()).pipeThrough(upper);
       log(String(await buffer(Readable.fromWeb(web))));`,

@@ -73,12 +73,12 @@ export class ProgramFiles {
   }
 }
 
-/** Whether `path` is this directory or lies in it. */
+/** Whether `path` equals `directory` or is below it. */
 export function isInside(path: string, directory: string): boolean {
   return directory === '/' || path === directory || path.startsWith(`${directory}/`);
 }
 
-/** Returns the nearest ancestor folder that has a package.json, or else the folder that contains the file. */
+/** Returns the nearest ancestor directory that has a package.json, or else the file's own directory. */
 export function findPackageRoot(file: string): string {
   for (let folder = dirname(file); folder !== dirname(folder); folder = dirname(folder)) {
     if (existsSync(join(folder, 'package.json'))) return folder;

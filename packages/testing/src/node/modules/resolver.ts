@@ -36,7 +36,10 @@ export class Resolver {
     return findAddonStub(importer, specifier) !== null || this.#findReplacement(specifier, importer) !== null;
   }
 
-  /** Looks up a replacement. The replacement file itself gets the original module, so that it can act as a wrapper. */
+  /**
+   * Looks up a replacement. If the importer is the replacement itself, returns null, so that a replacement can import
+   * and wrap the original module.
+   */
   #findReplacement(key: string, importer: string): Target | null {
     const replacement = this.#replacements.get(key) ?? null;
     return replacement === importer ? null : replacement;

@@ -25,8 +25,8 @@ export const INTRINSICS = [
 ];
 
 /**
- * Creates the built-ins of one process. `scope` returns the process's globals by name, so that code compiled by `new
- * Function` can see them.
+ * Creates the built-ins of one process. `getGlobals` supplies the globals that are visible to code compiled with `new
+ * Function`.
  */
 export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports): Exports {
   const { clock } = realm;
@@ -45,7 +45,7 @@ export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports)
 }
 
 /**
- * Returns an overlay of a namespace such as `Intl`, with some members replaced. Assignments to the overlay do not
+ * Returns an overlay of a namespace such as `Intl`, with some properties replaced. Assignments to the overlay do not
  * affect the real namespace.
  */
 export function createOverlay(namespace: object, overrides: Exports): object {
@@ -72,8 +72,8 @@ function createReflect(): object {
 }
 
 /**
- * Returns a proxy for a class that overrides one static function. The program may reassign that function without
- * affecting other processes.
+ * Wraps a class in a proxy that overrides one static function. The program may reassign that function without affecting
+ * other processes.
  */
 function overrideStatic<T extends object>(real: T, name: string, initial: unknown, traps: ProxyHandler<T> = {}): T {
   const overrides = { [name]: initial };
@@ -137,7 +137,7 @@ function createFunctionConstructor(real: FunctionConstructor, scope: () => Expor
         ...names.map((name) => globals[name]),
       );
     const bound = names.length === 0 ? unbound : Object.setPrototypeOf(bind(), Object.getPrototypeOf(unbound));
-    // Only sloppy code gets the global object as `this`.
+    // Only non-strict code gets the global object as `this`.
     if (!/\bthis\b/.test(source) || /^\s*(['"])use strict\1/.test(String(args.at(-1)))) return bound;
     return new Proxy(bound, {
       apply: (target, self, callArgs) => Reflect.apply(target, self ?? globals['globalThis'], callArgs),
@@ -185,8 +185,8 @@ export function interceptBuiltins(): void {
     if (currentRealm() === null) return Reflect.apply(real, self, args);
     throw new NotSimulated('URL.createObjectURL', 'all members would share the registry of blobs');
   });
-  // Node sets these timestamps from the real clock in many places. Each object instead gets the member's time on first
-  // access.
+  // Node sets `Event.timeStamp` and `File.lastModified` from the real clock in many places. Instead, each object gets
+  // the simulated time at which its timestamp is first read.
   const timestamps = new WeakMap<object, number>();
   const getOrSetTimestamp = (self: unknown, time: number): number => {
     if (!timestamps.has(self as object)) timestamps.set(self as object, time);

@@ -7,8 +7,8 @@ import { ValueTable } from './value-table.ts';
 const MAX_VALUES = 2 ** 26;
 
 /**
- * The register models, with and without cas, compiled to integer states and actions for the search. Each state is the
- * id of a value.
+ * A register model (with or without cas) whose states and actions are compiled to integers for the search. Each state
+ * is the id of a value.
  */
 export class RegisterMachine implements Machine {
   readonly initialState: number;

@@ -5,7 +5,7 @@
  * - the revisions of one member never decrease, even across a restart, unless the member announces that it is behind;
  * - all watches and reads agree on the content of a revision.
  *
- * `checkKv` infers the effects of indeterminate writes, so it needs the whole history of all clients. Here the watches
+ * `checkKv` infers the effects of indeterminate writes, so it needs the whole history of all clients. In this checker, watches
  * reveal those effects, so a long run can be checked online.
  */
 import { assert } from '../../../base/assert.ts';
@@ -59,10 +59,7 @@ export type MemberReport =
     }
   /** The changes before `from` are compacted, so the watch can only resume at `from`. */
   | { readonly type: 'compacted'; readonly watch: string; readonly from: number }
-  /**
-   * The member has restarted and has no quorum (it is "alone"). It announces that its reads may be stale until it has
-   * caught up.
-   */
+  /** The member has restarted without a quorum, and announces that its reads may be stale until it has caught up. */
   | { readonly type: 'alone'; readonly member: string };
 
 /**
@@ -251,7 +248,7 @@ export class RevisionChecker {
     const watchState = this.#getWatch(watch);
     const next = watchState.through + 1;
     if (from <= next)
-      this.#onViolation('Watch', `${watchState.member} calls revision ${next} compacted, but not ${from}`);
+      this.#onViolation('Watch', `${watchState.member} reports revision ${next} as compacted, yet offers to resume at ${from}`);
     watchState.through = from - 1;
   }
 

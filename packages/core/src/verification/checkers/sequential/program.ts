@@ -18,7 +18,7 @@ export interface Step {
 export interface OptionalStep {
   readonly step: Step;
   readonly process: number;
-  /** Number of the process's operations that come before it. */
+  /** The number of operations of the same process that precede this step. */
   readonly predecessorCount: number;
 }
 

@@ -18,7 +18,7 @@ const MAX_CONFLICTING_UPDATERS = 8;
 export interface Update {
   readonly transaction: Transaction;
   readonly key: number;
-  /** The ID of the value that was read (for a list, of its last element), or `INITIAL`. */
+  /** The ID of the value that was read (for a list, of its last element), or `INITIAL_ELEMENT`. */
   readonly version: number;
 }
 

@@ -92,9 +92,7 @@ export interface Transaction {
   readonly id: number;
   readonly operation: RecordedOperation;
   readonly outcome: 'ok' | 'fail' | 'info';
-  /**
-   * The steps in order. Reads of a transaction that is not `ok` are left out, because nobody saw what they returned.
-   */
+  /** The steps in order. Unless the outcome is `ok`, reads are omitted, because the client never saw their results. */
   readonly steps: readonly Step[];
 }
 

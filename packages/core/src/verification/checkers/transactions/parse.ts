@@ -4,7 +4,7 @@ import type { Step, Transaction } from './model.ts';
 
 /** The writer ID of a value that no transaction wrote. */
 export const NO_WRITER = -1;
-/** The value of a key before the first write. */
+/** The element id that stands for a key's value before the first write. */
 export const INITIAL = -1;
 
 /** Assigns integer ids to keys and to the values written to them. A value written to a key is called an *element*. */
@@ -19,8 +19,8 @@ export class InternTable {
   /** Whether the element is its transaction's last write to the key. */
   readonly isFinalWrite: boolean[] = [];
   /**
-   * The first element that was written twice, or INITIAL if there is none. A duplicate makes dependency inference
-   * impossible.
+   * The first element that was written twice, or INITIAL_ELEMENT if there is none. A duplicate makes dependency
+   * inference impossible.
    */
   duplicateElement: number = INITIAL;
   readonly #keyIds = new Map<unknown, number>();
@@ -129,12 +129,12 @@ function parseStep(value: unknown): MicroOperation | null {
 function parseMicroOperations(operation: RecordedOperation): readonly MicroOperation[] {
   const { value } = operation;
   if (!Array.isArray(value)) {
-    throw malformedOperation(operation, 'is a txn without a list: write [["append", key, value], ["r", key, null]]');
+    throw malformedOperation(operation, 'is a txn without a list of steps, such as [["append", key, value], ["r", key, null]]');
   }
   return (value as unknown[]).map((each): MicroOperation => {
     const step = parseStep(each);
     if (step !== null) return step;
-    const advice = 'write ["append", key, value], ["w", key, value] or ["r", key, value]';
+    const advice = 'expected ["append", key, value], ["w", key, value] or ["r", key, value]';
     throw malformedOperation(operation, `has the step ${canonicalJson(each)} in its txn: ${advice}`);
   });
 }
@@ -151,7 +151,7 @@ function inferType(operations: readonly RecordedOperation[]): TransactionHistory
       }
       const impliedType = f === 'append' ? 'list-append' : 'register';
       if (type !== null && type !== impliedType) {
-        throw malformedOperation(operation, 'mixes append with w: check the two kinds as two histories');
+        throw malformedOperation(operation, 'mixes append with w: check lists and registers in separate histories');
       }
       type = impliedType;
     }
@@ -174,6 +174,6 @@ function parseRead(
     return { type: 'list', key, elements: value.map((each) => interned.internElement(key, each)) };
   throw malformedOperation(
     operation,
-    `reads ${canonicalJson(value)} where a list was expected: write the list, or null`,
+    `reads ${canonicalJson(value)} where a list or null was expected`,
   );
 }

@@ -121,7 +121,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   onStart(member: number, { term, accepted = [], snapshotIndex }: RecoveredState): void {
     const observed = this.#getMember(member);
     if (term < observed.saidBallot) {
-      this.violated('Memory', `member ${member} promised ballot ${observed.saidBallot}, and starts again with ${term}`);
+      this.violated('Memory', `member ${member} promised ballot ${observed.saidBallot}, but restarted with ${term}`);
     }
     const ballots = new Map(accepted.map(({ entry, ballot }) => [entry.index, ballot]));
     observed.accepted = observed.accepted.filter(([index]) => index > snapshotIndex);
@@ -131,7 +131,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     }
     const lastIndex = accepted.at(-1)?.entry.index ?? snapshotIndex;
     if (lastIndex < observed.everApplied) {
-      this.violated('Memory', `member ${member} applied ${observed.everApplied}, and starts again with ${lastIndex}`);
+      this.violated('Memory', `member ${member} applied ${observed.everApplied}, but restarted with last index ${lastIndex}`);
     }
     observed.promised = term;
     // Some of these records may have become durable after the process died, so count all of them again.

@@ -21,7 +21,6 @@ import { createSigner } from './frames.ts';
 import { encodeOperation, RegisterStore } from './register-store.ts';
 
 export const MS = 1_000;
-/** ID of the first client. */
 export const CLIENT = 1_000;
 
 const PART_BYTES = 64;

@@ -125,7 +125,7 @@ describe('a deployment plan’s simulation', () => {
     }
   });
 
-  it('returns old versions more often if keys are popular and members far apart', () => {
+  it('returns stale versions more often if keys are hot and members are far apart', () => {
     const hotKeySpec = {
       keys: 2,
       readLevels: { ...EQUAL_WEIGHTS, strong: 0 },

@@ -60,10 +60,7 @@ export interface PlanSpec {
   readonly roamingPerMillion: number;
   readonly timeoutUs: number;
   readonly faults: PlanFaults;
-  /**
-   * How many writes to sample when measuring time to visibility. The number applies to each combination of write and
-   * read consistency level.
-   */
+  /** The number of writes whose time to visibility is measured, per pair of write and read consistency levels. */
   readonly probes: number;
 }
 

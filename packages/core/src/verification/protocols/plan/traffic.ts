@@ -47,7 +47,6 @@ const STREAMS = { arrivals: 1, choices: 2, latencies: 3 } as const;
 
 export class Traffic extends Agent<Action> {
   readonly measurements: Measurements;
-  /** Called at the moment when a member acknowledges a write. */
   onWritten: ((key: string, outcome: Extract<RegisterOutcome, { type: 'written' }>, region: number) => void) | null =
     null;
   readonly #spec: PlanSpec;
@@ -60,7 +59,7 @@ export class Traffic extends Agent<Action> {
   readonly #writeLevelChoice: WeightedChoice;
   readonly #sessionsByRegion: readonly (readonly Session[])[];
   readonly #memberRegions: readonly number[];
-  /** For each region: its own members, and all others by increasing distance. */
+  /** For each region: the local members, and the remote ones by increasing distance. */
   readonly #membersByDistance: readonly { readonly own: readonly number[]; readonly others: readonly number[] }[];
   readonly #pendingOperations = new Map<number, Operation>();
   #startedCount = 0;
@@ -140,7 +139,7 @@ export class Traffic extends Agent<Action> {
     const region = roams ? (homeRegion + 1 + random.below(regions.length - 1)) % regions.length : homeRegion;
     const kind = random.isTrueWithProbability(readsPerMillion) ? 'read' : 'write';
     const levels = kind === 'read' ? this.#readLevelChoice : this.#writeLevelChoice;
-    const level = defined(LEVELS[levels.draw(random)], 'a level is drawn');
+    const level = defined(LEVELS[levels.draw(random)], 'the level index is in range');
     const operation: Operation = {
       region,
       session,

@@ -19,7 +19,7 @@ interface PendingPlan {
   readonly steps: readonly PlannedStep[];
 }
 
-/** A snapshot of a member after its last turn (batch of events). */
+/** A snapshot of a member after its last batch of events. */
 interface MemberSnapshot {
   /** How many times the member has crashed, or -1 while it is down. */
   readonly incarnation: number;
@@ -34,7 +34,7 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   readonly #onReached: (steps: readonly PlannedStep[]) => void;
   #pendingPlans: PendingPlan[] = [];
   #snapshots: MemberSnapshot[];
-  /** The messages sent in the current turn: maps each message kind to its last receiver. */
+  /** The messages sent during the current batch of events: maps each message kind to its last receiver. */
   readonly #receiverByKind = new Map<number, number>();
   #hasResponded = false;
 
@@ -47,9 +47,9 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   }
 
   /**
-   * Starts the steps at the next crash point of the requested kind. For `any`, it picks a kind that no other plan is
-   * waiting for, so rare kinds are hit as often as frequent ones. It picks `sent` at least half of the time, because a
-   * message may acknowledge data that is not durable yet.
+   * Schedules the steps for the next occurrence of the requested crash point. For `any`, picks a crash point that no
+   * other plan is waiting for, so rare points are hit as often as frequent ones. `sent` is picked at least half of the
+   * time, because a message may acknowledge data that is not durable yet.
    */
   scheduleAt(requestedPoint: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
     const sendPoints = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));

@@ -5,7 +5,6 @@ import type { PartitionShape } from './fault.ts';
 import { partition } from './partitions.ts';
 import type { FaultContext, PlannedStep } from './source.ts';
 
-/** The time unit for scheduling faults. */
 const PACE_US = 100_000;
 
 function createContext(members: number, leader: number): FaultContext {

@@ -33,7 +33,7 @@ export type Trials<Types extends ProtocolTypes, Result> = Generator<Trial<Types>
 /** A run to execute. `begin` is called again if the run has to be restarted. */
 export interface Trial<Types extends ProtocolTypes> {
   readonly begin: () => Run<Types>;
-  /** The number of events after which the run may be stopped. Default: it must be played to its end. */
+  /** The number of events after which the run may be stopped. By default, it runs to completion. */
   readonly events?: number;
 }
 
@@ -90,12 +90,12 @@ function createScenarioError(seed: number, rule: string, sentence: string): Foun
   return { seed, rule, sentence, atUs: 0, ofScenario: true };
 }
 
-/** Only this many events of a long run are rerun. That is enough, because nondeterminism shows up early. */
+/** The maximum number of events to rerun. A prefix of the run is enough, because nondeterminism shows up early. */
 const RERUN_EVENTS = 2 * EVENTS_PER_HASH;
 
 const DIVERGED_MESSAGE = 'it diverged';
 /** Error hint for asynchronous members. It does not mention clocks or random numbers, because those are simulated. */
-const ASYNC_CAUSES_HINT = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
+const ASYNC_CAUSES_HINT = 'Usual causes are variables that members or seeds share, and promises resolved by real I/O';
 
 /** Reruns the seed. Returns how the second run differs from `firstReport`, or null if it does not. */
 export function* rerunAndCompare<Types extends ProtocolTypes>(

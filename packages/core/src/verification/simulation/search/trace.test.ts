@@ -98,7 +98,7 @@ describe('a trace', () => {
     ],
     [JSON.stringify({ ...TRACE, script: [{ atUs: 1, do: 'fault' }] }), 'invalid step 0 in its script'],
     [JSON.stringify({ ...TRACE, script: [{ ...TRACE.script[0], atUs: 'soon' }] }), 'invalid step 0 in its script'],
-  ])('is rejected with a reason if its text is %s', (text, problem) => {
+  ])('the malformed input %s is rejected with a reason', (text, problem) => {
     const message = expect.stringMatching(new RegExp(`${problem}.*: use a file written by`));
     expect(() => parseTrace(text)).toThrow(expect.objectContaining({ code: 'MalformedTrace', message }));
   });

@@ -100,7 +100,7 @@ export const replication: Lesson = {
     {
       name: 'Two logs',
       introCues: [cutOff([B, C], 5), wait(15), write(C, 4), wait(30)],
-      caption: say`The network is cut, and ${C} gets x = 4. Only ${B} can copy it, so its box stays hollow.`,
+      caption: say`The network is cut, and ${C} gets x = 4. Only ${B} can copy it, so the entry’s box stays hollow.`,
       question: {
         prompt: 'Can the other side save x = 5?',
         options: [
@@ -108,7 +108,7 @@ export const replication: Lesson = {
           [
             'No, C is the leader',
             ({ end }) => !isSaved(end, 5) && leaderIds(end).length === 0,
-            'The other side does not hear C, so to them it is as if C had stopped.',
+            'The other side does not hear C, so it acts as if C had stopped.',
           ],
           [
             'No, x = 4 comes first',
@@ -129,7 +129,7 @@ export const replication: Lesson = {
     {
       name: 'One log again',
       introCues: [heal, wait(2)],
-      caption: say`The water is gone. One log continues with x = 4 after x = 3, and the other with x = 5.`,
+      caption: say`The network is repaired. One log continues with x = 4 after x = 3, and the other with x = 5.`,
       question: {
         prompt: 'Which one comes right after x = 3?',
         options: [

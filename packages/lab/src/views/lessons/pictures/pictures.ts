@@ -1,7 +1,7 @@
 /**
- * Custom illustrations ("pictures") for lessons that do not use the default cluster view. A lesson scripts its picture
- * as a list of instructions, called parts. A worker executes the parts with Polder's code (each picture's
- * `recording.ts`), and the page draws the resulting frames (`stage.tsx`).
+ * Custom illustrations for lessons that do not use the default cluster view. A lesson scripts its picture as a list of
+ * instructions. A worker executes them with Polder's code (each picture's `recording.ts`), and the page draws the
+ * resulting frames (`stage.tsx`).
  */
 import type { JSX } from 'preact';
 import type * as calls from './calls/recording.ts';
@@ -10,7 +10,7 @@ import type * as fleet from './fleet/recording.ts';
 import type * as registers from './registers/recording.ts';
 import type * as seeds from './seeds/recording.ts';
 
-/** The input and frame types of each picture. */
+/** The instruction and frame types of each picture. */
 interface Pictures {
   readonly clocks: readonly [part: clocks.Part, frame: clocks.Frame];
   readonly registers: readonly [part: registers.Part, frame: registers.Frame];
@@ -23,7 +23,7 @@ export type PictureId = keyof Pictures;
 export type PartOf<Id extends PictureId> = Pictures[Id][0];
 export type FrameOf<Id extends PictureId> = Pictures[Id][1];
 
-/** Returns the frames for `nextParts`, after applying `pastParts`. Always returns at least one frame. */
+/** Returns the frames for `nextInstructions`, after executing `pastInstructions`. Always returns at least one frame. */
 export type RecordFrames<Id extends PictureId> = (
   pastParts: readonly PartOf<Id>[],
   nextParts: readonly PartOf<Id>[],

@@ -7,7 +7,7 @@ export type Clock = 'wall' | 'lamport' | 'vector';
 
 /** Identifies an event by its computer and its label. */
 export interface EventName {
-  /** The ID of the computer. */
+  /** The computer's ID. */
   readonly at: number;
   readonly text: string;
 }
@@ -49,8 +49,8 @@ export interface Frame {
   /** The events in true order, which no computer can observe. */
   readonly events: readonly ClockEvent[];
   readonly hidesLastTimestamp: boolean;
-  /** The indexes of the highlighted events. `causalHistory` also holds event indexes. */
   readonly highlighted: readonly number[];
+  /** The indexes of the events in the causal history of the highlighted events. */
   readonly causalHistory: readonly number[];
   /** The causal relation of the first highlighted event to the second, if there are two. */
   readonly relation: Causality | null;

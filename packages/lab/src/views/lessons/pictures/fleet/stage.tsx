@@ -7,7 +7,10 @@ import '../../../load/load.css';
 
 export const stage: Stage<'fleet'> = { Picture, frameMs: 50 };
 
-/** The top of the chart's scale. It is the same in all steps, so that the scale does not give the answer away. */
+/**
+ * The maximum of the chart's y-axis. It is the same in all lesson steps, so that the scale does not reveal the answer
+ * to a step's question.
+ */
 const MAX_SENT = 5_000;
 
 function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
