@@ -1,4 +1,4 @@
-/** Compares the speed of the linearizability checker with a baseline ("peer"): a plain Wing and Gong search. */
+/** Compares the speed of the linearizability checker with a baseline: a plain Wing and Gong search. */
 import {
   checkLinearizable,
   type HistoryEvent,
@@ -161,7 +161,7 @@ function applyStringOperation(state: unknown, f: string, value: unknown): string
   return f === 'put' ? `${value}` : `${state}${value}`;
 }
 
-/** Combines the peer's verdicts for all keys. */
+/** Combines the baseline's verdicts for all keys. */
 function checkStringsWithPeer(history: readonly HistoryEvent[]): string {
   const keys = [...new Set(history.map(({ key }) => key))];
   const verdictList = keys.map((key) => {

@@ -10,9 +10,7 @@ export const VALUE_BYTES = 256;
 export const KEYS = 1_000;
 
 export interface Commands {
-  /**
-   * Generates load: each of `callers` concurrent callers sends its next request as soon as the previous one completes.
-   */
+  /** Generates closed-loop load: each caller sends its next request as soon as the previous one completes. */
   readonly load: {
     readonly request: { readonly operation: Operation; readonly callers: number; readonly durationMs: number };
     readonly response: Slice;
@@ -53,7 +51,7 @@ export interface Backlog {
 }
 
 export interface Usage {
-  /** Number of jobs from `startFlow` that have completed. */
+  /** Number of completed jobs, out of those that the `startFlow` producer has added. */
   readonly jobsDone: number;
   readonly backlog: number;
   readonly residentBytes: number;

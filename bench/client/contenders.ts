@@ -1,4 +1,4 @@
-/** The queues under comparison: Polder's on three members, and BullMQ on one Redis. */
+/** A queue under test: either Polder's on three members, or BullMQ on one Redis server. */
 import { Cluster } from '../kv/cluster.ts';
 import type { QueueCommands, QueueSubject } from './commands.ts';
 import { Redis } from './redis.ts';

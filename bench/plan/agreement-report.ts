@@ -114,7 +114,7 @@ export function formatAgreement(report: AgreementReport): string {
   const links = report.links.map(({ between, roundTripMs }) => `${between} ${roundTripMs.toFixed(1)}`).join(', ');
   const [minDiskMs, maxDiskMs] = report.diskMs;
   const lines = [
-    'plan against three real members on loopback, in ms',
+    'predicted and measured latencies of three members on loopback, in ms',
     `  calibration: round trips ${links}; client ${report.clientMs.toFixed(1)}; disk ${minDiskMs.toFixed(1)} to ${maxDiskMs.toFixed(1)}`,
     '                         p50 plan    real   error   p90 plan    real   error   p99 plan    real',
   ];

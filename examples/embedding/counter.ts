@@ -1,5 +1,5 @@
 /**
- * A counter over HTTP with three members. Once all have started, any two form a quorum. In three terminals:
+ * An HTTP counter replicated on three members. Once all have started, any two form a quorum. In three terminals:
  * `node examples/embedding/counter.ts a 8001`, `… b 8002`, `… c 8003`; then `curl -X POST localhost:8002`.
  */
 import { createServer, type Server } from 'node:http';

@@ -24,7 +24,7 @@ test('finds no violation if one command both acquires the lock and sets its expi
   expect((await run(await createReportsScenario(true), { seeds: 30 })).violations).toEqual([]);
 });
 
-test('a routine can outlive its lock with redlock’s `using`, but not if it checks `expiration`', async () => {
+test('a critical section can outlive its lock with redlock’s `using`, unless it checks `expiration`', async () => {
   const { violations } = await run(await createRedlockScenario('using'), untilFirstViolation);
   expect(violations.map(({ rule }) => rule)).toEqual(['One holder']);
   expect((await run(await createRedlockScenario('acquire'), { seeds: violations[0]?.seed ?? 0 })).violations).toEqual(

@@ -1,4 +1,4 @@
-/** The request, response and handler types shared by the shop's services. */
+/** The order, reply and handler types shared by the shop's services. */
 export interface Order {
   readonly id: string;
   readonly item: string;

@@ -84,7 +84,7 @@ class Server implements Participant<Message> {
     if (f === 'read') return this.#self.ok(id, this.state.value);
     this.state.waiting.push({ id, value });
     this.#self.send(this.#peer, { type: 'update', id, value });
-    // If the backup does not answer, the primary assumes that it is dead and completes the write alone.
+    // On a timeout, the primary assumes that the backup is dead, and completes the write alone.
     this.#self.setTimer(`write ${id}`, FAILURE_TIMEOUT_US);
   }
 

@@ -8,7 +8,7 @@ const replicas = await program(new URL('audit.mjs', import.meta.url), {
 });
 
 const acceptedCheck = check('Accepted', (history) =>
-  history.some(({ type, value }) => type === 'ok' && value !== 201) ? invalid('an entry was refused') : VALID,
+  history.some(({ type, value }) => type === 'ok' && value !== 201) ? invalid('an entry was rejected') : VALID,
 );
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 20_000 })

@@ -14,7 +14,7 @@ export interface Call {
   readonly send: (response: Uint8Array) => void;
 }
 
-/** A call ends when `handle` settles. A `GrpcError` becomes its status; any other error crashes the process. */
+/** A call ends when `handle` settles. A thrown `GrpcError` sets the gRPC status; other errors crash the process. */
 export function createGrpcServer(handle: (call: Call) => Promise<void> | void): Http2Server {
   return createServer().on('stream', (stream: ServerHttp2Stream, headers) => {
     const closeController = new AbortController();

@@ -10,7 +10,9 @@ export class TestProcess {
   stdout = '';
   stderr = '';
   readonly child: ChildProcessWithoutNullStreams;
-  /** Resolves with the exit code. It also waits for any descendants that inherited stdout or stderr to exit. */
+  /**
+   * Resolves with the exit code, once the process and all descendants that inherited its stdout or stderr have exited.
+   */
   readonly closed: Promise<number | null>;
 
   constructor(file: string, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
@@ -35,7 +37,7 @@ export class TestProcess {
   }
 }
 
-/** Starts the built command. */
+/** Starts the compiled `polder` CLI. */
 export function startPolder(args: readonly string[], env?: NodeJS.ProcessEnv): TestProcess {
   return new TestProcess(process.execPath, [POLDER, ...args], env);
 }

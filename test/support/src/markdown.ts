@@ -1,6 +1,6 @@
 /** Minimal helpers for reading and writing GitHub-flavored Markdown in the docs tests. */
 
-/** Tags that pages use on purpose. GitHub drops a tag that it does not know, and shows `<a>` or `<b>` as formatting. */
+/** HTML tags that the docs may use. GitHub drops unknown tags, and renders placeholders such as `<b>` as markup. */
 const ALLOWED_TAGS = /^<(\/?(details|summary|picture|kbd|sub|sup)|br ?\/?|(img|source) [^>]*)>$/;
 
 export function withoutCodeBlocks(page: string): string {

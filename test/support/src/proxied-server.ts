@@ -33,7 +33,10 @@ export interface ProxiedServer {
   /** Removes the history before `revision`. */
   compact(revision: number): Promise<unknown>;
   revoke(lease: bigint): Promise<unknown>;
-  /** Enables authentication with the users `root` and `ann`, whose passwords are their names. `ann` may use keys below `a/`. */
+  /**
+   * Enables authentication with the users `root` and `ann`, whose passwords are their names. `ann` may use keys with
+   * the prefix `a/`.
+   */
   enableAuth(): Promise<void>;
   /** Invalidates all auth tokens of the user `ann`. */
   invalidateTokens(): Promise<void>;

@@ -21,28 +21,28 @@ import type { WorkloadEvent } from './workload/workload.ts';
 /** Generous, to allow for a busy machine. */
 const START_LIMIT_MS = 120_000;
 const RECOVERY_LIMIT_MS = 180_000;
-/** Number of successful operations to wait for after a full heal. `SUCCESS_WAIT_LIMIT_MS` bounds the wait. */
+/** Number of successful operations to wait for after a full heal, for at most `SUCCESS_TIMEOUT_MS`. */
 const RECOVERY_SUCCESSES = 50;
 const SUCCESS_WAIT_LIMIT_MS = 30_000;
 const REPAIR_LIMIT_MS = 60_000;
-/** Scripts with more faults than this show a progress line instead of printing each fault. */
+/** If a script has more faults than this, the run shows a progress line instead of printing each fault. */
 const MAX_PRINTED_FAULTS = 60;
 
-/** The context that a run passes to its load generator (`Load`). */
+/** The context that a run passes to its load generator. */
 export interface LoadContext {
   /** The directory of the members' data. It is kept after a violation. */
   readonly directory: string;
   readonly signal: AbortSignal;
-  /** The load appends a message for each violation. */
+  /** The load generator appends a message for each violation. */
   readonly failures: string[];
   readonly log: (text: string) => void;
-  /** Called by the load when one of its processes has exited unexpectedly. */
+  /** Called by the load generator when one of its processes has exited unexpectedly. */
   readonly onStopped: (name: string, lastLines: string) => void;
 }
 
 /**
- * The load generator of a run, that is, its clients. The run calls `start` first. After it has injected and healed the
- * faults, it calls `drain`, `check`, `stop` and `result`.
+ * The clients of a run. The run calls `start`, injects and heals the faults, and then calls `drain`, `check`, `stop`
+ * and `result`.
  */
 export interface Load {
   /** Number of operations that have succeeded. */

@@ -57,8 +57,8 @@ export interface ConfiguredMember {
 }
 
 /**
- * A fault to inject into a member's peer links. The mode `lie` makes the member Byzantine, and the field `lie` says
- * how.
+ * A fault to inject into a member's peer links. With `mode: 'lie'` the member becomes Byzantine, and the `lie` field
+ * selects the Byzantine fault.
  */
 export interface LinkFault {
   readonly peer: string;

@@ -78,7 +78,7 @@ async function run(flags: CopyFlags, terminal: Terminal, interruptSignal: AbortS
     if (!result.isQuiet) {
       const text =
         'The source has changed since the last comparison began: a lease has ended, or a program still writes to it.';
-      terminal.progress(`${text} What such a program writes from now on will be missing in the target.`);
+      terminal.progress(`${text} Any further writes to the source will be missing in the target.`);
     }
     const { keys, leased, digest, sourceRevision, targetRevision } = result;
     const text = `Both clusters have the same ${keys} keys, with the digest ${digest}.`;
@@ -160,7 +160,7 @@ class PhaseTracker {
 
 function toUserError(error: unknown, interruptSignal: AbortSignal): unknown {
   if (interruptSignal.aborted) {
-    return new CommandError(ExitCode.failure, 'The copy was interrupted. The same command continues it.', {
+    return new CommandError(ExitCode.failure, 'The copy was interrupted. Rerun the command to resume.', {
       cause: error,
     });
   }

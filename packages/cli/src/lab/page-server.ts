@@ -113,7 +113,7 @@ export async function servePage(
       response.writeHead(isRead ? 404 : 405, HEADERS).end();
       return;
     }
-    // Names of assets contain the hash of their content.
+    // Assets are immutable, because their file names include a content hash.
     const cache = path.startsWith('/assets/') ? 'public, max-age=31536000, immutable' : 'no-cache';
     const metadata = { 'content-type': file.type, 'content-length': file.content.length, 'cache-control': cache };
     response.writeHead(200, { ...HEADERS, ...metadata }).end(request.method === 'HEAD' ? undefined : file.content);

@@ -1,4 +1,4 @@
-/** Reads the fields of a JSON object. Errors name the field. */
+/** Reads the fields of a JSON object. Each error message includes the path of the invalid field. */
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 export function planError(path: string, problem: string): CommandError {

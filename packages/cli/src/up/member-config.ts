@@ -85,9 +85,9 @@ export function writeJoinerConfig(
 }
 
 /**
- * Returns the fields that each start overwrites. Three settings keep their previous values if omitted: the protocol,
- * `autoReplace` and the register buckets (key prefixes with their own consistency rules). The event log is turned off
- * if omitted.
+ * Returns the fields that are overwritten on every start. Three settings keep their previous values if omitted: the
+ * protocol, `autoReplace` and the register buckets (key prefixes with their own consistency rules). The event log is
+ * turned off if omitted.
  */
 function buildPerStartFields(
   { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,

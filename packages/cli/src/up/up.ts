@@ -37,7 +37,7 @@ export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode
   };
   try {
     const workResult = work();
-    // Ignore a late rejection: after a signal, `work` may fail merely because the members are stopping.
+    // Ignore a late rejection: after a signal, `finishStartup` may fail merely because the members are stopping.
     workResult.catch(() => undefined);
     const code = await Promise.race([workResult, interrupted]);
     if (code !== 'stay') return code;
@@ -69,7 +69,7 @@ interface DefaultCluster {
   readonly file: ClusterFile;
 }
 
-/** Returns the cluster that commands use by default, if any. That cluster may no longer be running. */
+/** Returns the CLI's current default cluster, if any. That cluster may no longer be running. */
 function findDefaultCluster(): DefaultCluster | null {
   const directory = readLastClusterDirectory();
   if (directory === null) return null;

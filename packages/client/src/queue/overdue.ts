@@ -1,7 +1,7 @@
 /**
  * Avoids head-of-line blocking when many delayed jobs become due together (Q8 in SPEC.md). The scheduler promotes due
- * jobs to ready in due-time order, one small batch per transaction. Reading is much faster than promoting, so this
- * module scans ahead and picks the jobs to promote first.
+ * jobs to the ready state in order of due time, one small batch per transaction. Reading is much faster than promoting,
+ * so this module scans ahead and picks jobs to expedite (promote first).
  */
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import type { Entry } from '../store/types.ts';
@@ -13,10 +13,7 @@ import { formatTime } from './sort-keys.ts';
 const PAGE_SIZE = 2_000;
 const MAX_PAGES = 25;
 const MAX_EXPEDITED = 512;
-/**
- * The maximum number of expedited jobs per priority, among those that need not join a group. The limit applies
- * separately to retries and to ungrouped jobs.
- */
+/** Limits how many ungrouped jobs, and separately how many retries of grouped jobs, are expedited per priority. */
 const MAX_PER_LANE = 128;
 
 /**
@@ -44,7 +41,7 @@ export async function findJobsToExpedite({ context, keys, signal }: WorkerScope,
       const entry = parseEntry(stored);
       const group = groupToJoin(entry);
       const rank = PRIORITIES.indexOf(entry.priority ?? 'normal');
-      // These names cannot collide with a group, because an encoded group contains no slash.
+      // The fallback names cannot collide with a group's name, because an encoded group name contains no slash.
       const name = group ?? `${rank}/${entry.group === undefined ? 'ungrouped' : 'retry'}`;
       const bucket = buckets.get(name) ?? {
         rank,

@@ -1,6 +1,6 @@
 /**
- * One worker's view of the ready jobs. While the index is small, the view is *live*: it has all entries, and a watch keeps it up to
- * date. Otherwise the worker reads a page before each claim, and watches nothing.
+ * One worker's view of the ready jobs. While the index is small, the view is *live*: it holds all entries, and is
+ * updated by a watch. For a large index, the worker uses no watch, and reads a page before each claim.
  */
 
 import type { Change, Entry, RangeResult } from '../store/types.ts';

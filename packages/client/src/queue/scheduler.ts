@@ -21,7 +21,7 @@ import { chunk, isUnchanged, packOperations } from './transactions.ts';
  */
 const MAX_PROMOTIONS = 64;
 const MAX_WAKE_UPS = 40;
-/** Each read also covers jobs that become due within this time. It is also an idle scheduler's polling interval. */
+/** How far ahead each read looks for due jobs. An idle scheduler also polls at this interval. */
 const LOOKAHEAD_MS = 60_000;
 /**
  * The minimum pause between two scans for overdue jobs. The pause is also at least twice as long as the last scan, so
@@ -83,7 +83,7 @@ class Scheduler {
     if (startedMs < this.#nextScanMs) return;
     const expeditedJobs = await findJobsToExpedite(this.#scope, clock.wallMs());
     const pauseMs = Math.max(MIN_SCAN_PAUSE_MS, 2 * (clock.monotonicMs() - startedMs));
-    // Stop at a conflict, or later jobs could overtake an earlier job of their group.
+    // Stop at the first conflict, so that later jobs cannot overtake an earlier job of their group.
     for (const batch of chunk(expeditedJobs, MAX_PROMOTIONS))
       if (!(await this.#commitOnce(batch, this.#buildPromotions(batch)))) break;
     this.#nextScanMs = clock.monotonicMs() + pauseMs;

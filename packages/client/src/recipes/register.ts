@@ -109,7 +109,7 @@ class ServiceRegistration implements Registration {
     );
   }
 
-  /** Removes the entry. Rejects if no member responds within 2 s, and can then be called again. */
+  /** Removes the entry. Rejects if no member responds within 2 s, in which case the call can be retried. */
   async close(): Promise<void> {
     this.#stopController.abort();
     this.#wakeUp.notify();

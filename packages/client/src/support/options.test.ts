@@ -11,7 +11,7 @@ afterAll(async () => {
   await member.close();
 });
 
-it('accepts atOnce as an alias of concurrency, in add and in work', async () => {
+it('add() and work() accept atOnce as an alias of concurrency', async () => {
   const queue = store.queue<number>('aliases');
   await queue.addAll([1, 2].map((value) => ({ value, key: 'ann', atOnce: 2 })));
   const stop = new AbortController();
@@ -34,7 +34,7 @@ it('accepts mayBeOld as an alias of allowStale', async () => {
   expect(read).toHaveBeenCalledWith(expect.anything(), expect.objectContaining({ local: true }));
 });
 
-it('accepts onRefused as an alias of onInvalid, in value and in balancer', async () => {
+it('value() and balancer() accept onRefused as an alias of onInvalid', async () => {
   await store.put('broken', 'not JSON');
   const [onValueRefused, onBalancerRefused] = [vi.fn(), vi.fn()];
   await using _value = await store.value('broken', { parse: Number, initial: 0, onRefused: onValueRefused });

@@ -1,6 +1,5 @@
 import type { Clock } from '../support/clock.ts';
-// The client imports these modules lazily. They are preloaded, because virtual time would pass while their files are
-// read.
+// The client imports these modules lazily. Preload them, so that virtual time does not advance during the file reads.
 import '../recipes/schedule/cron.ts';
 import '../queue/control.ts';
 import '../queue/producer.ts';

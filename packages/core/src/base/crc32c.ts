@@ -45,7 +45,7 @@ function makeTables(polynomial: number): Int32Array {
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length, previous = 0): number {
   if (end - start < MIN_FOLD_BYTES) return checksum(CASTAGNOLI_OFFSET, bytes, start, end, previous);
   const wordsEnd = end - ((end - start) % WORD_BYTES);
-  // The initial value is already in the remainder, so its checksum starts from a register of zeros.
+  // The remainder already incorporates the initial value, so checksum the remainder with a zeroed CRC register.
   const crc = checksum(CASTAGNOLI_OFFSET, fold(bytes, start, wordsEnd, previous), 0, REMAINDER_BYTES, ~0);
   return checksum(CASTAGNOLI_OFFSET, bytes, wordsEnd, end, crc);
 }
@@ -86,7 +86,9 @@ function divide(count: number): void {
   }
 }
 
-/** CRC-32 as in zlib. Stores use it, because Node computes it natively, which matters for large values. */
+/**
+ * CRC-32 as in zlib. On-disk stores use this variant because Node computes it natively, which speeds up large values.
+ */
 export function crc32(bytes: Uint8Array, start: number, end: number, previous: number): number {
   return checksum(IEEE_OFFSET, bytes, start, end, previous);
 }

@@ -1,8 +1,8 @@
 import { utf8 } from '../base/bytes.ts';
 
 /**
- * The ids of a clock in ascending order; an id's position is its slot. Related clocks share a membership, so that their
- * counts can be compared slot by slot without comparing ids.
+ * The process ids of a vector clock, in ascending order; an id's position is its slot. Related clocks share a
+ * membership, so that their counters can be compared slot by slot without comparing ids.
  */
 export class Membership {
   readonly ids: readonly string[];

@@ -11,7 +11,10 @@ import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
  * the whole snapshot to a file.
  */
 const REPAIR_TIMEOUTS = 300;
-/** A member that may have no peers abandons its repair after this many election timeouts without a leader. */
+/**
+ * If a member might be the only one in its cluster, its repair fails after this many election timeouts without a
+ * leader.
+ */
 const NO_PEER_TIMEOUTS = 10;
 
 /** The repair rules. Tests replace one rule at a time to inject bugs. */
@@ -90,7 +93,7 @@ export class StoreRepair extends Archivable {
     if (nowUs - this.#lastProgressUs < this.#timeoutUs) return;
     const message =
       `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#timeoutUs / 1e6} s. Its log is ` +
-      'intact: start it again once the other members have a leader that runs this release, and it repairs itself. If they are lost ' +
+      'intact: restart the member once its peers have a leader on this release, and it will repair itself. If the peers are lost ' +
       'for good, create a new cluster from a backup with "polder snapshot restore".';
     throw new PolderError('CorruptStore', message);
   }

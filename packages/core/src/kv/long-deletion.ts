@@ -1,6 +1,6 @@
 /**
- * Deletes many keys in steps of a few milliseconds each, before the deletion's log entry is applied. The steps change a
- * fork of the state, so a partial deletion is never visible and can be dropped safely.
+ * Deletes many keys in steps of a few milliseconds each, before the deletion's log entry is applied. Each step modifies
+ * only a fork of the state, so a partial deletion is never visible and can be discarded safely.
  */
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
@@ -56,7 +56,9 @@ export class LongDeletion {
     return this.#nextKey !== null;
   }
 
-  /** Whether the request deletes too many keys. It must then take the normal path, which rejects it. */
+  /**
+   * Whether the request deletes too many keys. Such a request must take the normal apply path, where it is rejected.
+   */
   get exceedsLimit(): boolean {
     return this.#request.type === 'deleteRange' && this.#deletedCount > MAX_DELETED_KEYS;
   }

@@ -18,7 +18,7 @@ import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
 const FORMAT = 4;
 /**
  * The tree for large values. Older releases reject a store that contains this tree, so an engine should create it
- * lazily. Transactions that do not change it omit it.
+ * lazily. A transaction lists this tree only if large values have changed.
  */
 export const LARGE_VALUES_TREE = 'values';
 /** The trees that an engine must have. */
@@ -44,7 +44,7 @@ export interface OpenStoreOptions {
 export class OpenStore {
   readonly name: string;
   readonly engine: Engine;
-  /** Wraps `engine` with checksums. All reads and writes pass through it. */
+  /** Wraps `engine` with checksums. All reads and writes pass through this wrapper. */
   readonly checksums: ChecksummedEngine;
   readonly #current: OverlayStore<Version>;
   readonly #past: OverlayStore<Version>;
@@ -137,8 +137,8 @@ export class OpenStore {
   }
 
   /**
-   * Data written by an older release has no checksums. This schedules about `maxBytes` more of it to be checksummed at
-   * the next checkpoint. Returns false if there is nothing to do right now. Do not call it until the members' hashes
+   * Data written by an older release has no checksums. Schedules about `maxBytes` of such data to be checksummed at the
+   * next checkpoint. Returns false if there is nothing to do right now. Call this method only once the members' hashes
    * agree, or damaged data would get a valid checksum.
    */
   planChecksumBackfill(maxBytes: number): boolean {

@@ -43,7 +43,7 @@ function writeRevisionSuffix(bytes: Uint8Array, main: number, sub: number): Uint
   return bytes;
 }
 
-/** Writes big-endian without a DataView, because creating one takes longer than the rest of `pastKey`. */
+/** Writes big-endian without a DataView, because creating one takes longer than the rest of `encodePastKey`. */
 function writeU32(bytes: Uint8Array, offset: number, value: number): void {
   bytes[offset] = value >>> 24;
   bytes[offset + 1] = value >>> 16;
@@ -57,7 +57,7 @@ function readU32(bytes: Uint8Array, offset: number): number {
   return value;
 }
 
-/** Reverses `pastKey`. Throws `MalformedBytes`. */
+/** Reverses `encodePastKey`. Throws `MalformedBytes`. */
 export function readPastKey(bytes: Uint8Array): {
   readonly key: Uint8Array;
   readonly main: number;

@@ -66,7 +66,7 @@ describe('the rules version (the cluster-wide version of the state machine’s b
     expect([crc32c(serialize(machine)), crc32c(record.finish())]).toEqual([1555032826, 1950563015]);
   });
 
-  it('snapshots and stores record the version, so that it applies to later entries (K20)', () => {
+  it('is saved in snapshots and durable stores, so that it applies to later entries (K20)', () => {
     const machine = populate(new KvStateMachine());
     expect(apply(machine, encodeVersionUpgrade(1))).toBeNull();
     expect(machine.rules.agreed).toBe(1);

@@ -5,7 +5,7 @@
  *   0   the first release
  *   1   corrected permission checks; requests up to HIGHEST_LIMITS (check.ts)
  *   2   the replicated registers follow membership changes (consensus/epochs.ts)
- *   3   a store on disk keeps large values in a tree of their own (large-values.ts)
+ *   3   a store on disk keeps large values in a separate tree (large-values.ts)
  *   4   a store on disk has checksums (integrity/)
  *
  * A released version never changes. Each further correction gets the next number.

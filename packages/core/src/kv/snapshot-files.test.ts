@@ -36,7 +36,7 @@ function writeInChunks(bytes: Uint8Array, sink: { write(chunk: Uint8Array): void
 }
 
 describe('inspecting a snapshot', () => {
-  it('reports what a member would have after loading it (K16)', () => {
+  it('reports the state that a member would have after loading the snapshot (K16)', () => {
     const machine = createPopulatedMachine();
     const inspector = new KvSnapshotInspector();
     writeInChunks(serialize(machine), inspector);

@@ -13,7 +13,7 @@ import { isCompacted, type Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
 
 const SECTIONS = ['current', 'past'] as const;
-/** Overhead counted for each version, so that one step cannot read too many small versions. */
+/** A fixed cost added to each version's size, so that one `read` call cannot scan too many small versions. */
 const VERSION_OVERHEAD_BYTES = 64;
 /** Reused for every version. */
 const writer = new ByteWriter(4 * 1024);
@@ -31,7 +31,7 @@ export class VersionsHash {
   readonly #revision: number;
   #sectionIndex = 0;
   #lastKey: Uint8Array = EMPTY_BYTES;
-  /** Number of versions that were read in the section. */
+  /** The number of versions read so far in the current section. */
   #versionCount = 0;
   /** The 32-bit checksum of the versions read so far. */
   value = 0;

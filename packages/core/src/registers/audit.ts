@@ -132,8 +132,8 @@ export class Audit extends Archivable {
 
   /**
    * Handles a peer's report that a value was deleted. A tombstone is collected only when every member has it. So if
-   * this member still has the value, its log has lost the deletion, and no peer can resend it. One peer's report is not
-   * enough, because that peer's log may be the damaged one.
+   * this member still has the value, its log has lost the deletion, and no peer can resend the tombstone. One peer's
+   * report is not enough, because the damage may be in that peer's log instead.
    */
   onDeleted(from: number, { key, tag }: Extract<RegisterMessage, { type: 'deleted' }>): void {
     const { store, peers } = this.#context;

@@ -18,7 +18,10 @@ export interface Cursor {
   readonly at: number;
 }
 
-/** The newest version of each key up to `through`, tombstones included. `through` is null on the last page. */
+/**
+ * The newest version of each key in a page, tombstones included. `through` is the key at which the page ends, or null
+ * on the last page.
+ */
 export interface KeyPage {
   readonly versions: readonly Version[];
   readonly through: string | null;
@@ -104,7 +107,7 @@ export type RegisterMessage =
   | { readonly type: 'pushed'; readonly origin: string; readonly sequence: number }
   /** A weak write. It is sent once. */
   | { readonly type: 'weak'; readonly version: Version }
-  /** Requests the versions that changed after `cursor` and that `seen` does not cover. */
+  /** Requests the versions that changed after `cursor`, except those covered by the vector clock `seen`. */
   | {
       readonly type: 'pull';
       readonly seen: VectorClock;

@@ -12,7 +12,7 @@ const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const
  *   waiting ──caught up with session token───► asking ──a majority of tags──► storing ──a majority agrees──► answered
  *      └──── eventual, causal ───────────────► logging ──durable here──► answered
  *
- * A `strong` range read proceeds page by page. In `gathering`, it waits for separate reads of the disputed keys.
+ * A `strong` range read proceeds page by page. In `gathering`, it waits for separate reads of keys whose replicas disagree.
  */
 export type Stage = (typeof STAGES)[number];
 
@@ -65,7 +65,6 @@ export interface Operation {
   round: number;
   /** The version that is being stored. */
   version: Version | null;
-  /** Whether this member's own copy is durable. */
   isLogged: boolean;
   replies: Reply[];
   /**

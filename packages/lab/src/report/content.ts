@@ -11,7 +11,7 @@ export interface ReportContent {
   readonly link: string;
 }
 
-/** The placeholder in the template that the content replaces. */
+/** The text in the template that is replaced by the content. */
 const PLACEHOLDER = 'NOTHING</script>';
 
 /**

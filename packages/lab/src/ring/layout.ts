@@ -25,7 +25,7 @@ export interface Layout extends Size {
   readonly positions: readonly ReplicaPosition[];
 }
 
-/** Below this picture width, descriptions are drawn under the replicas. */
+/** In a picture narrower than this, descriptions are drawn under the replicas. */
 const NARROW_WIDTH = 720;
 /** The height of the row reserved for the clients' speech bubbles in a narrow picture. */
 const BUBBLE_ROW_HEIGHT = 26;

@@ -57,7 +57,7 @@ describe('the cluster diagram (replicas arranged in a circle)', () => {
     }
   });
 
-  test('a replica’s look, label and votes reflect its state', () => {
+  test('a replica’s appearance, label and votes reflect its state', () => {
     const members = [
       createMember(1, { role: 'leader', hasQuorum: true }),
       createMember(2, { role: 'leader', hasQuorum: false }),
@@ -133,7 +133,7 @@ describe('messages', () => {
     expect(new Set(labelsFor(9))).toEqual(new Set(['']));
   });
 
-  test('messages dropped by a partition stop at the edge of the river that depicts it', () => {
+  test('a message dropped by a partition stops at the edge of the river that depicts the partition', () => {
     const cuts = linksIsolating([1, 2], 5);
     const lostMessage = createFlight({ arrivesUs: [], lost: { atUs: 4, share: 0.4 }, progress: 0.4, isLost: true });
     const { messages, river } = ringShapes(createScene({ flights: [lostMessage], cuts }), computeLayout(5, WIDE));

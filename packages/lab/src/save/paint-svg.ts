@@ -1,6 +1,6 @@
 /**
- * Paints an SVG from `picture.ts` on a canvas. Loading it as an image would be simpler, but the Content-Security-Policy
- * only allows images from the page's own files.
+ * Paints an SVG from `picture.ts` on a canvas. Loading the SVG as an image would be simpler, but the
+ * Content-Security-Policy only allows images from the page's own files.
  */
 type Context = CanvasRenderingContext2D;
 

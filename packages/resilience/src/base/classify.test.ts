@@ -116,7 +116,7 @@ test.each<[string, unknown]>([
   ],
   ["Polder's client without a leader", polderError('NoLeader', 'notApplied')],
   [
-    "Polder's client whose read got no answer",
+    "Polder's client, a read that timed out",
     polderError('Timeout', 'notApplied', 'There was no answer within 5000 ms.'),
   ],
 ])('work that certainly never started is classified as refused: %s', (_, thrown) => {
@@ -227,7 +227,7 @@ test.each<[string, unknown]>([
   expect(classifyThrown(thrown)).toBe('failed');
 });
 
-test('a programming error is still a bug if it mentions a connection', () => {
+test('a programming error is classified as a bug even if its message mentions a connection', () => {
   expect(classifyThrown(typeError('connection.closed is not a function'))).toBe('bug');
   expect(classifyThrown(new SyntaxError('Invalid regular expression'))).toBe('bug');
 });

@@ -26,8 +26,8 @@ export interface BreakerRules {
   /** Opens when this fraction of the window's calls fails. A value above 1 disables this rule. */
   readonly failureRate: number;
   /**
-   * The rate thresholds apply once the window holds at least this many calls. Until then, the breaker opens after this
-   * many consecutive failed or slow calls.
+   * The rate thresholds apply once the window holds at least this many calls. With fewer calls in the window, the
+   * breaker opens after `minimumCalls` consecutive failed or slow calls.
    */
   readonly minimumCalls: number;
   /** A call that takes at least this long counts as slow. Infinity disables slow-call detection. */
@@ -106,12 +106,14 @@ export class BreakerCore {
   readonly #random: () => number;
   readonly #onChange: (change: BreakerChange) => void;
   #state: BreakerState = 'closed';
-  /** The counter that numbers both epochs and probe permits. */
+  /** Epochs and probe permits both take their serial numbers from this counter. */
   #serial = 0;
   #epoch = 0;
   #consecutiveFailures = 0;
   #consecutiveSlow = 0;
-  /** While not closed: the failures that opened the breaker, plus the probes that have failed since. */
+  /**
+   * The failures that opened the breaker, plus the probes that have failed since. Unused while the breaker is closed.
+   */
   #failuresWhileOpen = 0;
   /** How many times the breaker has opened since it was last closed. */
   #openCount = 0;
@@ -147,8 +149,8 @@ export class BreakerCore {
   }
 
   /**
-   * Returns the failure count. While closed, it is the consecutive failures or the failures in the window. Otherwise it
-   * is the failures that opened the breaker, plus the failed probes.
+   * For a closed breaker, returns the number of failures in the window, or of consecutive failures if there is no
+   * window. For an open or half-open breaker, counts the failures that opened it, plus the failed probes.
    */
   failures(now: number): number {
     if (this.#state !== 'closed') return this.#failuresWhileOpen;

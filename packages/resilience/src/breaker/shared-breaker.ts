@@ -48,7 +48,7 @@ export const SHARED_BREAKER_DEFAULTS = {
 
 /**
  * A breaker that also opens when a quorum of observers see the target fail. Local failures always open the local
- * breaker. While the store is unreachable, it works as an ordinary breaker.
+ * breaker. While the vote store is unreachable, this class acts as an ordinary breaker.
  */
 export class SharedBreaker extends Breaker implements Disposable {
   readonly #options: VotingOptions;
@@ -114,7 +114,7 @@ export class SharedBreaker extends Breaker implements Disposable {
     if (activeVotes.every((vote) => this.#appliedSequences.get(vote.observer) === vote.sequence)) return;
     this.#appliedSequences.clear();
     for (const vote of activeVotes) this.#appliedSequences.set(vote.observer, vote.sequence);
-    // Stay open as long as a quorum of votes lasts, not as long as the longest vote.
+    // Stay open until fewer than `quorum` votes remain, rather than until the last vote expires.
     activeVotes.sort((left, right) => right.forMs - left.forMs);
     const forMs = activeVotes[this.#options.quorum - 1]?.forMs ?? 0;
     this.core.openFor(this.runtime.now(), Math.min(forMs, this.core.rules.maxOpenForMs * 2));

@@ -11,7 +11,7 @@ import { ADMITTED, FastPath, type LeaveResult, PENDING, PROPAGATE, REJECTED, typ
  * `coalesce` runs them once for several callers. A branch splits the pipeline into an outer and an inner `Frame`.
  */
 export interface Branch {
-  /** Never rejects. */
+  /** The returned promise never rejects. */
   execute(inner: Frame, work: Work<unknown>, call: Call, context: Context): Promise<Outcome<unknown>>;
 }
 
@@ -64,7 +64,7 @@ export class Frame {
     this.#nextBranch = parts.next;
   }
 
-  /** With `throws`, resolves with the value or rejects. Otherwise resolves with an `Outcome`. */
+  /** If `throws` is true, resolves with the value or rejects with the error. If false, resolves with an `Outcome`. */
   run(work: Work<unknown>, callerOptions: CallOptions | null | undefined, throws: boolean): Promise<unknown> {
     // JavaScript callers may pass null.
     const options = callerOptions ?? undefined;
@@ -178,7 +178,7 @@ function findUsageError(work: unknown, options: CallOptions | undefined): Error 
   return misconfigured(`${problem}. Usage: ${usage}`);
 }
 
-/** Unknown fields are allowed, because callers may pass on their own options. */
+/** Unknown fields are allowed, because callers may forward their own options object. */
 function findInvalidOption(options: CallOptions | undefined): string | null {
   if (options === undefined) return null;
   if (typeof options !== 'object') return `options is ${formatValue(options)}`;

@@ -85,7 +85,7 @@ describe('policies that use the system runtime', () => {
     },
   );
 
-  test.each(FAKES_WITH_CLOCK)('a breaker follows the time of fake timers: %s', async (_, fake) => {
+  test.each(FAKES_WITH_CLOCK)('a breaker uses the fake clock: %s', async (_, fake) => {
     const circuit = breaker({ consecutiveFailures: 1, openFor: '30s', jitter: 0 });
     await circuit.tryRun(fail);
     fake.install();

@@ -16,7 +16,10 @@ export function checkInspectable(source: Inspectable, caller: string): void {
   checkUsage(isValid, `${caller}(registry) or ${caller}({ inspect: () => [users.inspect()] })`);
 }
 
-/** Renders the state of every pipeline in Prometheus's text format (version 0.0.4). It adds no cost per call. */
+/**
+ * Renders the state of every pipeline in Prometheus's text format (version 0.0.4). Exporting adds no overhead to the
+ * pipelines' calls.
+ */
 export function prometheusText(source: Inspectable): string {
   checkInspectable(source, 'prometheusText');
   const writer = new PrometheusWriter();

@@ -47,8 +47,8 @@ export const WAIT_OPTIONS = { signal: SIGNAL, timeoutMs: MILLISECONDS };
 export const PROPOSAL_FIELDS = { ...WAIT_OPTIONS, forward: BOOLEAN };
 
 /**
- * Throws `InvalidRequest` if the argument is invalid. The message names the argument and shows `usage`, an example of a
- * valid call.
+ * Throws `InvalidRequest` if the argument is invalid. The error message includes the argument's name and `usage`, an
+ * example of a valid call.
  */
 export function checkArgument(validator: Validator, value: unknown, name: string, usage?: string): void {
   const problem = validator(value, name);
@@ -57,7 +57,7 @@ export function checkArgument(validator: Validator, value: unknown, name: string
   throw new OperationError('InvalidRequest', 'notApplied', `${problem}. Nothing was changed.${example}`);
 }
 
-/** Rejects strings with a lone surrogate. They have no UTF-8 encoding, so different names could collide. */
+/** Rejects strings with a lone surrogate. Such strings have no UTF-8 encoding, so two of them could collide. */
 function isWellFormedString(value: unknown): boolean {
   return typeof value === 'string' && isWellFormed(value);
 }

@@ -41,7 +41,7 @@ const flushMicrotasks = (): Promise<void> => Promise.resolve();
 const appendResponse = (matchIndex: number) => ({ type: 'appended', term: 7, round: 1, matchIndex }) as const;
 
 describe('the log of slow requests', () => {
-  it('shows how long each phase of a proposal took; the sum is the total', async () => {
+  it('breaks a proposal’s total latency down by phase', async () => {
     const { progress, requests, lines, advanceMs } = createMember();
     requests.asked(1, 'proposal');
     advanceMs(10);
@@ -102,7 +102,7 @@ describe('the log of slow requests', () => {
     expect(requests.seconds.proposal.count).toBe(1);
   });
 
-  it('writes at most ten lines per second, and counts the rest', async () => {
+  it('writes at most ten lines per second, and counts the suppressed lines', async () => {
     const { requests, lines, advanceMs } = createMember();
     const runSlowReads = async (first: number, count: number): Promise<void> => {
       for (let id = first; id < first + count; id++) requests.asked(id, 'read');

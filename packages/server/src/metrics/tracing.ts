@@ -75,7 +75,7 @@ export interface ProposalSummary {
   readonly index: number;
   readonly term: number;
   readonly isLeader: boolean;
-  /** Why the proposal failed, or null if it was applied. */
+  /** Null if the proposal was applied. */
   readonly reason: string | null;
   /** Phases in order, from `received` to `answered`. */
   readonly phaseTimes: readonly PhaseTime[];

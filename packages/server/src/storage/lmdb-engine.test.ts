@@ -73,7 +73,6 @@ class TestEngine {
     return result;
   }
 
-  /** Starts a commit, or finishes the current one. */
   async toggleCommit(): Promise<void> {
     if ((await this.finishCommit()) === null) this.beginCommit();
   }
@@ -121,7 +120,7 @@ describe('a store in LMDB', () => {
     await reopened.close();
   });
 
-  it('keeps no traces of deleted long keys (T3)', async () => {
+  it('leaves no entries behind when long keys are deleted (T3)', async () => {
     const subject = await TestEngine.open();
     const keys = [1_900, 1_901, 3_800, 20_000].map((length) => LONG_KEY.subarray(0, length));
     for (const key of keys) subject.store.put(key, utf8('x'));

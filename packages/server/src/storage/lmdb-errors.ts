@@ -19,8 +19,9 @@ const MDB_INVALID = -30_793;
 const MDB_VERSION_MISMATCH = -30_794;
 const MDB_MAP_FULL = -30_792;
 /**
- * LMDB returns this code for a node with invalid flags, for an invalid free list, and for every operation after a
- * failed one in a transaction. A write transaction reports only its last error, so this code can also mask a full disk.
+ * LMDB returns this code for a node with invalid flags, for an invalid free list, and for any operation in a
+ * transaction that has already failed. A write transaction reports only its last error, so this code can also mask a
+ * full disk.
  */
 const MDB_BAD_TXN = -30_782;
 const MDB_CORRUPTION_CODES: readonly number[] = Object.values({
@@ -89,14 +90,14 @@ export function translateReadError(path: string, error: unknown): unknown {
   return isDamage ? corruptStoreError(path, `LMDB reports "${error.message}"`, error) : error;
 }
 
-/** Like `translateReadError`, but never mistakes a full disk for damage. */
+/** Like `translateReadError`, but never mistakes a full disk for corruption. */
 function translateWriteError(path: string, cause: Error, isFull: boolean): unknown {
   return isFull && numericCode(cause) === MDB_BAD_TXN ? cause : translateReadError(path, cause);
 }
 
 export function stateReplacedError(): PolderError {
   const message =
-    'The state that was being read is gone: a newer state has replaced it, or the member has stopped. Start again.';
+    'The state that was being read is gone: a newer state has replaced it, or the member has stopped. Retry the read.';
   return new PolderError('StateReplaced', message);
 }
 

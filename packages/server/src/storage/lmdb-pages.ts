@@ -12,7 +12,7 @@ const MAGIC = 0xbeefc0de;
 const VERSION = 2;
 const PAGE_SIZES = [4_096, 8_192, 16_384, 32_768, 65_536];
 const META_PAGES = 2;
-/** Offsets of the fields of `MDB_page`, `MDB_meta`, `MDB_db`, `MDB_node` and `MDB_ovpage`, and their sizes. */
+/** Field offsets of `MDB_page`, `MDB_meta`, `MDB_db`, `MDB_node` and `MDB_ovpage`. `bytes` is each struct's size. */
 const PAGE = { number: 0, txn: 8, flags: 18, lower: 20, upper: 22, pages: 20, bytes: 24 } as const;
 const META = { magic: 24, version: 28, mapSize: 40, free: 48, main: 96, lastPage: 144, txn: 152, bytes: 160 } as const;
 const TABLE = { pad: 0, flags: 4, depth: 6, entries: 32, root: 40, bytes: 48 } as const;
@@ -40,7 +40,7 @@ interface TableTraversal {
   entryCount: number;
 }
 
-/** The key range of a page, [low, high). A null bound is open. */
+/** The key range of a page, [low, high). Null means unbounded. */
 interface Bounds {
   readonly low: Buffer | null;
   readonly high: Buffer | null;
@@ -97,8 +97,8 @@ class PageVerifier {
   }
 
   /**
-   * Rejects a file that is not LMDB's. A damaged store passes if either meta page is still recognizable, or if it
-   * starts with zeros, as a wiped file would.
+   * Rejects a file that is not an LMDB file. A damaged store passes this check if either meta page is still
+   * recognizable, or if the file starts with zeros, as a wiped file would.
    */
   #checkIsLmdb(first: Buffer): void {
     if (hasMagic(first) || first.subarray(0, META.magic).every((byte) => byte === 0)) return;
@@ -222,8 +222,8 @@ class PageVerifier {
   }
 
   /**
-   * Checks a page header, including its transaction id. LMDB would modify a page from a future transaction in place,
-   * and crash on its read-only map.
+   * Checks a page header, including its transaction id. If that id were in the future, LMDB would modify the page in
+   * place, and crash because the memory map is read-only.
    */
   #checkHeader(page: Buffer, pageNumber: number, type: number): void {
     const isValid = readU64(page, PAGE.number) === pageNumber && page.readUInt16LE(PAGE.flags) === type;

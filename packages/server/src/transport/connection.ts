@@ -1,7 +1,7 @@
 /**
- * One TCP connection between two members, on either side. Its states:
+ * Either end of a TCP connection between two members. It can close from any of its states:
  *
- * preamble ──► hello ──► open ──► closed; it can close from any state.
+ * preamble ──► hello ──► open ──► closed
  */
 import type { Socket } from 'node:net';
 import { explainTlsFailure } from '@polder/client/grpc/reasons';
@@ -39,7 +39,7 @@ export interface ConnectionOptions {
   /** The admission data that this side sends in a frame right after its hello. */
   readonly greeting?: Uint8Array;
   readonly expectation: HandshakeExpectation;
-  /** The member that was dialled, or `ANY_MEMBER`; 0 on the listening side. */
+  /** The member that was dialled, or `ANY_MEMBER`; 0 on the accepting side. */
   readonly to: number;
   readonly counters: TransportCounters;
   readonly logger: TransportLogger;
@@ -57,7 +57,7 @@ export class Connection {
   readonly #preamble = new Uint8Array(PREAMBLE_BYTES);
   #preambleBytesRead = 0;
   #peerHello: Hello | null = null;
-  /** The hello of an inbound connection. It is not checked yet, because a greeting frame may follow it. */
+  /** An inbound hello whose validation is deferred, because a greeting frame may follow it. */
   #pendingHello: Hello | null = null;
   #isClosed = false;
   readonly #handshakeTimer: NodeJS.Timeout;

@@ -54,8 +54,7 @@ function stubExports(name: string, realObject: object, seen: Set<unknown>): Expo
   for (const [key, value] of Object.entries(realObject)) {
     const apiName = `${name}.${key}`;
     if (typeof value === 'function') exports[key] = notSimulated(apiName);
-    // Skip caches such as `Module._cache`. It holds the real process's modules, and copying them would run their
-    // getters.
+    // Skip caches such as `Module._cache`, because copying the real process's cached modules would run their getters.
     else if (/^_\w*[cC]ache$/.test(key)) exports[key] = {};
     else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
     else if (!seen.has(value)) exports[key] = stubExports(apiName, value, seen);
@@ -65,7 +64,7 @@ function stubExports(name: string, realObject: object, seen: Set<unknown>): Expo
   return exports;
 }
 
-/** Returns a stub that throws `NotSimulated` for each method of this object. */
+/** Returns one stub per method of this object. Each stub throws `NotSimulated`. */
 export function stubMethods(apiName: string, realObject: object): Exports {
   const methods: Record<string, unknown> = {};
   for (let owner = realObject; owner !== Object.prototype && owner !== null; owner = Object.getPrototypeOf(owner)) {

@@ -7,7 +7,7 @@ import type { UnsyncedData } from './unsynced-data.ts';
 
 /** The assumed fsync time of a healthy disk. A slow disk takes a multiple of it. */
 const SYNC_MS = 1;
-/** The space that a full disk of 1 GiB reports. */
+/** What a full 1 GiB disk reports. */
 const NO_FREE_SPACE = { freeBytes: 0, totalBytes: 2 ** 30 };
 const AMPLE_FREE_SPACE = { freeBytes: 2 ** 40, totalBytes: 2 ** 40 };
 
@@ -15,7 +15,7 @@ export class FaultyDisk {
   readonly #unsyncedData: UnsyncedData;
   #conditions: DiskConditions = { isFull: false, syncSlowdown: 1, stalledPrefix: null };
   #nextFailure: DiskFailure | null = null;
-  /** Stalled operations, which wake up when the conditions change. */
+  /** Callbacks that wake the stalled operations when the conditions change. */
   readonly #stalledWakers: (() => void)[] = [];
 
   constructor(unsynced: UnsyncedData) {
@@ -45,8 +45,8 @@ export class FaultyDisk {
   }
 
   /**
-   * Creates LMDB storage that can stall. LMDB writes on its own thread, so a stall delays only the results, not the
-   * writes.
+   * Creates LMDB storage that can stall. LMDB writes on its own thread, so the writes still proceed during a stall.
+   * Only the delivery of their results is delayed.
    */
   newStorage(options: ConstructorParameters<typeof LmdbStorage>[0]): LmdbStorage {
     return new LmdbStorage({

@@ -61,7 +61,7 @@ describe('grow-only sets and broadcast', () => {
     expect(check(add(1), read([1, 1], { final: true })).result).toBe('invalid');
   });
 
-  test('stable latency runs from an element’s acknowledgement to the last read that misses it', () => {
+  test('measures the time from an add’s acknowledgement to the last read that misses the element', () => {
     // The add is acknowledged at 10 ms. Reads at 20, 40 and 60 ms miss the element, but stale reads are allowed.
     const findings = check(add(1), read([]), read([]), read([]), read([1], { final: true }));
     expect(findings).toMatchObject({

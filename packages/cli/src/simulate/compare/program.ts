@@ -10,7 +10,7 @@ export function addCompare(program: Command, output: Terminal, setExitCode: (cod
     .command('compare')
     .description('compare Raft, Multi-Paxos, PBFT and the registers in the simulator')
     .option('--with <file>', 'add your own protocol: a module that exports a `contestant`')
-    .option('--svg <file>', 'write a chart of messages per write against cluster size')
+    .option('--svg <file>', 'save a chart of messages per write, by cluster size')
     .option('--markdown', 'print a Markdown table')
     .option('--json', 'print JSON')
     .action(async (flags: CompareFlags) => {

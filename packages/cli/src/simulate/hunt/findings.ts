@@ -1,4 +1,4 @@
-/** Saves the trace of a violation immediately, and again whenever it shrinks, so that a later crash cannot lose it. */
+/** Saves a violation's trace immediately, and again after each shrink step, so that a crash cannot lose the trace. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
@@ -32,7 +32,7 @@ export interface FindingsOptions {
   readonly source: ScenarioSource;
   readonly directory: string;
   /**
-   * Whether to save a trace for each violated invariant (rule). Otherwise only the trace of the lowest failing seed is
+   * If true, one trace is saved per violated invariant (rule). If false, only the trace of the lowest failing seed is
    * saved.
    */
   readonly savesTracePerRule: boolean;

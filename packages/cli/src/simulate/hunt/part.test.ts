@@ -120,7 +120,7 @@ test('deduplicates a part that ran twice', () => {
   expect(code).toBe(0);
 });
 
-test('a violation exits with 1, even if its part ended early and other parts are missing', () => {
+test('exits with 1 on a violation, even if that part ended early and other parts are missing', () => {
   const violation = (seed: number): FoundViolation => ({
     seed,
     rule: 'Election Safety',

@@ -36,7 +36,7 @@ beforeEach(async () => {
 });
 afterEach(() => clock.stop());
 
-test('second-layout jobs can be counted, found and changed before any worker runs (Q11)', async () => {
+test('jobs in storage layout 2 can be counted, found and changed before any worker runs (Q11)', async () => {
   expect(await queue.status()).toEqual({ waiting: 12, running: 1, isPaused: false });
   expect((await queue.waiting({ limit: 5 })).map(({ value }) => value)).toEqual([
     'high',
@@ -112,7 +112,7 @@ test.each([1, 4])(
   },
 );
 
-test('producers write the second layout only while a legacy worker is registered', async () => {
+test('producers use storage layout 2 only while a legacy worker is registered', async () => {
   const addAll = async (): Promise<void> => {
     await queue.add('plain');
     await store.transact((transaction) => queue.add('in a transaction', { key: 'dee', transaction }));

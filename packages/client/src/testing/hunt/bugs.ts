@@ -29,7 +29,7 @@ const TTL_MS = 5_000;
 export const RECIPE_BUGS: readonly ClientBug[] = [
   {
     id: 'client-lock-without-held',
-    breaks: 'a program writes under a lock without fencing the write on still holding the lock',
+    breaks: 'a program writes under a lock without making the write conditional on holding that lock',
     source: 'bsm/redislock#93, wolph/portalocker#146',
     injection: {
       overrideStore: (store) => ({
@@ -96,7 +96,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-one-lease-for-all-locks',
-    breaks: 'two locks of one process share a lease and so a key, and both succeed',
+    breaks: 'two locks of one process share a lease, and therefore a key, so both are acquired',
     source: 'etcd-io/etcd#11364, shubhamranjan/dotnet-etcd#201',
     injection: { overrideBasicStore: (store) => ({ lease: sharedLease(store) }) },
   },

@@ -1,5 +1,6 @@
 /**
- * Codecs for etcd's JSON gateway. It encodes bytes as base64 and 64-bit numbers as strings, and omits default values.
+ * Codecs for etcd's JSON gateway, which encodes bytes as base64 and 64-bit numbers as strings, and omits default
+ * values.
  */
 import type {
   DeleteRangeResponse,

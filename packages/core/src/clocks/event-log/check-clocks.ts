@@ -1,5 +1,5 @@
 /**
- * Checks whether the clocks of a log can come from a real run (zoo rule C4):
+ * Checks whether the clocks of a log could come from a real run (invariant C4):
  *
  *   - An event's clock covers the event itself, and the events of a process are numbered 1, 2, 3, … without gaps.
  *   - A clock covers only events that are in the log, and includes their clocks.
@@ -42,7 +42,7 @@ export function checkClocks(table: EventTable): CheckedClocks {
   return { type: 'valid', eventsByProcess };
 }
 
-/** Returns the events of each process in order, or null if a count is missing, duplicated or too large. */
+/** Returns the events of each process in order, or null if a sequence number is missing, duplicated or too large. */
 function groupEventsByProcess(table: EventTable): Uint32Array[] | null {
   const lengths = new Uint32Array(table.processes.length);
   for (let event = 0; event < table.size; event++) {
@@ -62,7 +62,7 @@ function groupEventsByProcess(table: EventTable): Uint32Array[] | null {
     events[sequence - 1] = event;
     seen[event] = 1;
   }
-  // The number of distinct counts equals the number of events, so no count is missing.
+  // There are as many distinct sequence numbers as events, so none is missing.
   return eventsByProcess;
 }
 

@@ -8,8 +8,8 @@ const FORMAT_VALIDATOR = oneOf('polder', 'default');
 const TRACE_VALIDATOR = looseFields({ label: STRING, events: ITERABLE }, 'label', 'events');
 
 /**
- * The `polder` format includes each event's kind and key. `default` is the format that ShiViz assumes without a
- * pattern.
+ * The `polder` format includes each event's kind and key. `default` is the format that ShiViz expects if no custom
+ * parser pattern is given.
  */
 export type ShiVizFormat = 'polder' | 'default';
 

@@ -16,8 +16,8 @@ const BALLOT_STRIDE = 2 ** 16;
 export const MAX_MEMBER_ID = BALLOT_STRIDE - 1;
 
 /**
- * Returns `member`'s lowest ballot above `ballot`. `members` are the initial members, which divide the ballots below
- * `FIRST_FIXED_OWNER_BALLOT` among themselves.
+ * Returns `member`'s lowest ballot above `ballot`. The ballots below `FIRST_FIXED_OWNER_BALLOT` are divided among
+ * `initialMembers`.
  */
 export function ballotAbove(ballot: number, member: number, members: readonly number[]): number {
   if (ballot >= FIRST_FIXED_OWNER_BALLOT)

@@ -19,7 +19,7 @@ export class Progress extends Archivable {
   sentChosenIndex = 0;
   /** `throughIndex` in the peer's latest reply. It may be lower than before if the peer crashed or the reply is late. */
   #lastReportedIndex = 0;
-  /** Replies to earlier rounds do not count, because the peer may have lost entries since. */
+  /** A reply to an earlier round is ignored, because the peer may have lost entries since. */
   minTrustedRound = 0;
   readonly #window = new SendWindow();
   /** Restarts when the peer makes progress, and when sending begins. */
@@ -57,7 +57,7 @@ export class Progress extends Archivable {
   }
 
   /**
-   * If the peer has made no progress for `stalledAfterUs`, rewinds to the index in its latest reply, so that later
+   * If the peer has made no progress for `stallTimeoutUs`, rewinds to the index in its latest reply, so that later
    * entries are retransmitted. Returns whether the peer may have lost entries that it had accepted.
    */
   rewindIfStalled(nowUs: number, stalledAfterUs: number): boolean {

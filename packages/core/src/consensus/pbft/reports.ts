@@ -27,7 +27,9 @@ export class StatusReports extends Archivable {
     this.#reports.set(from, { view, active, executed });
   }
 
-  /** Called when this member leaves its view. The reports are then stale, because the others may have left it too. */
+  /**
+   * Called when this member leaves its view. The reports are then stale, because the peers may have left that view too.
+   */
   clear(): void {
     this.#reports.clear();
   }

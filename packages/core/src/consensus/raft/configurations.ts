@@ -64,7 +64,7 @@ export class Configurations extends Archivable {
   truncateFrom(index: number): boolean {
     const previousLength = this.#entries.length;
     this.#entries = this.#entries.filter((entry) => entry.index < index);
-    assert(this.#entries.length > 0, 'what is committed is not truncated');
+    assert(this.#entries.length > 0, 'a committed configuration is never truncated');
     return this.#entries.length < previousLength;
   }
 

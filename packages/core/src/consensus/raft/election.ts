@@ -164,10 +164,7 @@ export class Election extends Archivable {
     this.#context.sendOnceDurable(to, { type: 'voteReply', term: this.#term, preVote, granted });
   }
 
-  /**
-   * Whether to ignore a vote request. A member with a live leader neither grants the vote nor adopts the candidate's
-   * term (zoo rule R12).
-   */
+  /** A member with a live leader neither grants the vote nor adopts the candidate's term (zoo rule R12). */
   #disregardsVoteRequest(message: MessageOf<'requestVote'>): boolean {
     const { nowUs, timing } = this.#context;
     if (message.transfer || !this.#rules.sticksToLeader()) return false;
@@ -211,7 +208,7 @@ export class Election extends Archivable {
 
   /**
    * Shortens the election timeout. A false alarm is harmless, because members with a live leader reject the pre-vote.
-   * With leases the full timeout must elapse, because the leader's lease relies on it.
+   * With leases, the full timeout must elapse, because the leader's lease relies on that delay.
    */
   #campaignSoon(): void {
     if (this.#usesLeases) return;

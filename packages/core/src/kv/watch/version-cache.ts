@@ -5,7 +5,7 @@ import { type RecentLimits, sizeOfVersion } from './recent-changes.ts';
 /** A cache of versions that one watch has read from the store and that others will need soon. */
 export class VersionCache {
   readonly #limits: RecentLimits;
-  /** The cache has two halves. When `#younger` is full, it replaces `#older`. */
+  /** When the young generation reaches half of a limit, it replaces the old generation. */
   #younger = new Map<FoundChange, Version>();
   #older: ReadonlyMap<FoundChange, Version> = new Map();
   #sizeBytes = 0;

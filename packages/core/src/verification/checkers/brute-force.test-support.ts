@@ -87,9 +87,9 @@ export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
 };
 
 /**
- * Returns the operations invoked in the first `length` events, each with the event range it spans. If an operation is
- * still open at that point, a linearization may omit it. If it is included, it must produce the result that it later
- * returned.
+ * Returns the operations invoked in the first `length` events, each with the event range it spans. A linearization may
+ * omit an operation that is still pending at that point. If included, the operation must produce the result that it
+ * later returned.
  */
 export function toSpans(events: readonly HistoryEvent[], length = events.length): OperationSpan[] {
   const spans: OperationSpan[] = [];

@@ -1,6 +1,5 @@
 /**
- * The options and the result of the model checker, `Scenario.explore`. It tries every order of events, within small
- * bounds.
+ * The options and result of `Scenario.explore`, a model checker that tries every order of events within small bounds.
  */
 
 import { omitUndefined } from '../simulation/optional-fields.ts';

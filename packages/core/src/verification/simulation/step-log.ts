@@ -1,6 +1,6 @@
 /**
- * Stores each step that enters a run's hash as a 48-byte record. Any point in a long run can then be described and
- * compared without a rerun.
+ * Stores a 48-byte record for each step that contributes to a run's hash. Any point in a long run can then be described
+ * and compared without a rerun.
  */
 import { assert, defined } from '../../base/assert.ts';
 import { EVENT_KINDS, type QueuedEvent, type WorldEvent } from './world/event-queue.ts';

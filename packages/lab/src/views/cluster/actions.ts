@@ -58,7 +58,7 @@ function writeActions(scene: Scene, value: number): Action[] {
     .sort((a, b) => a.length - b.length);
   const targetGroups = sides.length < 2 ? [scene.members] : [sides[0] ?? [], sides.at(-1) ?? []];
   return targetGroups.map((members, i) => {
-    // Candidates change often, so the button targets the leader or the first member instead.
+    // Target the leader or the first member. A candidate would be a poor target, because candidates change often.
     const target = members.find(({ role }) => role === 'leader') ?? members[0];
     const { id, name } = targetGroups.length > 1 && target !== undefined ? target : focusedMember(scene);
     const label = `Write x = ${value}${targetGroups.length > 1 ? ` to ${name}` : ''}`;

@@ -46,7 +46,7 @@ function shrinkTrace(loadedScenario: AnyScenario, trace: Parameters<AnyScenario[
   try {
     return loadedScenario.shrink(trace, { maxRuns: MAX_SHRINK_ATTEMPTS }).trace;
   } catch (error) {
-    // A run that does not reproduce its violation is shown unshrunk.
+    // If the violation does not reproduce, show the original trace.
     if (error instanceof Error && 'code' in error && error.code === 'NothingToShrink') return trace;
     throw error;
   }

@@ -2,7 +2,10 @@ import { useSignalEffect } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import type { ViewProps } from '../../page/views.ts';
 
-/** Replaces the timeline in views that do not show the page's run. Pauses that run until the user leaves the view. */
+/**
+ * Pauses the page's main simulation while mounted. Views that do not show that simulation render this component instead
+ * of the timeline.
+ */
 export function PauseRun({ run }: ViewProps): null {
   const wasPlaying = useRef(false);
   useSignalEffect(() => {

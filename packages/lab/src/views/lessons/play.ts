@@ -22,7 +22,7 @@ export function createRingPlayer(run: RunStore, { step, schedule, index }: RingP
 /** The maximum simulated time to play between two steps. A longer gap would leave the picture far behind the text. */
 const MAX_GAP_US = 150_000;
 
-/** Starts a step. If the user comes from the previous step, the time in between is played too. */
+/** Starts a step. If the user arrives from the previous step, playback also covers the time between the two steps. */
 export function enterStep(run: RunStore, position: RingPosition): void {
   const { lesson, schedule, index } = position;
   const { previousEndUs, playbackStartUs, startUs } = stepTimes(schedule, index);

@@ -55,7 +55,7 @@ export function runTrial(bugScenario: BugScenario, bug: ZooBug, seed: number): T
   return { seed, eventCount: events, isFailure: violation !== null };
 }
 
-/** Shrinks a failing run. Returns null if it loses a write that no client can observe. */
+/** Shrinks a failing run. Returns null if the failure is a lost write that no client can observe. */
 export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): ShrunkRun | null {
   const { trace: recordedTrace } = runSeed(bugScenario, bug, seed, { record: true });
   const search = createShrinkSearch(defined(recordedTrace ?? undefined, 'the run was recorded'), {
@@ -80,7 +80,7 @@ export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): 
   return { seed, trace: formatTrace(trace), receivers: scriptOperations(trace).map(({ member }) => member) };
 }
 
-/** Renumbers the written values from 1, because shrinking has removed most of them. */
+/** Renumbers the written values from 1, because shrinking leaves large gaps between them. */
 function renumberValues(trace: Trace): Trace {
   let value = 0;
   const script = trace.script.map((step) => {
@@ -105,7 +105,7 @@ function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: R
   return isShowable ? report : { ...report, violation: null };
 }
 
-/** Whether every partition has at most two sides, which is all that the picture can draw. */
+/** Whether every partition has at most two sides, which is all that the cluster diagram can show. */
 function isDrawable({ faultTimes, members }: RunReport): boolean {
   let cuts: readonly Link[] = [];
   return faultTimes.every(({ fault }) => {

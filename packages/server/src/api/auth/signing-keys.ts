@@ -1,4 +1,4 @@
-/** Signs and checks JSON Web Tokens with the algorithms that etcd supports (RFC 7518, section 3). */
+/** Signs and verifies JSON Web Tokens with the algorithms that etcd supports (RFC 7518, section 3). */
 import {
   constants,
   createHmac,
@@ -36,7 +36,7 @@ const MIN_RSA_BITS = 2048;
 const PUBLIC_KEY_PATTERN = /-----BEGIN (?:[A-Z0-9]+ )*(?:PUBLIC KEY|CERTIFICATE)-----|^(?:ssh|ecdsa)-\S+ AAAA/;
 const CURVES: Readonly<Record<string, string>> = { ES256: 'prime256v1', ES384: 'secp384r1', ES512: 'secp521r1' };
 
-/** `privateKey` and `publicKey` are the contents of files. Throws an Error that says what is wrong with them. */
+/** `privateKey` and `publicKey` are the contents of the key files. Throws a descriptive error if a key is invalid. */
 export function loadSigningKeys(method: string, privateKey: Buffer | null, publicKey: Buffer | null): SigningKeys {
   const [, family = '', bits] = /^(HS|RS|PS|ES)(256|384|512)$/.exec(method) ?? [null, method, null];
   const digest = bits === null ? null : `sha${bits}`;

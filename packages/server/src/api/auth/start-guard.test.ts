@@ -173,7 +173,7 @@ describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restar
     expect((await isolatedClient.requestHttp('/polder/status'))[0]).toBe(200);
   });
 
-  test('serves registers to its cached users', async () => {
+  test('authorizes register requests against its cached user table', async () => {
     const [first, , third] = await startAll(storage);
     await enableAuth(first);
     await writeRegister('a', 'v');

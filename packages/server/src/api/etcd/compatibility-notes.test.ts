@@ -32,7 +32,7 @@ test.each([
   expect(listed.filter((name, index) => listed.indexOf(name) !== index)).toEqual([]);
 });
 
-test('RPCs noted as absent are not served, and all other noted RPCs and fields exist', () => {
+test('RPCs listed as absent are not served, and all other listed RPCs and fields exist', () => {
   const absent = listNames(RPCS.filter(([, verdict]) => verdict === 'absent'));
   expect(absent.filter((name) => servedRpcs.includes(name))).toEqual([]);
   const present = listNames(RPCS.filter(([, verdict]) => verdict !== 'absent'));

@@ -7,7 +7,7 @@ import { KvError } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { DEADLINE_EXCEEDED, STORE_DAMAGED, TIMED_OUT } from '../grpc/final-status.ts';
 
-/** The etcd version that Polder reports. Clients select features by it, and kubeadm requires at least this version. */
+/** The etcd version that Polder reports. Clients use it for feature detection, and kubeadm rejects lower versions. */
 export const ETCD_VERSION = '3.5.24';
 
 export function etcdError(code: KvErrorCode): GrpcError {
@@ -51,7 +51,7 @@ export function toEtcdError(error: unknown, signal: AbortSignal): unknown {
   }
 }
 
-/** Throws etcd's error if the client may not make this request. `store` is that client's view. */
+/** Throws etcd's error if the client may not make this request. `store` is that client's view of the store. */
 export function checkPermission(store: Pick<Store, 'refusal'>, request: InternalRequest): void {
   const errorCode = store.refusal(request);
   if (errorCode !== null) throw etcdError(errorCode);

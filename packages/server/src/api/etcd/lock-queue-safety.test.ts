@@ -39,7 +39,7 @@ it('a waiter whose lease was revoked does not acquire the lock', async () => {
   expect(await waiter).toBeNull();
 });
 
-it('a waiter keeps waiting for the holder when its predecessor leaves', async () => {
+it('a waiter does not acquire a held lock when the waiter ahead of it leaves', async () => {
   await acquire(A);
   const cancellation = new AbortController();
   const predecessor = acquire(B, cancellation.signal);

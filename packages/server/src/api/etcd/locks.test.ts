@@ -74,7 +74,7 @@ describe('etcd’s Lock service', () => {
     expect(order).toEqual(['b', 'c']);
   });
 
-  it('removes clients that cancel, and releases the lock when its lease ends', async () => {
+  it('dequeues a waiter that cancels, and releases the lock when the holder’s lease ends', async () => {
     const lease = await member.grantLease({ ttlSeconds: 100 });
     await lock('gate', lease.id);
     const controller = new AbortController();

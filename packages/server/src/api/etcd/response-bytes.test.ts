@@ -86,7 +86,7 @@ it('watch events match the generated encoder’s output byte for byte', () => {
   );
 });
 
-it('the generated code decodes a backup chunk', () => {
+it('the generated decoder accepts our encoding of a backup chunk', () => {
   fc.assert(
     fc.property(number, fc.uint8Array({ minLength: 1, maxLength: 300 }), (remaining, blob) => {
       const bytes = Uint8Array.from([...encodeSnapshotResponsePrefix(remaining, blob.length), ...blob]);

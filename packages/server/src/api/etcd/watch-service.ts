@@ -16,7 +16,7 @@ export class WatchService {
   #eventsSent = 0;
   readonly #progressIntervalMs: number;
 
-  /** `progressMs` is the interval of progress notifications, for clients that request them. Default: 10 minutes. */
+  /** Progress notifications go only to clients that request them. The default interval is 10 minutes. */
   constructor(progressMs = PROGRESS_INTERVAL_MS) {
     this.#progressIntervalMs = progressMs;
   }
@@ -45,7 +45,7 @@ export class WatchService {
     return {
       onMessage: (message) => stream.onMessage(message),
       onDrain: () => stream.onDrain(),
-      // The client has sent its requests and waits for events.
+      // A client that has half-closed the stream still receives events.
       onEnd: () => undefined,
       onClose: () => {
         stream.close();

@@ -119,7 +119,7 @@ describe('a write that may still take effect', () => {
     }
   });
 
-  test('the grace period does not push a timeout beyond the range of a timer', () => {
+  test('adding the grace period never exceeds the maximum timer delay', () => {
     expect(serverTimeoutMs('/etcdserverpb.KV/Put', 2 ** 31 - 1)).toBe(2 ** 31 - 1);
   });
 
@@ -164,7 +164,7 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
     expect(await callForStatus(`/etcdserverpb.KV/${method}`, encode(rpc.RangeRequest, ALL_KEYS))).toEqual(DAMAGED);
   });
 
-  test('for a watch that reads its events', async () => {
+  test('while a watch is reading its events', async () => {
     const open = store.watches.open.bind(store.watches);
     vi.spyOn(store.watches, 'open').mockImplementation((...args) =>
       Object.assign(open(...args), { read: throwCorruptStore }),

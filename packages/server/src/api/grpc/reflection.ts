@@ -6,7 +6,7 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { descriptors } from '../../generated/descriptors.ts';
 import type { GrpcMethod } from './server.ts';
 
-/** Serves both versions of the reflection protocol. Their messages are encoded in the same way. */
+/** Serves the reflection protocols v1 and v1alpha, which have the same wire format. */
 export function reflectionMethods(): [string, GrpcMethod][] {
   const method: GrpcMethod = {
     type: 'duplex',

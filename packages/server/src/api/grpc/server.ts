@@ -31,8 +31,8 @@ export type UnaryHandler = (
 export interface DuplexClient {
   readonly metadata: IncomingHttpHeaders;
   /**
-   * Sends a message. Returns false to signal backpressure, in which case `onDrain` is called later. `rest` is an
-   * optional tail of the message, passed separately to avoid copying it.
+   * Sends a message. Returns false to signal backpressure, in which case `onDrain` is called later. The end of the
+   * message may be passed separately as `tail`, to avoid a copy.
    */
   send(message: Uint8Array, rest?: Uint8Array): boolean;
   /**
@@ -238,7 +238,7 @@ class Call implements StreamReader {
     const stream = this.#stream;
     stream.respond(RESPONSE_HEADERS);
     let handler: DuplexHandler;
-    // The server reads only while the client keeps up with its responses, and the handler has not paused the stream.
+    // The server reads requests only while the client keeps reading responses and the handler has not paused.
     const readConditions = { isClientKeepingUp: true, isHandlerReading: true };
     const updateReading = (): void =>
       readConditions.isClientKeepingUp && readConditions.isHandlerReading ? stream.resume() : stream.pause();
@@ -318,8 +318,7 @@ class Call implements StreamReader {
       backlog.onResponse(entry, response.bufferedBytes);
       for (let chunk = await response.next(); chunk !== null && !this.#isSettled; chunk = await response.next()) {
         if (this.#stream.write(chunk) || (await this.#waitForDrain())) continue;
-        // Do not reset with CANCEL: clients map it to the status CANCELLED, after which etcd's Go client retries a
-        // write.
+        // Do not reset with CANCEL: clients map that code to CANCELLED, and etcd's Go client would then retry a write.
         return this.#stream.reset(ErrorCode.internal);
       }
       if (this.#isSettled) return;

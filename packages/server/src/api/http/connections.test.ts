@@ -158,7 +158,7 @@ describe('one connection', () => {
   });
 });
 
-test('a watch over HTTP/1.1 may be idle, but ends if its client stops reading events', async () => {
+test('an HTTP/1.1 watch stays open while idle, but ends if its client stops reading events', async () => {
   for (const key of ['idle', 'busy']) {
     const body = JSON.stringify({ create_request: { key: Buffer.from(key).toString('base64') } });
     const head = `POST /v3/watch HTTP/1.1\r\nhost: a\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
@@ -217,7 +217,7 @@ test('idle connections beyond the connection limit do not block health checks', 
   expect(Number(openCount)).toBeLessThanOrEqual(MAX_CONNECTIONS + 64);
 });
 
-/** Fetches the metrics. Retries, because the server aborts the response if this process gets no CPU for STALL_MS. */
+/** Fetches the metrics with retries, because the server aborts a response if this process stalls for STALL_MS. */
 async function fetchMetrics(): Promise<string> {
   for (;;) {
     const response = fetch(`http://127.0.0.1:${listener.port}/metrics`);

@@ -39,8 +39,8 @@ export type DedupVerdict =
   | { readonly type: 'misused' };
 
 /**
- * Sessions, keyed by the index of the entry that opened them (Raft dissertation §6.3). A late or duplicated request to
- * open a session therefore creates a new one, and never revives one that has ended.
+ * Sessions, keyed by the index of the entry that opened them (Raft dissertation §6.3). A late or duplicated open
+ * request therefore creates a new session, and never revives an ended session.
  */
 export class SessionRecords {
   /** Sessions in the order of their last use, oldest first. */

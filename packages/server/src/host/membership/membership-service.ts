@@ -162,7 +162,7 @@ export class MembershipService {
 
   /**
    * Forwards a request to the leader. A leader that removes itself may stop before it responds, so in that case this
-   * member also watches its own configuration.
+   * member also polls the local configuration for the removal.
    */
   async #forward(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
     const removals = request.type === 'change' ? request.changes.filter(({ type }) => type === 'remove') : [];
@@ -202,8 +202,8 @@ export class MembershipService {
   }
 
   /**
-   * Makes all changes in one step if the removal guard allows it. Otherwise it makes only the promotions and throws
-   * `ChangeUnderWay`, so that the caller retries the removals. Only the leader calls this.
+   * Makes all changes in one step if the removal guard allows. If the guard objects, makes only the promotions and
+   * throws `ChangeUnderWay`, so that the caller retries the removals. Only the leader calls this.
    */
   async changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
     const { members } = this.#configuration();
@@ -244,7 +244,7 @@ export class MembershipService {
       const remedy = `Start it with --join and the number ${nextMember}, on an empty directory.`;
       throw new PolderError(
         'NotJoining',
-        `The process at ${hostAndPort(host, port)} was not started to join. ${remedy}`,
+        `The process at ${hostAndPort(host, port)} was started without --join. ${remedy}`,
       );
     }
     if (id < nextMember) {
@@ -284,7 +284,7 @@ export class MembershipService {
     const { id, peerHost, peerPort } = slot;
     const address = hostAndPort(peerHost, peerPort);
     if (!joins)
-      throw new PolderError('NotJoining', `The process at ${address} was not started to join. Start it with --join.`);
+      throw new PolderError('NotJoining', `The process at ${address} was started without --join. Restart it with --join.`);
     if (member !== id) {
       const remedy = `Start it on an empty directory with --members ${about.name}=${id}@…`;
       throw new PolderError(
@@ -321,7 +321,7 @@ export class MembershipService {
     return id;
   }
 
-  /** Returns what the member at this address reports about itself, or null if it does not run there. */
+  /** Returns the self-reported details of member `id`, or null if that member is not running at this address. */
   async #probeAddress(id: number, host: string, port: number): Promise<MemberContext | null> {
     const { member, clusterMembers, transport } = this.#options;
     if (id === member) return clusterMembers.findInOptions(id) ?? null;

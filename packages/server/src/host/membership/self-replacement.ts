@@ -16,13 +16,14 @@ import type { EmbeddedOptions, HostOptions } from '../options.ts';
 /** Codes of errors after which a data directory can never be used again. */
 const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
 /**
- * Maximum consecutive starts. Replacing an empty directory takes three; needing many more means that the disk is losing
- * writes.
+ * The maximum number of consecutive starts. Replacing an empty directory takes three starts. If many more are needed,
+ * the disk is losing writes.
  */
 const MAX_STARTS = 6;
 const POLL_INTERVAL_MS = 20;
 /**
- * How long startup waits to hear whether an empty directory is rejected. The leader probes such members every second.
+ * How long startup waits to learn whether the leader rejects an empty directory. The leader probes members with empty
+ * directories every second.
  */
 const VERDICT_TIMEOUT_MS = 1_500;
 /** How long startup waits for a new member id. */
@@ -59,8 +60,8 @@ export function isUnusableDirectory({ code }: PolderError): boolean {
 }
 
 /**
- * Returns whether self-replacement is enabled. `autoReplace` needs peers: otherwise nobody could readmit this member,
- * and its files are the only copy of the data.
+ * Returns whether self-replacement is enabled. `autoReplace` needs peers, because a lone member has nobody to readmit
+ * it, and its files are the only copy of the data.
  */
 export function mayReplaceItself({ autoReplace, replace }: Settings, hasPeers = true): boolean {
   return replace === true || (autoReplace === true && hasPeers);
@@ -80,8 +81,8 @@ export function checkReplacementOptions(options: HostOptions): void {
 }
 
 /**
- * Returns the options for restarting a member that stopped with this error, so that its replacement continues. Returns
- * null if it stopped for another reason.
+ * If `error` is a step of a replacement, returns the options with which to restart the member. Returns null if the
+ * member stopped for another reason.
  */
 export function optionsToRejoin<Options extends Settings>(options: Options, error: unknown): Options | null {
   if (!(error instanceof ReplacementStopError && error.shouldRestart)) return null;
@@ -165,9 +166,9 @@ export class SelfReplacement {
   }
 
   /**
-   * Durably records the id of the successor directory before requesting the replacement. The write fails if the whole
-   * directory is gone. Without that check, the leader could admit a directory that will never exist, and then block
-   * replacements for an hour.
+   * Durably records the id of the successor directory before requesting the replacement. The write also serves as a
+   * check, because it fails if the whole directory is gone. Without that check, the leader could admit a directory that
+   * will never exist, and then block replacements for an hour.
    */
   async #recordSuccessor(): Promise<void> {
     this.#successorRecordState = 'writing';
@@ -210,7 +211,7 @@ export class SelfReplacement {
     }
   }
 
-  /** Must be called when the member fails, before its disk closes. Returns the error with which it stops. */
+  /** Must be called when the member fails, before its disk closes. Returns the error with which the member stops. */
   onFailure(error: Error): Error {
     this.#failure ??= this.#prepareRestart(error);
     return this.#failure;
@@ -220,8 +221,8 @@ export class SelfReplacement {
     if (!(error instanceof PolderError) || error instanceof ReplacementStopError) return error;
     if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStopError(error, false);
     if (!this.#isEnabled) return error;
-    // The log still has the votes, so a restart can repair the state. Do not restart if the error occurred during
-    // startup: it then means that no peer was able to supply a snapshot.
+    // The log still has the votes, so a restart can repair the state. During startup, however, this error means that no
+    // peer could supply a snapshot, so do not restart.
     if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStopError(error, true) : error;
     if (isUnusableDirectory(error)) this.#disk.updateIdentity({ unusable: error.code });
     return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;

@@ -12,7 +12,7 @@ import { expect, it } from 'vitest';
 import { NAMES, queryColumn, SHORT_LOG, SqliteCluster } from '../cluster.test-support.ts';
 import { type ReplicatedSqlite, restoreSqlite } from '../index.ts';
 
-/** The fixture's databases have already run this migration, but its text had different line endings then. */
+/** The fixture's databases have already run this migration, although with different line endings. */
 const SCHEMA = `create table notes (id integer primary key autoincrement, text text);
 create table strays (id integer primary key, text text);
 create table users (mail text primary key collate nocase);

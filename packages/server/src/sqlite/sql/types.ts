@@ -1,4 +1,4 @@
-/** The interface through which transactions and reads use the database. It mirrors the `node:sqlite` API. */
+/** The database interface for transaction and read callbacks. It mirrors the `node:sqlite` API. */
 import type { SQLInputValue, SQLOutputValue, StatementColumnMetadata } from 'node:sqlite';
 
 export type { SQLInputValue, SQLOutputValue };

@@ -14,7 +14,7 @@ import { recordSyncs } from './power-loss.fixture.ts';
 export interface Audit {
   readonly ids: readonly string[];
   readonly duplicates: number;
-  /** Accounts whose balance is not the sum of their transfers. */
+  /** The number of accounts whose balance is not the sum of their transfers. */
   readonly wrongBalances: number;
   readonly wrongAttachments: number;
   readonly integrity: string;
@@ -56,8 +56,8 @@ const { replicatedSqlite } = await import('../index.ts');
 flushCompileCache();
 await startMessage;
 
-// Exit on any report of corruption. No fault in this test should cause corruption, and a repair from the leader would
-// hide it.
+// Exit on any report of corruption. No fault in this test should cause any, and a repair from the leader would hide the
+// bug.
 const write = (line: string): void => {
   process.stdout.write(line);
   if (reportsDamage(line)) process.exit(1);

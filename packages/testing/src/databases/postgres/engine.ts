@@ -136,14 +136,14 @@ export class Engine {
   }
 
   /**
-   * Whether PostgreSQL has tried to load a library after `checkpoint`. Such an attempt is made to fail, because `reset`
-   * could not undo the load.
+   * Whether PostgreSQL has tried to load a library after `takeSnapshot`. The engine rejects such a load, because
+   * `reset` could not undo it.
    */
   get hasRejectedLibraryLoad(): boolean {
     return this.#hasRejectedLibraryLoad;
   }
 
-  /** Snapshots the current state for `reset`. */
+  /** Saves the state to which `reset` returns. */
   checkpoint(): void {
     const { FS, HEAPU8 } = this.#pglite.Module;
     const [restoreMemory, restoreFiles] = [snapshotMemory(HEAPU8), snapshotFiles(FS)];

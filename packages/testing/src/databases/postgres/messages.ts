@@ -65,7 +65,7 @@ export function parseErrorFields({ body }: Message): Readonly<Record<string, str
   return Object.fromEntries(fields.map((field) => [field[0], field.slice(1)]));
 }
 
-/** Builds the error with which PostgreSQL closes a connection. */
+/** Builds the error that PostgreSQL sends before it closes a connection. */
 export function fatalError(code: string, text: string): Message {
   return errorResponse(code, text, 'FATAL');
 }

@@ -3,7 +3,7 @@
  * by replaying its log.
  *
  * - Under READ COMMITTED, queries that have neither written nor locked rows leave nothing behind, so they are pruned.
- * - Otherwise the transaction becomes a prepared transaction, its *guard*. The guard holds the real row and table
+ * - Any other transaction turns into a prepared transaction, its *guard*. The guard holds the real row and table
  *   locks and keeps the writes invisible. It is rolled back just before the replay.
  * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the *horizon*,
  *   marks that snapshot and keeps its row versions from being removed.
@@ -91,7 +91,6 @@ export class Multiplexer {
     for (const [gid] of this.#query('select gid from pg_prepared_xacts')) this.#query(`rollback prepared '${gid}'`);
   }
 
-  /** Whether the engine holds any prepared transaction. */
   get hasGuards(): boolean {
     return this.#gidsByXid.size > 0;
   }
@@ -115,7 +114,10 @@ export class Multiplexer {
     for (const each of [FAILING_EXECUTE, message('S'), message('Q', 'rollback')]) this.#engine.exchange([each]);
   }
 
-  /** Called before a transaction gets the engine. `mayStayOpen` is true if it may outlast its first messages. */
+  /**
+   * Called before a transaction acquires the engine. `mayStayOpen` is true if the transaction may still be open after
+   * its first batch of messages.
+   */
   begin(transaction: Transaction, mayStayOpen: boolean): void {
     this.applySettings(transaction.session);
     this.#checkpoint = null;
@@ -315,8 +317,8 @@ export class Multiplexer {
   }
 
   /**
-   * Queries the running transaction's isolation level and locks. This takes a snapshot, so call it only after the
-   * transaction has taken its own.
+   * Queries the running transaction's isolation level and locks. The query takes a snapshot, so call this method only
+   * after the transaction already has a snapshot.
    */
   #inspect(transaction: Transaction): void {
     const suspension = this.#getSuspension(transaction);
@@ -329,7 +331,10 @@ export class Multiplexer {
     for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
   }
 
-  /** Above READ COMMITTED, if the first query blocks on a lock, it must keep the snapshot from before the wait. */
+  /**
+   * At isolation levels stricter than READ COMMITTED, a first query that blocks on a lock must keep the snapshot that
+   * it took before waiting.
+   */
   #keepSnapshot(transaction: Transaction): void {
     if (transaction.status !== 'T' || transaction.log.some(isQuery)) return;
     if (String(this.#query('show transaction_isolation')).startsWith('read ')) return;
@@ -454,7 +459,7 @@ export class Multiplexer {
 
   /**
    * Writes the file that `pg_export_snapshot` would have written just before the horizon, and returns its name.
-   * PostgreSQL requires a running exporter, so the file names the importer (the next transaction) as the exporter.
+   * PostgreSQL requires a running exporter, so the importer (the next transaction) is recorded as the exporter.
    */
   #writeSnapshot(horizon: number, isSerializable: boolean): string {
     const [folder, database, backend, lastLocalXid] = this.#query('select * from polder_backend()')[0] as string[];

@@ -22,7 +22,7 @@ export function findUnsupported(sql: string, hasPreparedTransactions: boolean): 
   const withoutComments = sql.replace(COMMENTS, ' ');
   // A DEFERRABLE transaction would wait for a safe snapshot, and the simulator detects only lock waits.
   if (hasPreparedTransactions && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(withoutComments)) {
-    return 'A `DEFERRABLE` transaction beside one that stays open';
+    return 'A `DEFERRABLE` transaction while another transaction stays open';
   }
   return Object.entries(UNSUPPORTED).find(([, pattern]) => pattern.test(withoutComments))?.[0];
 }
@@ -53,7 +53,7 @@ export function findCustomSettingNames(sql: string): string[] {
   );
 }
 
-/** Returns the channels of a connection after the `LISTEN` and `UNLISTEN` in these statements. */
+/** Returns the channels on which a connection listens after it has run these statements. */
 export function applyListenStatements(previousChannels: ReadonlySet<string>, sql: string): ReadonlySet<string> {
   const channels = new Set(previousChannels);
   for (const [, unlistenPrefix, quoted, unquoted = ''] of sql.replace(COMMENTS, ' ').matchAll(LISTEN)) {
@@ -76,7 +76,7 @@ export function mayLockTables(sql: string): boolean {
   return splitStatements(sql).some(({ text }) => !READ.test(text) && !DML.test(text));
 }
 
-/** Whether the first of these statements takes a snapshot. Every statement except `LOCK` is assumed to. */
+/** Whether the first of these statements takes a snapshot. Assumes that all statements except `LOCK` take one. */
 export function takesSnapshot(sql: string): boolean {
   return !/^\s*lock\b/i.test(sql.replace(COMMENTS, ' '));
 }
@@ -100,7 +100,10 @@ export function parseSavepointCommand(sql: string): { readonly verb: string; rea
   return verb === undefined ? null : { verb: verb.toLowerCase(), name: quoted ?? unquoted.toLowerCase() };
 }
 
-/** The functions and procedures that the schema and the program have created. A `SELECT` that calls one may write. */
+/**
+ * Tracks the functions and procedures that the schema and the program create, because a `SELECT` can write by calling a
+ * routine.
+ */
 export class Routines {
   readonly #definitions = new Map<string, string>();
 
@@ -139,7 +142,7 @@ export class Routines {
     );
   }
 
-  /** Whether the statements try to take a lock without waiting (`NOWAIT`, `SKIP LOCKED`, `pg_try_advisory_*`). */
+  /** Detects `NOWAIT`, `SKIP LOCKED` and `pg_try_advisory_*`, including in called routines. */
   probesLocks(sql: string): boolean {
     return [sql, ...this.#findReachableRoutines(sql)].some((text) =>
       /\b(?:nowait\b|skip\s+locked\b|pg_try_advisory_)/i.test(text),

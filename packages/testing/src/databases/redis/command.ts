@@ -1,4 +1,4 @@
-/** Types for command handlers, and argument parsers. Error messages match those of Redis 7.0. */
+/** Argument parsers and the types of command handlers. Error messages match those of Redis 7.0. */
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Database, Kind } from './database.ts';
 import { fail, type Reply } from './resp.ts';
@@ -58,7 +58,7 @@ export function failArity(name: string): never {
  * testing anything.
  */
 export function throwNotSimulated(feature: string): never {
-  throw new NotSimulated(feature, 'the simulated Redis has only what src/databases/README.md of @polder/testing lists');
+  throw new NotSimulated(feature, 'the simulated Redis supports only the features listed in @polder/testing/src/databases/README.md');
 }
 
 const NOT_AN_INTEGER = 'value is not an integer or out of range';

@@ -43,7 +43,7 @@ compareWithNode(
       monitor.reset();
       await sleep(20);
       console.log(monitor.count, shapeOf(performance.eventLoopUtilization(performance.eventLoopUtilization())));`,
-    'diagnostics channels trace calls, and bind stores': `
+    'a tracing channel publishes call events and binds an AsyncLocalStorage': `
       const { default: channels } = await import('node:diagnostics_channel');
       const { AsyncLocalStorage } = await import('node:async_hooks');
       const [tracing, store] = [channels.tracingChannel('work'), new AsyncLocalStorage()];

@@ -197,7 +197,7 @@ function* cp(context: Context, source: unknown, destination: unknown, rawOptions
   yield;
   const isWanted = typeof filter === 'function' ? filter(from, to) : true;
   if (isWanted instanceof Promise)
-    throw new NotSimulated('An asynchronous `filter` of fs.cp', 'copies cannot wait for it');
+    throw new NotSimulated('An asynchronous `filter` of fs.cp', 'the simulated copy cannot await a promise');
   if (!isWanted) return;
   const { isDirectory, atimeMs, mtimeMs } = kernel.stat(from, 'lstat');
   const existingTarget = kernel.find(to);
@@ -219,7 +219,7 @@ function* cp(context: Context, source: unknown, destination: unknown, rawOptions
   }
 }
 
-// ── Names ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Directory entries ─────────────────────────────────────────────────────────────────────────────────────────────
 
 function mkdir({ kernel }: Context, directory: unknown, rawOptions: unknown): Steps<string | undefined> {
   const path = parsePath(directory);

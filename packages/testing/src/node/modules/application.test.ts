@@ -10,7 +10,7 @@ import { play } from '../../runner/run.ts';
 import { type ProgramOptions, program } from '../program.ts';
 
 /**
- * Runs a project whose entry point is the first of `files`. Runs it twice, and checks that the output is identical.
+ * Runs a project twice, and checks that both runs print the same output. The first of `files` is the entry point.
  * Returns the output, followed by the violation if there is one.
  */
 async function runProject(files: Record<string, string>, options = (_folder: string): Partial<ProgramOptions> => ({})) {
@@ -123,7 +123,7 @@ describe('the `replace` option', () => {
   });
 });
 
-it('runs preloaded files and packages to completion before the program', async () => {
+it('finishes running the preloaded files and packages before it starts the program', async () => {
   const files = {
     'main.cjs': `console.log('main', require.main === module);`,
     'migrate.mjs': `await new Promise((done) => setTimeout(done, 5)); console.log('migrated');`,

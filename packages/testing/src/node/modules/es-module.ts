@@ -8,7 +8,7 @@ type Subscribe = (listener: Listener) => void;
 /** What an ES module can import. */
 export interface Importable {
   readonly namespace: object;
-  /** Recursively instantiates this module and its imports, and appends the new ES modules to `created`. */
+  /** Recursively instantiates this module and its imports, and appends each new ES module to `newModules`. */
   instantiate(created: EsModule[]): void;
   /** Runs the module and its dependencies, once. Returns a promise if one of them has a top-level `await`. */
   evaluate(): Promise<void> | undefined;
@@ -29,10 +29,7 @@ export interface EsModuleOptions {
   readonly meta: object;
   readonly createGenerator: (hooks: ModuleHooks) => ModuleGenerator;
   readonly resolve: (specifier: string) => Importable;
-  /**
-   * Whether missing imports are tolerated. TypeScript can import a type without `import type`, and no such export
-   * exists at run time.
-   */
+  /** True for TypeScript, which can import a type without `import type` although no such export exists at run time. */
   readonly mayImportTypes: boolean;
 }
 

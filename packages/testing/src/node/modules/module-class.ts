@@ -1,6 +1,6 @@
 /**
- * The `Module` class of one process. As in Node, `require` calls undocumented methods such as `Module._load`. Packages
- * patch these methods to add path aliases or instrumentation.
+ * The `Module` class of one process. As in Node, `require` calls undocumented methods such as `Module._load`, which
+ * some packages patch to add path aliases or instrumentation.
  */
 import { builtinModules, isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';

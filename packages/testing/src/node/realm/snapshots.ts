@@ -7,8 +7,8 @@ interface Snapshot {
   readonly writableKeys: readonly PropertyKey[];
   readonly values: readonly unknown[];
   /**
-   * The keys of accessors. The scan never invokes an accessor: only `defineProperty` can replace one, and the realm
-   * intercepts that call.
+   * The scan never invokes accessors. Only `defineProperty` can replace an accessor, and the realm intercepts that
+   * call.
    */
   readonly accessorKeys: readonly PropertyKey[];
   readonly keyCount: number;
@@ -40,7 +40,7 @@ export function watchObject(object: unknown): void {
   if (typeof object === 'function') watchObject(object.prototype);
 }
 
-/** Watches a namespace's classes. Also watches each object-valued member that is identical in `realNamespace`. */
+/** Watches a namespace's classes, and the objects that the namespace shares with `realNamespace`. */
 export function watchMembers(namespace: object, realNamespace: object = namespace): void {
   for (const key of Object.getOwnPropertyNames(namespace)) {
     const isClassName = /^[A-Z]/.test(key);
@@ -63,7 +63,7 @@ export function findDifferences(onDifference: OnDifference): void {
   }
 }
 
-/** A quick check for changes. It is a hot path that dominates a process's startup time. */
+/** A quick check for changes. This function dominates a process's startup time, so keep it fast. */
 function mayDiffer(
   object: Record<PropertyKey, unknown>,
   { writableKeys, values, accessorKeys, keyCount }: Snapshot,

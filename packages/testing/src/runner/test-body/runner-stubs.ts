@@ -70,7 +70,7 @@ export class TestCollector {
     });
   }
 
-  /** Returns stubs for Vitest's exports. `real` is the running Vitest module. */
+  /** Returns stubs for the exports of the running Vitest module. */
   vitestExports(real: Readonly<Record<string, unknown>>): object {
     const [beforeAll, afterAll] = [this.#createHookRegistrar('before'), this.#createHookRegistrar('after')];
     this.#isVitest = true;

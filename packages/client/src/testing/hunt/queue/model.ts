@@ -225,7 +225,7 @@ export class Model {
   }
 }
 
-/** Whether the worker has been fault-free since the attempt started, so it must have recorded the attempt's end. */
+/** Whether the worker has had no fault since the attempt started. If so, it must have recorded the attempt's end. */
 export function isFaultFreeAttempt({ worker, startedMs }: Attempt): boolean {
   return worker.process.isFaultFreeSince(startedMs);
 }

@@ -128,8 +128,8 @@ function isIndeterminateWrite({ f, outcome }: RecordedOperation): boolean {
 }
 
 /**
- * Whether indeterminate writes could explain a difference. They could if all reads agree, apart from those that
- * returned the value of such a write.
+ * Whether indeterminate writes could explain a difference. True if, after excluding the reads that returned such a
+ * write's value, all remaining reads agree.
  */
 function mayExplainDifference(
   indeterminateWrites: readonly RecordedOperation[],

@@ -26,8 +26,8 @@ export function explainGenerically(operation: Operation): string {
 const ADVICE = 'use more keys or fewer concurrent clients';
 
 /**
- * Returns the reason for an `unknown` result, or null if the result is conclusive. `limit` describes the limit on
- * search states that was hit, or is null if memory ran out.
+ * Returns the reason for an `unknown` result, or null if the result is conclusive. `limit` describes the state limit
+ * that the search reached, or is null if the search ran out of memory.
  */
 export function explainUnknownResult(
   undecidedKeys: readonly string[],
@@ -65,7 +65,7 @@ function describeWithEvents(operation: Operation): string {
 export function explainFailedOperation(operation: Operation): string {
   const what = `${operation.f}${operation.value === null ? '' : ` of ${canonicalJson(operation.value)}`}`;
   const subject = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${what} had failed`;
-  return `${subject}${formatKeySuffix(operation.key)}, but the answers before that can be explained only if it happened.`;
+  return `${subject}${formatKeySuffix(operation.key)}, but the earlier responses can be explained only if that operation took effect.`;
 }
 
 function explainRegisterViolation(
@@ -99,7 +99,7 @@ function explainRegisterViolation(
   return `${start}, but no order of the operations so far explains both this response and the earlier ones.`;
 }
 
-/** Describes an element of the result that no operation can have added, or returns null. */
+/** Describes an element of the result that no operation could have added, or returns null. */
 function describeMissingElement(
   operation: Operation,
   keyOperations: readonly Operation[],

@@ -140,7 +140,7 @@ describe('sequential consistency', () => {
     expect(violations[0]?.stuck.length).toBeGreaterThan(0);
   });
 
-  test('stale reads are valid, but two processes that see writes in different orders are not', () => {
+  test('allows stale reads, but rejects two processes seeing writes in different orders', () => {
     expect(checkSequential(sequentialHistory([0, 'write', 1], [1, 'read', null])).result).toBe('valid');
     const writes: OperationTuple[] = [
       [0, 'write', 1],
@@ -194,7 +194,7 @@ describe('sequential consistency', () => {
     expect(verdict.reason).toContain('raise maxStates');
   });
 
-  test('ten thousand operations with stale reads are ordered within the default limit', () => {
+  test('finds an order for 10,000 operations with stale reads, within the default limit', () => {
     let draws = 0;
     const pick = (bound: number): number => scaleRandom(randomAt(1, 0, 0, draws++), bound);
     const log: (readonly [string, number])[] = [];

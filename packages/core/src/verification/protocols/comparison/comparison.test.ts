@@ -3,7 +3,7 @@ import { COMPARED_PROTOCOLS } from './contestant.ts';
 import { measureCommit } from './measure.ts';
 
 it.each(COMPARED_PROTOCOLS)(
-  'a write in $name takes as many messages and message delays as its paper states',
+  '$name: the message count and message delays per write match the paper',
   (protocol) => {
     const [members = 3] = protocol.sizes;
     const { messages, delays } = measureCommit(protocol, members);

@@ -8,7 +8,7 @@ import { encodeOperation } from './register-store.ts';
 const isCommit = (_: number, __: number, { type }: PbftMessage): boolean => type === 'commit';
 
 /** These interleavings looked suspicious in code review, and some exposed bugs. */
-describe('PBFT, messages in an unlikely order', () => {
+describe('PBFT with unusual message orderings', () => {
   it('a proposal that arrives after its commits is executed immediately (PB1)', () => {
     const cluster = new PbftCluster(4);
     cluster.shouldHold = (_, to, { type }) => to === 3 && type === 'proposal';

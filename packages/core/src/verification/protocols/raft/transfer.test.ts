@@ -14,7 +14,7 @@ function startCluster(seed: number): { cluster: SimulatedCluster; leader: number
 }
 
 describe('leadership transfer', () => {
-  it('moves the leader while writes continue, and every write is applied (R22)', () => {
+  it('changes the leader while writes continue, and loses no write (R22)', () => {
     for (const seed of [1, 2, 3, 4]) {
       const { cluster, leader, other } = startCluster(seed);
       const ids: number[] = [];

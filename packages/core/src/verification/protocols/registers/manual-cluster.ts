@@ -107,7 +107,7 @@ export class RegistersCluster {
     return [...this.members.keys()];
   }
 
-  /** Changes the membership and starts new members. Notifies all members, or only those in `notify`. */
+  /** Changes the membership and starts new members. By default, all members are notified. */
   changeMembership(voters: readonly number[], { learners = [], notify }: MembershipChangeOptions = {}): void {
     const { epoch, first, voters: before } = this.#membership;
     const members = [...voters, ...learners].sort((a, b) => a - b);

@@ -77,7 +77,7 @@ export class StoreRequests extends Archivable {
     this.#options = options;
   }
 
-  /** Registers a request. `send` passes it to the driver and returns the driver's ID for it. */
+  /** Registers a request. `send` passes the request to the driver, and returns the ID that the driver assigns. */
   submit(id: number, request: KvRequest, send: () => number): void {
     const { leaseSafety } = this.#options;
     leaseSafety.onRequest(request);

@@ -12,7 +12,7 @@ import type { LogRules } from '../../../log/index.ts';
 import type { Clock, DiskResult, World } from '../../../world/world.ts';
 import type { StoreOutcome } from './types.ts';
 
-/** Intercepts a member's disk I/O: `world` receives its operations, and `onResult` may alter their results. */
+/** Intercepts a member's disk I/O: `world` receives the disk operations, and `onResult` may alter their results. */
 export interface DiskInterceptor {
   readonly world: World;
   readonly onResult: (token: number, result: DiskResult) => DiskResult;

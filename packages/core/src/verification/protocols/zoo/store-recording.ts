@@ -1,6 +1,6 @@
 /**
  * Records a hand-written event sequence (a schedule) for a failure report. `StoryRecorder` normally observes a `Run`.
- * This adapter lets it observe a cluster that a schedule drives through direct method calls.
+ * With this adapter, the recorder can also observe a cluster that is driven by direct method calls.
  */
 import { text } from '../../../base/bytes.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
@@ -128,7 +128,7 @@ class ScheduleClients {
   }
 }
 
-/** Values longer than this are just filler for messages and snapshots, so reports show only their size. */
+/** Longer values exist only to enlarge messages and snapshots, so reports show just their size. */
 const MAX_SHOWN_VALUE_BYTES = 16;
 
 function toClientOperation({ request }: StoreRequest): ClientOperation {

@@ -11,8 +11,8 @@ import {
 } from './source.ts';
 
 /**
- * Minimum size of a file for bit rot. Only the first quarter of the file is affected. Both limits ensure that intact
- * records follow the damage. Otherwise a member could not distinguish bit rot from a torn write.
+ * Bit rot affects only files of at least this size, and only their first quarter. Both limits ensure that intact
+ * records follow the damage, so that a member can distinguish bit rot from a torn write.
  */
 const ROT_MIN_BYTES = 8_192;
 const STORE_PREFIX = 'store-';

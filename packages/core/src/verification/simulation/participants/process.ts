@@ -134,7 +134,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
     this.#storage.archive(field);
   }
 
-  /** Invokes a callback of the participant. Throws if it is asynchronous, because the run would not wait for it. */
+  /** Invokes a participant's callback. Throws if the callback returns a promise, which the run would not await. */
   #invokeCallback(name: string, args: readonly Json[], callback: () => unknown): void {
     const { member, onActivity } = this.#environment;
     onActivity?.({ type: 'callback', name, args });

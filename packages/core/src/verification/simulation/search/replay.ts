@@ -106,8 +106,8 @@ export function explainNoEffect<Types extends ProtocolTypes>(
 }
 
 /**
- * Describes the trace's frames that were not sent in the replay. `fates` holds the outcome of each frame. It has no
- * entries for frames whose kind is unknown to the protocol.
+ * Describes the trace's frames that were not sent in the replay. `outcomes` has one entry per frame, except for frames
+ * whose kind is unknown to the protocol.
  */
 export function describeMissingFrames(
   frames: readonly TracedFrame[],

@@ -32,7 +32,7 @@ test('a multi-seed report lists the fault sources that never fired (repairs do n
   expect(addReports(faultyScenario.run({ seeds: 5 }), faultyScenario.run({ from: 6, seeds: 7 })).struck).toEqual(
     report.struck,
   );
-  // For each fault source, `struck` counts the seeds in which it injected a fault. Reports from older versions lack
+  // `struck` maps each fault source to the number of seeds in which that source fired. Reports from older versions lack
   // this field.
   const { struck: _, ...legacyReport } = report;
   expect(findUnfiredFaultSources(addReports(report, legacyReport))).toEqual([]);

@@ -68,7 +68,7 @@ describe('shrinking', () => {
       'crash',
       'pause',
     ]);
-    // A client whose member is paused or dies never learns the outcome.
+    // If the member serving a client is paused or crashes, the client never learns its operation's outcome.
     const unknownOutcomeScenario = scenarioWithInvariant('No doubt', ({ operations }) => operations.info > 0);
     const { trace } = unknownOutcomeScenario.shrink(findFailingTrace(unknownOutcomeScenario));
     expect(trace.script).toHaveLength(2);
@@ -106,7 +106,7 @@ describe('shrinking', () => {
     }
   });
 
-  it('preserves the violated invariant, even if a smaller trace violates another one', () => {
+  it('keeps violating the same invariant, even if a smaller trace violates another one', () => {
     const failingScenario = scenarioWithInvariant(
       'Not both',
       (view) => hasFault(view, 'pause') && hasFault(view, 'crash'),

@@ -1,7 +1,7 @@
 /**
- * Formats the story (failure report) of a Node program in the program's terms: requests, files, timers, and the source
- * lines that caused them. A moment is one line of the story. Program actions are events of type `did`, and the action
- * itself is in their `deed` field.
+ * Formats the failure report (`Story`) of a Node program in the program's terms: requests, files, timers, and the
+ * source lines that caused them. Program actions are events of type `did`, and the action itself is in their `deed`
+ * field.
  */
 import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
@@ -25,18 +25,18 @@ const LATE_THRESHOLD_US = 20_000;
 const MAX_JSON_CHARACTERS = 400;
 
 interface Moment extends StoryMoment {
-  /** The text without durations, used to detect recurring moments. Null if the moment is never collapsed. */
+  /** The text without durations, used to detect recurring entries. Null if the entry is never collapsed. */
   readonly dedupText: string | null;
-  /** The members, source lines and HTTP statuses involved. Moments that differ in these are never merged. */
+  /** The members, source lines and HTTP statuses involved. Entries that differ in these are never merged. */
   readonly origin: string;
   readonly isFault: boolean;
   readonly lines: readonly SourceLine[];
 }
 
 /**
- * Formats the steps as sentences, in order. Consecutive steps of one member become one moment (a line of the report).
- * If there are more than `maxMoments`, recurring moments are collapsed. If that is not enough, earlier moments are
- * omitted; the end is always kept.
+ * Formats the steps as sentences, in order. Consecutive steps of one member become one entry of the report. If there
+ * are more than `maxEntries`, recurring entries are collapsed. If that is not enough, earlier entries are omitted; the
+ * end is always kept.
  */
 export function narrateStory(
   steps: readonly StoryStep[],
@@ -47,7 +47,7 @@ export function narrateStory(
 }
 
 /**
- * Formats a program's steps. Programs are repetitive, so recurring moments are collapsed whenever `maxMoments` is
+ * Formats a program's steps. Programs are repetitive, so recurring entries are collapsed whenever `maxEntries` is
  * finite.
  */
 function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
@@ -86,7 +86,7 @@ export function formatLocation({ file, line }: SourceLine): string {
   return `${toPrintable(file)}:${line}`;
 }
 
-// ── Moments ───────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Entries ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function groupIntoMoments(steps: readonly StoryStep[]): Moment[] {
   const groups: [StoryStep, ...StoryStep[]][] = [];
@@ -155,7 +155,7 @@ function formatSubject({ member, event }: StoryStep): string {
   return event.byClient ? `Client p${event.forClient}` : `For p${event.forClient}, ${name}`;
 }
 
-/** Formats the actions of one moment. `formatDelay` formats the latency of a late message. */
+/** Formats the actions of one entry. `formatDelay` formats the latency of a late message. */
 function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) => string = formatDuration): string {
   let [receivedRequestLine, lastCallChain]: string[] = [];
   const parts = steps.flatMap(({ event }) => {
@@ -210,7 +210,7 @@ function formatLoss(member: number, event: Extract<StoryEvent, { type: 'lost' }>
   return `Member ${member}'s file ${toPrintable(path)} ${beforeText}, and now ${afterText}. ${reason}.`;
 }
 
-/** Keeps only the first of the moments that have the same key, and notes how often it recurs. */
+/** Keeps only the first of the entries that have the same key, and notes how often it recurs. */
 function collapseRecurring(
   moments: readonly Moment[],
   getKey: (moment: Moment, faultsBefore: number) => string,
@@ -239,7 +239,7 @@ function collapseRecurring(
   });
 }
 
-/** Returns a grouping key made of the moment's origin and text, ignoring data and numbers. */
+/** Returns a grouping key made of the entry's origin and text, ignoring data and numbers. */
 function keyIgnoringValues({ origin, dedupText }: Moment): string {
   return `${origin} ${dedupText?.replace(/`[^`]*`|\d+/g, '')}`;
 }

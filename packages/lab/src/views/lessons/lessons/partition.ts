@@ -38,7 +38,7 @@ export const partition: Lesson = {
       introCues: [untilAllFollow, wait(30), cutOff([B, C], 5), wait(20)],
       caption: say`The water cuts the network, and each side has a client. ${C} still thinks it leads, but only ${B} can hear it.`,
       question: {
-        prompt: 'A client asks C to write x = 1. What does it hear?',
+        prompt: 'A client asks C to write x = 1. What is the client told?',
         options: [
           [
             '“Saved”',
@@ -75,7 +75,7 @@ export const partition: Lesson = {
           [
             'No, C is the leader',
             ({ end }) => leaderIds(end).length === 0,
-            'A leader that the majority cannot hear is replaced, even if it thinks it leads.',
+            'A leader that the majority cannot hear is replaced, even if it still thinks it is the leader.',
           ],
           [
             'No, x = 1 comes first',
@@ -129,7 +129,7 @@ export const partition: Lesson = {
           [
             'Only x = 3 gets an answer',
             ({ recording, end }) => !isAnswered(recording, end, 1) && isAnswered(recording, end, 3),
-            'x = 1 went to the old leader, but C has kept it and now knows the new leader.',
+            'x = 1 went to the old leader, C, which kept it and now knows the new leader.',
           ],
           [
             'Neither gets an answer',

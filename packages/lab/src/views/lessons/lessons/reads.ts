@@ -95,7 +95,7 @@ export const reads: Lesson = {
       introCues: [cutOff([B, C], 5), wait(15)],
       caption: say`The network is cut, and only ${B} can hear ${C}. Yet ${C} still thinks that it leads.`,
       question: {
-        prompt: 'A client asks C for x. What does it hear?',
+        prompt: 'A client asks C for x. What is the client told?',
         options: readResultOptions({
           old: 'x = 1 is still the newest value, but C cannot know that.',
           fresh: 'Nobody has written x = 2, and no news would cross the water.',
@@ -119,7 +119,7 @@ export const reads: Lesson = {
       introCues: [...FIRST_WRITE, ...DEPOSE_C],
       caption: say`The others soon elected ${A} and saved x = 2. Here, ${C} breaks the rule: it asks nobody, and answers from its own copy.`,
       question: {
-        prompt: 'A client asks C for x. What does it hear?',
+        prompt: 'A client asks C for x. What is the client told?',
         options: readResultOptions({
           fresh: 'x = 2 is saved, but only across the water.',
           nothing: 'C would wait only if it asked a majority, and here it does not.',
@@ -165,14 +165,14 @@ export const reads: Lesson = {
       introCues: [slowClock(C, 20), ...DEPOSE_C],
       caption: say`The clock of ${C} breaks: it runs five times too slowly. Then the network is cut, and the others elect ${A} and save x = 2.`,
       question: {
-        prompt: 'A client asks C for x. What does it hear?',
+        prompt: 'A client asks C for x. What is the client told?',
         options: readResultOptions({
           fresh: 'x = 2 is saved, but only across the water.',
           nothing: 'With a correct clock, the lease would have ended and C would wait.',
         }),
       },
       answerCues: READ_AT_C,
-      explanation: say`By its own clock, the lease of ${C} has not ended, so it gives an old answer. Leases are safe only if all clocks run about equally fast.`,
+      explanation: say`By that slow clock, the lease of ${C} has not ended, so the answer is old. Leases are safe only if all clocks run about equally fast.`,
       claims: {
         'C thinks that it leads': ({ end }) => member(end, C).role === 'leader',
         'A leads, and C has not heard of x = 2, which is saved': isCStale,

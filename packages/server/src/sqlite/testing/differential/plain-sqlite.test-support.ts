@@ -12,7 +12,7 @@ import {
   toFailure,
 } from './script.test-support.ts';
 
-/** The expected result. With `errors`, any one of them is correct, and omitted fields may have any value. */
+/** The expected result. If `errors` is set, any of those errors is correct, and omitted fields may have any value. */
 export type ExpectedOutcome = { readonly value: unknown } | { readonly errors: readonly Partial<Failure>[] };
 
 export class PlainSqlite {
@@ -44,8 +44,8 @@ export class PlainSqlite {
   }
 
   /**
-   * Resets the connection's state. No call may depend on state left by an earlier call, because a new leader would not
-   * have it.
+   * Resets the connection. No call may depend on state left by an earlier call, because a new leader would not have
+   * that state.
    */
   #resetConnection(): void {
     this.#database.exec('pragma recursive_triggers = off; drop table if exists temp.picked');

@@ -11,7 +11,7 @@ import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
 
-/** Runs a fixed sequence of events on a cluster whose members have the injected bug `sabotage`. */
+/** Runs a fixed sequence of events on a cluster. `sabotage` holds the hooks that inject a bug into the members. */
 export type Schedule = (sabotage: RaftSabotage, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
@@ -63,8 +63,8 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
   cluster.filter = (_, to, message) => {
     if (message.type === 'requestVote') return 'drop';
     if (message.type !== 'append' || message.entries.length === 0) return 'deliver';
-    // Member 2 may receive everything, because two of five members are not a majority. Member 3 receives only X, plus
-    // the initial append that it must reject in order to be sent X.
+    // Member 2 may receive everything, because two of five members are not a majority. Member 3 receives only the
+    // initial append, whose rejection makes the leader back up to X, and then X itself.
     const willBeRejected = message.previousIndex > (cluster.member(3).status()?.lastIndex ?? 0);
     const hasOnlyOldEntries = message.entries.every((entry) => entry.term < message.term);
     return to === 2 || (to === 3 && (willBeRejected || hasOnlyOldEntries)) ? 'deliver' : 'drop';

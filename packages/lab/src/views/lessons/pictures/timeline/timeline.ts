@@ -1,4 +1,4 @@
-/** Simulations (worlds) on a shared time axis: the state of each component, and the outcome of each call. */
+/** Shows several simulations, each a `World`, on one time axis, with the components' states and the calls' outcomes. */
 
 export type State =
   | 'runs'
@@ -12,7 +12,7 @@ export type State =
   | 'cut off'
   | 'leads, cut off';
 
-/** The states of one component, such as a service. Each lasts until the next one begins. */
+/** The state history of one component, such as a service. Each state lasts until the next begins. */
 export interface Band {
   readonly name: string;
   readonly states: readonly { readonly fromMs: number; readonly state: State }[];
